@@ -94,6 +94,7 @@ fn options(cluster_id: Option<String>, config: &Config) -> LogDirOptions {
     let mut options = LogDirOptions::new(config.node_id);
     options.cluster_id = cluster_id;
     options.recovery_threads = config.num_recovery_threads_per_data_dir;
+    options.journal_bytes = config.log_journal_max_bytes as u64;
     options.map_budget = map_budget(config.log_dirs.len());
     options.descriptor_budget = options.descriptor_budget.min(open_files_max() / 2 / config.log_dirs.len().max(1));
     options
@@ -217,6 +218,17 @@ mod tests {
         for (set, threads) in [("1", 1), ("7", 7)] {
             let config = config(&[("num.recovery.threads.per.data.dir", set)]);
             assert_eq!(options(None, &config).recovery_threads, threads);
+        }
+    }
+
+    #[test]
+    fn the_files_of_a_journal_are_no_larger_than_is_set() {
+        for (set, size) in [("0", 0), ("100000", 98_304)] {
+            let (temp, config) = (tempfile::tempdir().unwrap(), config(&[("log.journal.max.bytes", set)]));
+            let dir = open_one(temp.path(), None, &config, &Arc::new(Clock::new())).unwrap();
+            dir.tend_journal().unwrap();
+            let len = |name| temp.path().join(name).metadata().map_or(0, |file| file.len());
+            assert_eq!(len("journal-a") + len("journal-b"), size);
         }
     }
 

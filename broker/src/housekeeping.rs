@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use jackdaw_storage::LogDir;
+use jackdaw_storage::{LogDir, StorageError};
 
 use crate::broker::Broker;
 use crate::limits;
@@ -90,8 +90,12 @@ impl Upkeep {
                 // Lets appends go on if there is room again; the log directory tells of both.
                 dir.probe_space();
             }
+            // Its logs hold their descriptors, and their recovery points stand still.
+            if sweep || (checkpoint && dir.is_journal_idle()) {
+                warn_unless_told(&dir, dir.empty_journal(), "journal not emptied");
+            }
             if checkpoint {
-                write_checkpoint(&dir);
+                warn_unless_told(&dir, dir.checkpoint(), "checkpoint not written");
             }
             if has_deleted {
                 dir.purge(now_ms);
@@ -112,12 +116,13 @@ impl Drop for Busy {
     }
 }
 
-fn write_checkpoint(dir: &LogDir) {
-    if let Err(error) = dir.checkpoint()
+/// A directory tells by itself that it is full or offline.
+fn warn_unless_told(dir: &LogDir, result: Result<(), StorageError>, what: &str) {
+    if let Err(error) = result
         && !error.is_full_disk()
         && dir.is_online()
     {
-        tracing::warn!(dir = %dir.path().display(), %error, "checkpoint not written");
+        tracing::warn!(dir = %dir.path().display(), %error, "{what}");
     }
 }
 

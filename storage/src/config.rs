@@ -112,6 +112,8 @@ pub struct LogDirOptions {
     pub map_budget: usize,
     /// How many files may be kept open for appends; the longest idle give way.
     pub descriptor_budget: usize,
+    /// `log.journal.max.bytes`: how large the two files of the journal may grow together; 0 for none.
+    pub journal_bytes: u64,
     /// Stands in for the system's files: for tests of what happens when disks fail. `None` is the system itself.
     pub faults: Option<Arc<dyn FileSystem>>,
     /// The caller brings partitions and metadata from elsewhere together, and left the mark that nobody else may open
@@ -128,6 +130,7 @@ impl LogDirOptions {
             recovery_threads: 2,
             map_budget: 16 * 1024,
             descriptor_budget: 4096,
+            journal_bytes: 128 << 20,
             faults: None,
             importing: false,
         }

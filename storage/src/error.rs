@@ -136,6 +136,19 @@ pub enum OpenError {
         /// The directory.
         path: PathBuf,
     },
+    /// A later release has left a journal that this one cannot read.
+    #[error(
+        "{} is of format {found}, this release knows format {known}; it may hold acknowledged records: \
+         start the release that wrote it, and stop it cleanly", path.display()
+    )]
+    OtherFormat {
+        /// The file of the journal.
+        path: PathBuf,
+        /// Its format.
+        found: u32,
+        /// Ours.
+        known: u32,
+    },
     /// `meta.properties` names another cluster.
     #[error(
         "data directory {} belongs to cluster {found}, this broker is of cluster {expected}; \

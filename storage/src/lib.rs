@@ -11,6 +11,7 @@
 //! - `sketch`: pure. How many different keys a segment has; kept beside it, merged by `log/keys`.
 //! - `producers`, `epochs`, `checkpoint`, `closed`: pure. Sequence windows and transactions; leader epochs; the small
 //!   files; what a clean start reads instead of all of them.
+//! - `journal`: one sync for small appends to many logs; `log/journaled` and `dir/journal` say what goes there.
 //! - `recovery`: an untrusted directory becomes a log. Besides, only a segment's indexes are repaired, where they are read.
 //!   `walk`: batches by `pread`.
 //! - [`inspect`]: files read for people and tools, ours and Kafka's; changes nothing, and opens nothing.
@@ -19,7 +20,7 @@
 //! - `retention`: pure; segments and policy in, segments to drop out. `compaction`: a pure plan, and the rewrite; `swap`
 //!   and `log/replace` put its segments in place.
 //!
-//! Imports go one way: `disk`, `index`, `producers`, `segment`, `log`, `recovery`, `dir`. A log knows its directory by the trait
+//! Imports go one way: `disk`, `journal`, `index`, `producers`, `segment`, `log`, `recovery`, `dir`. A log knows its directory by the trait
 //! `log::Directory`.
 //!
 //! # Invariants that every file keeps
@@ -33,7 +34,8 @@
 //!   room.
 //! - No sync happens while the append lock is held.
 //! - The recovery point moves only after data, indexes, snapshots and epochs were synced.
-//! - Everything but `.log` files can be rebuilt from them.
+//! - The journal holds nothing of a segment's file once another file has that name.
+//! - Everything but `.log` files and the journal can be rebuilt from them.
 //! - Reading through a map can end in SIGBUS if the disk cannot read a sector. Recovery and lookups use `pread`.
 //!
 //! Absent by intent: time (`now_ms` comes in), threads (but for loading), network, and any knowledge of requests.
@@ -51,6 +53,7 @@ mod epochs;
 mod error;
 mod index;
 pub mod inspect;
+mod journal;
 mod log;
 mod names;
 mod producers;
@@ -65,8 +68,8 @@ mod walk;
 pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
 pub use config::{LogConfig, LogDirOptions, TimestampType};
 pub use dir::{
-    DAMAGE_REPORT, DamagedRange, FutureLog, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT, cluster_id_of,
-    same_directory,
+    DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
+    cluster_id_of, same_directory,
 };
 pub use disk::{FileSystem, OpenMode, Operation, let_go_of_program, map_budget, send_from_file};
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};

@@ -24,7 +24,9 @@ fn config() -> LogConfig {
 
 fn open(path: &Path) -> LogDir {
     let config = config();
-    LogDir::open(path, LogDirOptions::new(1), &|_| config.clone(), &|_| {}).expect("the directory opens after a cut")
+    // A journal small enough to be emptied in many cycles.
+    let options = LogDirOptions { journal_bytes: 128 << 10, ..LogDirOptions::new(1) };
+    LogDir::open(path, options, &|_| config.clone(), &|_| {}).expect("the directory opens after a cut")
 }
 
 /// The record at an offset is known from the offset, so that what is read back can be judged without a memory of it.
@@ -47,7 +49,7 @@ struct Known {
 }
 
 /// Appends batches, and syncs now and then, until the power is gone.
-fn work(index: usize, log: &Log, known: &Known, dir: &LogDir, off: &AtomicBool, mut random: StdRng) {
+fn work(index: usize, log: &Arc<Log>, known: &Known, dir: &LogDir, off: &AtomicBool, mut random: StdRng) {
     let mut out = Vec::new();
     // Not ended by `off`: the cut has to find work going on.
     loop {
@@ -72,12 +74,17 @@ fn work(index: usize, log: &Log, known: &Known, dir: &LogDir, off: &AtomicBool, 
         }
         log.set_high_watermark(log.log_end_offset());
         if random.random_bool(0.4) {
-            let Ok(synced) = log.flush() else { return };
+            let is_flush = random.random_bool(0.3);
+            let synced = if is_flush { log.flush() } else { dir.make_durable(std::slice::from_ref(log)).remove(0).1 };
+            let Ok(synced) = synced else { return };
             // Linux may report a sync as done that the cut has just aborted: a power cut reports nothing afterwards.
             if off.load(Ordering::SeqCst) {
                 return;
             }
             known.synced.fetch_max(synced, Ordering::AcqRel);
+        }
+        if dir.journal_needs_tending() && dir.tend_journal().is_err() {
+            return;
         }
         if random.random_bool(0.05) && dir.checkpoint().is_err() {
             return;
@@ -176,6 +183,9 @@ pub(crate) fn cuts_lose_nothing_synced(kind: FileSystem, cuts: u64) {
             // Records that were found and are not synced may be gone the next time.
             known.synced.store(log.flushed_offset(), Ordering::Release);
             known.appended.store(log.log_end_offset(), Ordering::Release);
+        }
+        if random.random_bool(0.5) {
+            dir.tend_journal().unwrap();
         }
         let off = AtomicBool::new(false);
         std::thread::scope(|scope| {

@@ -68,6 +68,7 @@ pub struct Config {
 
     // logs
     pub num_recovery_threads_per_data_dir: usize,
+    pub log_journal_max_bytes: usize,
     pub log_retention_check_interval_ms: u64,
     pub replica_high_watermark_checkpoint_interval_ms: u64,
     /// Bound of all moves into one log directory.
@@ -168,6 +169,7 @@ impl Config {
             auto_create_topics_enable: v.flag("auto.create.topics.enable"),
             delete_topic_enable: v.flag("delete.topic.enable"),
             num_recovery_threads_per_data_dir: v.size("num.recovery.threads.per.data.dir"),
+            log_journal_max_bytes: v.size("log.journal.max.bytes"),
             log_retention_check_interval_ms: ms("log.retention.check.interval.ms"),
             replica_alter_log_dirs_io_max_bytes_per_second: v.size("replica.alter.log.dirs.io.max.bytes.per.second"),
             cordoned_log_dirs: v.list("cordoned.log.dirs"),

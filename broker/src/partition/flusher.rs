@@ -1,20 +1,20 @@
 //! Group commit: the one place where async meets the disk's sync.
 //!
-//! A few threads per log directory, each syncing one log at a time; a log is synced by one of them only. The next sync of
-//! a log starts as soon as the last one ended and covers everything that was appended meanwhile; there is no timer but that of
-//! `flush.ms`. Where many wait, one sync of the file system serves them all, and no other runs beside it: that would write the
-//! same inodes, and flush the disk, for a few logs that the next sync of all takes along.
+//! A few threads per log directory. One at a time takes all logs that wait to the journal, with one sync. What that leaves
+//! is flushed by the others, each log by one of them only. The next sync of a log starts as soon as the last one ended and covers
+//! everything that was appended meanwhile; there is no timer but that of `flush.ms`. Which thread does what, `turns` decides.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use jackdaw_storage::{Log, LogDir, StorageError};
+use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Condvar, Mutex};
 
 use super::location::LogLocation;
+use super::turns::{Turn, Turns};
 use super::{NotDurable, Partition};
 use crate::clock::Clock;
 use crate::limits;
@@ -35,14 +35,12 @@ type Wanted = (Arc<Partition>, Arc<LogLocation>);
 
 #[derive(Default)]
 struct Asked {
-    queue: VecDeque<Wanted>,
+    turns: Turns<Wanted>,
     /// What `flush.ms` asks for, by the monotonic time when it is due, and a number that tells those of one moment apart.
     later: BTreeMap<(Duration, u64), (Weak<Partition>, Weak<LogLocation>)>,
     counter: u64,
     threads: Vec<JoinHandle<()>>,
     idle: usize,
-    /// One sync of the whole file system is going on: a log that asks meanwhile waits for the next sync.
-    all_at_once: bool,
     stopping: bool,
 }
 
@@ -114,13 +112,28 @@ impl Flusher {
         if location.sync.running.load(Ordering::Relaxed) {
             return; // the thread at work on it sees the flag when it is done
         }
-        asked.queue.push_back((partition.clone(), location.clone()));
+        asked.turns.ask((partition.clone(), location.clone()));
+        self.call_thread(&mut asked);
+    }
+
+    /// Makes these logs of the directory durable on the caller's thread; answers as [`LogDir::make_durable`] does.
+    pub(crate) fn make_durable(self: &Arc<Self>, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
+        let results = self.dir.make_durable(logs);
+        if self.dir.journal_needs_tending() {
+            let mut asked = self.asked.lock();
+            asked.turns.ask_for_tending();
+            self.call_thread(&mut asked);
+        }
+        results
+    }
+
+    /// Wakes or starts a thread, if there is work for one. It calls the next when it has taken its own.
+    fn call_thread(self: &Arc<Self>, asked: &mut Asked) {
         // A thread that was woken counts as idle until it runs.
-        if asked.all_at_once {
-            // At its end all are woken.
-        } else if asked.queue.len() <= asked.idle {
+        let ready = asked.turns.ready();
+        if ready > 0 && asked.idle > 0 {
             self.wake.notify_one();
-        } else if asked.threads.len() < limits::SYNC_THREADS {
+        } else if ready > 0 && !asked.stopping && asked.threads.len() < asked.turns.under_way() + ready {
             match self.start_thread() {
                 Ok(thread) => asked.threads.push(thread),
                 Err(error) => tracing::warn!(%error, "no further sync thread; those that run do its work"),
@@ -157,7 +170,7 @@ impl Flusher {
             // Before the sync: later appends get their own.
             location.sync.later.store(false, Ordering::Release);
             if !location.sync.asked.swap(true, Ordering::AcqRel) && !location.sync.running.load(Ordering::Relaxed) {
-                asked.queue.push_back((partition, location));
+                asked.turns.ask((partition, location));
             }
         }
     }
@@ -176,42 +189,53 @@ impl Flusher {
         }
     }
 
-    fn run(&self) {
-        while let Some(wanted) = self.next() {
-            for (_, location) in &wanted {
-                // Before the sync: later appends must ask again.
-                location.sync.asked.store(false, Ordering::Release);
+    fn run(self: &Arc<Self>) {
+        while let Some((turn, wanted)) = self.next() {
+            let mut taken = Taken { flusher: self, turn, wanted, left: Vec::new() };
+            match turn {
+                Turn::Journal => taken.left = self.journal(&mut taken.wanted),
+                Turn::Flush | Turn::FlushAll => self.flush(&taken.wanted),
+                Turn::Tend => self.tend(),
             }
-            let all = (wanted.len() > 1).then(|| AllAtOnce(self));
-            if let [one] = &wanted[..] {
-                synced(one, one.1.log.flush());
-            } else {
-                let logs: Vec<Arc<Log>> = wanted.iter().map(|(_, location)| location.log.clone()).collect();
-                for (at, result) in self.dir.flush_many(&logs) {
-                    synced(&wanted[at], result);
-                }
-            }
-            let mut asked = self.asked.lock();
-            for (partition, location) in wanted {
-                location.sync.running.store(false, Ordering::Relaxed);
-                if location.sync.asked.load(Ordering::Acquire) {
-                    asked.queue.push_back((partition, location));
-                }
-            }
-            drop(asked);
-            drop(all);
         }
     }
 
-    /// What to sync next: one partition, or all that wait if they are many. `None` when the thread must end.
-    fn next(&self) -> Option<Vec<Wanted>> {
+    /// Takes out of `wanted`, and answers, those that need a flush.
+    fn journal(&self, wanted: &mut Vec<Wanted>) -> Vec<Wanted> {
+        let Journaled { done, left } = self.dir.journal(&begin(wanted));
+        let left = left.into_iter().map(|at| wanted[at].clone()).collect();
+        let end = |(at, result): (usize, _)| {
+            synced(&wanted[at], result);
+            wanted[at].clone()
+        };
+        *wanted = done.into_iter().map(end).collect();
+        left
+    }
+
+    fn flush(&self, wanted: &[Wanted]) {
+        for (at, result) in self.dir.flush_many(&begin(wanted)) {
+            synced(&wanted[at], result);
+        }
+    }
+
+    fn tend(&self) {
+        if let Err(error) = self.dir.tend_journal() {
+            // A failed disk has told by itself.
+            tracing::debug!(dir = %self.dir.path().display(), %error, "no room in the journal: logs are synced by themselves");
+        }
+    }
+
+    /// What to do next. `None` when the thread must end: those at work do what is left.
+    fn next(self: &Arc<Self>) -> Option<(Turn, Vec<Wanted>)> {
         let mut asked = self.asked.lock();
         loop {
             let until_due = self.queue_due(&mut asked);
-            if !asked.queue.is_empty() && !asked.all_at_once {
-                break;
+            if let Some((turn, wanted)) = asked.turns.take() {
+                wanted.iter().for_each(|(_, location)| location.sync.running.store(true, Ordering::Relaxed));
+                self.call_thread(&mut asked);
+                return Some((turn, wanted));
             }
-            if asked.stopping && asked.queue.is_empty() {
+            if asked.stopping {
                 return None;
             }
             asked.idle += 1;
@@ -221,24 +245,39 @@ impl Flusher {
             }
             asked.idle -= 1;
         }
-        let count = if asked.queue.len() >= limits::SYNC_TOGETHER { asked.queue.len() } else { 1 };
-        asked.all_at_once = count > 1;
-        let wanted: Vec<_> = asked.queue.drain(..count).collect();
-        for (_, location) in &wanted {
-            location.sync.running.store(true, Ordering::Relaxed);
-        }
-        Some(wanted)
     }
 }
 
-/// Ends the time in which no other sync may begin, also after a panic.
-struct AllAtOnce<'a>(&'a Flusher);
+/// A thread's turn. It ends when this is dropped, also by a panic.
+struct Taken<'a> {
+    flusher: &'a Flusher,
+    turn: Turn,
+    /// Synced in it.
+    wanted: Vec<Wanted>,
+    /// Left for a flush.
+    left: Vec<Wanted>,
+}
 
-impl Drop for AllAtOnce<'_> {
+impl Drop for Taken<'_> {
     fn drop(&mut self) {
-        self.0.asked.lock().all_at_once = false;
-        self.0.wake.notify_all();
+        let mut asked = self.flusher.asked.lock();
+        asked.turns.end(self.turn, self.left.drain(..));
+        if self.flusher.dir.journal_needs_tending() {
+            asked.turns.ask_for_tending();
+        }
+        for wanted in &self.wanted {
+            wanted.1.sync.running.store(false, Ordering::Relaxed);
+            if wanted.1.sync.asked.load(Ordering::Acquire) {
+                asked.turns.ask(wanted.clone());
+            }
+        }
     }
+}
+
+/// The logs of a sync that is about to begin: later appends must ask again.
+fn begin(wanted: &[Wanted]) -> Vec<Arc<Log>> {
+    wanted.iter().for_each(|(_, location)| location.sync.asked.store(false, Ordering::Release));
+    wanted.iter().map(|(_, location)| location.log.clone()).collect()
 }
 
 /// Ends the waits of a partition. Where its log was moved to another directory meanwhile, they go on there.
@@ -305,10 +344,32 @@ mod tests {
         let partition = partition_with(temp.path(), &[("flush.ms", "1")]);
         for end in 1..=3 {
             produce(&partition);
-            while partition.log().flushed_offset() < end {
+            while partition.log().durable_offset() < end {
                 std::thread::yield_now();
             }
         }
+        partition.flusher().stop();
+    }
+
+    /// Appends one record and waits until it is acknowledged; whether the journal alone has it then.
+    fn is_journaled(partition: &Arc<Partition>) -> bool {
+        produce(partition);
+        let end = partition.log().log_end_offset();
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        runtime.block_on(partition.durable(end, partition.leader_epoch())).unwrap();
+        assert_eq!(partition.log().durable_offset(), end);
+        partition.log().flushed_offset() < end
+    }
+
+    #[test]
+    fn small_appends_are_acknowledged_from_a_journal_that_is_made_when_it_is_missed_and_emptied_when_it_is_full() {
+        let temp = tempfile::tempdir().unwrap();
+        let partition = partition_with(temp.path(), &[]);
+        assert!(!temp.path().join("journal-a").exists());
+        assert!((0..10_000).any(|_| is_journaled(&partition)), "no journal was made");
+        let flushed = partition.log().flushed_offset();
+        assert!((0..10_000).any(|_| !is_journaled(&partition) || partition.log().flushed_offset() > flushed));
+        assert!((0..10_000).any(|_| is_journaled(&partition)), "it took nothing more");
         partition.flusher().stop();
     }
 
@@ -355,7 +416,7 @@ mod tests {
             }
             flusher.stop();
             for partition in &partitions {
-                assert_eq!((partition.log().flushed_offset(), partition.log().log_end_offset()), (5, 5));
+                assert_eq!((partition.log().durable_offset(), partition.log().log_end_offset()), (5, 5));
             }
         }
     }

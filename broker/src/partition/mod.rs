@@ -16,6 +16,7 @@ pub mod leader;
 mod location;
 mod role;
 pub mod throttle;
+mod turns;
 mod view;
 mod waiters;
 mod waits;

@@ -137,7 +137,7 @@ impl Partition {
     }
 
     fn on_disk(&self) -> i64 {
-        if self.with_config(|config| config.write_caching) { i64::MAX } else { self.log().flushed_offset() }
+        if self.with_config(|config| config.write_caching) { i64::MAX } else { self.log().durable_offset() }
     }
 
     /// Replicas may have left after the records had come to all of them.
@@ -218,7 +218,7 @@ impl Partition {
         is_client: bool,
     ) -> Result<(), StorageError> {
         let (messages, ms) = self.with_config(|config| (config.flush_messages, config.flush_ms));
-        if messages < i64::MAX && location.log.log_end_offset() - location.log.flushed_offset() >= messages {
+        if messages < i64::MAX && location.log.log_end_offset() - location.log.durable_offset() >= messages {
             if !is_client {
                 self.ask_for_sync();
                 return Ok(());

@@ -93,7 +93,7 @@ pub(super) enum RoundResult {
 
 fn is_synced(partition: &Partition) -> bool {
     let log = partition.log();
-    log.flushed_offset() >= log.log_end_offset() || partition.with_config(|config| config.write_caching)
+    log.durable_offset() >= log.log_end_offset() || partition.with_config(|config| config.write_caching)
 }
 
 /// Not where the directory has failed: nothing of it comes to the disk any more, and that was told.
@@ -111,14 +111,15 @@ pub(super) fn sync(followed: &HashMap<Key, Followed>) {
     let mut by_dir = HashMap::new();
     for own in followed.values().filter(|own| has_to_be_synced(&own.partition)) {
         let log = own.partition.log();
-        let dir = log.flusher().dir().clone();
-        let (_, logs, owners) =
-            by_dir.entry(Arc::as_ptr(&dir)).or_insert_with(|| (dir, Vec::<Arc<Log>>::new(), Vec::<&Followed>::new()));
+        let flusher = log.flusher().clone();
+        let (_, logs, owners) = by_dir
+            .entry(Arc::as_ptr(&flusher))
+            .or_insert_with(|| (flusher, Vec::<Arc<Log>>::new(), Vec::<&Followed>::new()));
         logs.push(Arc::clone(&log));
         owners.push(own);
     }
-    for (dir, logs, owners) in by_dir.into_values() {
-        for (at, result) in dir.flush_many(&logs) {
+    for (flusher, logs, owners) in by_dir.into_values() {
+        for (at, result) in flusher.make_durable(&logs) {
             match result {
                 Ok(_) | Err(StorageError::Moved { .. } | StorageError::Deleted { .. }) => {}
                 Err(error) if is_news(owners[at], &error) => {

@@ -138,6 +138,8 @@ impl FutureLog {
     /// One of the disks failed, or the source was truncated since the copy began. The source goes on as if nothing had happened.
     pub fn take_over(&self, adopt: impl FnOnce(&Arc<Log>)) -> Result<Arc<Log>, StorageError> {
         let source = &self.source;
+        // A start would write the records of a former log of this name into the new one.
+        self.to.leave_journal(&source.key())?;
         let syncs_wait = source.hold_flushes();
         catch_up(&self.log, source)?;
         self.log.flush()?;

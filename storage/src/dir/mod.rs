@@ -8,6 +8,7 @@ mod flush;
 mod foreign;
 mod future;
 mod identity;
+mod journal;
 mod known_times;
 mod shared;
 mod start;
@@ -24,6 +25,7 @@ use crate::checkpoint::{CLEAN_SHUTDOWN, META_PROPERTIES, Meta, decode_clean_shut
 use crate::config::{LogConfig, LogDirOptions};
 use crate::disk::{DirLock, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
+use crate::journal::Journal;
 use crate::log::{Log, Outlook};
 use crate::recovery::is_quarantine_kept;
 
@@ -34,6 +36,7 @@ use flush::{SYNC_TOGETHER_MIN, flush_many, flush_together};
 pub use foreign::UNFINISHED_IMPORT;
 pub use future::FutureLog;
 pub use identity::{cluster_id_of, same_directory};
+pub use journal::Journaled;
 pub(crate) use known_times::KNOWN_TIMES;
 use known_times::read_known_times;
 pub(crate) use shared::Shared;
@@ -78,6 +81,7 @@ impl LogDir {
         let previous_epoch = disk.read_file(&clean_marker)?.map_or(-1, |mark| decode_clean_shutdown(&mark));
         let closed = take_closed_index(&disk, clean)?;
         let known_times = read_known_times(&disk)?;
+        start::replay_journal(&disk, clean)?;
         if clean {
             // Before anything is loaded: a crash from here on must not look like a clean stop (KAFKA-10471).
             disk.remove_file(&clean_marker)?;
@@ -86,6 +90,7 @@ impl LogDir {
         let shared = Arc::new(Shared {
             disk: Arc::new(disk),
             logs: Mutex::new(BTreeMap::new()),
+            journal: Journal::new(options.journal_bytes, options.descriptor_budget / 2),
             checkpointing: Mutex::default(),
             unsketched: Mutex::default(),
             to_compact: Mutex::default(),
@@ -264,6 +269,7 @@ impl LogDir {
             result?;
         }
         let disk = &self.shared.disk;
+        self.shared.journal.close(disk, &|keys| self.shared.flush_named(keys))?;
         if dirty.iter().any(|log| log.needs_flush()) {
             // The records are on the disk, and something that did not fit is left for a later sync. Until then, the recovery
             // point lies below the log end: after a clean stop, a start takes what is between for damage.

@@ -19,6 +19,7 @@ use crate::disk::Disk;
 use crate::disk::What;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
+use crate::journal::{Journal, Key};
 use crate::log::{Directory, Log, LogParts, Writer};
 use crate::producers::Producers;
 use crate::segment::{End, Segment};
@@ -32,6 +33,7 @@ pub(super) type Logs = BTreeMap<(Arc<str>, i32), Arc<Log>>;
 pub(crate) struct Shared {
     pub(super) disk: Arc<Disk>,
     pub(super) logs: Mutex<Logs>,
+    pub(super) journal: Journal,
     /// Held while the checkpoint files are written. Names that they mention and that no log bears any more.
     pub(super) checkpointing: Mutex<HashSet<(Arc<str>, i32)>>,
     /// Logs with sealed segments that may lack the sketch of their keys.
@@ -81,6 +83,8 @@ impl Shared {
             // The recovery point of a deleted log of that name would make the new one look damaged.
             self.checkpoint()?;
         }
+        // A start would write the records of a deleted log of that name into the new one.
+        self.leave_journal(&key)?;
         self.settle_cleaned()?;
         let mut logs = self.logs.lock();
         if logs.contains_key(&key) || self.disk.exists(&path) {
@@ -186,6 +190,8 @@ impl Shared {
 
     pub(super) fn set_aside(&self, log: &Arc<Log>) -> Result<PathBuf, StorageError> {
         log.stop_cleaning();
+        // No start will bring it what the journal holds.
+        self.leave_journal(&log.key())?;
         log.mark_deleted();
         let forgotten = self.forget_cleaned(std::slice::from_ref(log));
         let mut checkpointing = self.checkpointing.lock();
@@ -265,6 +271,10 @@ impl Directory for Shared {
 
     fn set_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
         self.write_cleaned_offset(log, offset)
+    }
+
+    fn leave_journal(&self, log: &Key) -> Result<(), StorageError> {
+        self.journal.leave(&self.disk, &|keys| self.flush_named(keys), log)
     }
 
     fn checkpoint(&self) -> Result<(), StorageError> {

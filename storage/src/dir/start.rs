@@ -1,5 +1,6 @@
 //! What a start reads and decides: whose directory it is, which logs are in it, and the loading of them all.
 
+use std::cell::LazyCell;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ use crate::config::{LogConfig, LogDirOptions};
 use crate::disk::What;
 use crate::disk::{Disk, Stamp, unless_full};
 use crate::error::{OpenError, StorageError};
+use crate::journal::{Place, replay};
 use crate::log::Directory;
 use crate::recovery::{LoadRequest, Loaded, Watch, load, unchecked_bytes};
 
@@ -129,6 +131,18 @@ pub(super) fn checkpointed_logs(disk: &Disk) -> Result<Vec<(Arc<str>, i32)>, Ope
         logs.extend(offsets.into_keys().map(|(topic, partition)| (Arc::<str>::from(topic), partition)));
     }
     Ok(logs)
+}
+
+/// Brings to the segments what a crash has left in the journal alone. Not what is known to be synced there: a program that knows
+/// no journal may have gone on with the log since.
+pub(super) fn replay_journal(disk: &Disk, clean: bool) -> Result<(), OpenError> {
+    // Whatever is wrong with the file is told when the logs are loaded.
+    let read = || decode_offsets(&disk.read_file(&disk.root().join(RECOVERY_POINT)).ok()??).ok();
+    let recovery_points = LazyCell::new(|| read().unwrap_or_default());
+    replay(disk, &|Place { folder, end_offset, .. }| {
+        let Some((topic, partition)) = partition_of(folder).filter(|_| !folder.contains('/')) else { return false };
+        !clean && recovery_points.get(&(topic.to_owned(), partition)).is_none_or(|point| *point < end_offset)
+    })
 }
 
 /// Topic and partition of every log in the directory; logs that were being deleted when the broker stopped go now.

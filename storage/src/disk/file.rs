@@ -112,8 +112,18 @@ impl DataFile {
         disk.change(Operation::Sync, &self.path, || self.system.sync(&self.file, &self.path))
     }
 
-    /// Whether somebody has removed the file while it is open: its content is gone when it is closed.
-    pub(crate) fn is_removed(&self) -> bool {
+    /// Takes the directory offline if somebody has removed the file while it is open: its content is gone when it is closed.
+    pub(crate) fn check_place(&self, disk: &Disk) -> Result<(), StorageError> {
+        if !self.is_removed() {
+            return Ok(());
+        }
+        let gone = io::Error::new(io::ErrorKind::NotFound, "it was removed while it was in use");
+        let error = StorageError::io("find", &self.path, gone);
+        disk.take_offline(&error);
+        Err(error)
+    }
+
+    fn is_removed(&self) -> bool {
         let Ok(opened) = rustix::fs::fstat(&self.file) else { return false };
         // There are file systems that count no names.
         opened.st_nlink == 0

@@ -5,6 +5,7 @@ use crate::checkpoint::{
 };
 use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
+use crate::journal::JOURNAL_FILES;
 use crate::recovery::QUARANTINED;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -65,6 +66,8 @@ pub enum FileKind {
     CleanShutdown,
     /// What a start after a clean stop needs of every partition, which Kafka's directories do not have.
     ClosedIndex,
+    /// Acknowledged records that the segments may lack, there while a broker runs and after a crash.
+    Journal,
     /// The mark of an import that did not end.
     UnfinishedImport,
     /// What starts found damaged, for people.
@@ -98,6 +101,7 @@ impl FileKind {
             "quorum-state" => return FileKind::QuorumState,
             ".lock" => return FileKind::Lock,
             "bootstrap.checkpoint" => return FileKind::MetadataSnapshot { end_offset: 0, epoch: 0 },
+            _ if JOURNAL_FILES.contains(&name) => return FileKind::Journal,
             _ => {}
         }
         let Some((stem, suffix)) = name.rsplit_once('.') else { return FileKind::Unknown };

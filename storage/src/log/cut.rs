@@ -79,7 +79,11 @@ impl Log {
     /// Drops all records at and above `offset`. Readers that have slices of them keep them; the file they are mapped
     /// from is replaced, not cut. That takes room for a copy: on a full disk nothing changes.
     pub fn truncate_to(&self, offset: i64) -> Result<(), StorageError> {
+        if offset >= self.log_end_offset() {
+            return self.check_writable();
+        }
         let _not_cleaning = self.pause_cleaning();
+        let _not_journaled = self.leave_journal()?;
         let _flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
@@ -94,13 +98,14 @@ impl Log {
     /// follower of a leader whose log begins beyond the end of this one, perhaps in the middle of a batch.
     pub fn restart_at(&self, offset: i64, start: i64) -> Result<(), StorageError> {
         let _not_cleaning = self.pause_cleaning();
+        let _not_journaled = self.leave_journal()?;
         let _flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
         self.cut_end(&mut writer, offset, Some(start.max(offset)))
     }
 
-    /// Lets the log end at `offset`; with `start_over`, nothing is kept, and the log starts there.
+    /// Lets the log, which has left the journal, end at `offset`; with `start_over`, nothing is kept, and the log starts there.
     pub(super) fn cut_end(
         &self,
         writer: &mut Writer,
@@ -181,6 +186,7 @@ impl Log {
             self.start.store(start, Ordering::Release);
         }
         self.flushed.fetch_min(offset, Ordering::AcqRel);
+        self.journaled.fetch_min(offset, Ordering::AcqRel);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
         shared
             .lower_checkpoint(self, offset, start_over.is_some())

@@ -2,6 +2,7 @@
 
 use super::Log;
 use crate::error::StorageError;
+use crate::journal::Key;
 
 /// The directory of a log, as the log sees it.
 pub(crate) trait Directory: Send + Sync {
@@ -22,6 +23,8 @@ pub(crate) trait Directory: Send + Sync {
     fn lower_checkpoint(&self, log: &Log, offset: i64, start_moved: bool) -> Result<(), StorageError>;
     /// Makes sure that the recovery point of `log` on the disk is not below `offset`, up to which it has been flushed.
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
+    /// Makes sure that the journal holds nothing of the log of this name. May flush any log of the directory.
+    fn leave_journal(&self, log: &Key) -> Result<(), StorageError>;
     /// Writes the checkpoint files.
     fn checkpoint(&self) -> Result<(), StorageError>;
 }

@@ -3,7 +3,6 @@
 //! Order: data and indexes of sealed segments, snapshots, the active segment, the epoch file, the names in the
 //! directory; only then the recovery point moves.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,6 +26,8 @@ pub(crate) struct FlushJob<'a> {
     log: &'a Log,
     flushing: MutexGuard<'a, ()>,
     end: i64,
+    /// Of the active segment.
+    size: u32,
     active: Arc<Segment>,
     /// `None` if nothing was appended to the active segment since the last flush.
     file: Option<Arc<DataFile>>,
@@ -35,6 +36,20 @@ pub(crate) struct FlushJob<'a> {
     sync_names: bool,
     /// The directory is new: its own name and topic id are not synced yet.
     fresh: bool,
+}
+
+impl Writer {
+    /// Whether something waits for a sync beside bytes of the active segment.
+    pub(super) fn has_more_than_records(&self) -> bool {
+        self.fresh || self.names_dirty || self.epochs_dirty || !self.sealed.is_empty()
+    }
+
+    /// So many bytes of `segment` are on the disk, and all that comes before them.
+    pub(super) fn note_durable(&mut self, segment: &Arc<Segment>, size: u32) {
+        if Arc::ptr_eq(segment, &self.active) {
+            self.durable_size = self.durable_size.max(Some(size));
+        }
+    }
 }
 
 impl Log {
@@ -58,8 +73,7 @@ impl Log {
         if self.flushed_offset() < self.log_end_offset() {
             return true;
         }
-        let writer = self.writer.lock();
-        writer.fresh || writer.names_dirty || writer.epochs_dirty || !writer.sealed.is_empty()
+        self.writer.lock().has_more_than_records()
     }
 
     /// A flush to be carried out together with others; `None` if one is going on right now.
@@ -122,11 +136,16 @@ impl Log {
         let end = writer.end.offset;
         let is_dirty = end > self.flushed_offset() && end > writer.active.base();
         let file = if is_dirty { Some(writer.active.data_file()?) } else { None };
+        if writer.has_more_than_records() {
+            // From here on only the job knows of that.
+            writer.durable_size = None;
+        }
         let epochs = std::mem::take(&mut writer.epochs_dirty).then(|| encode_epochs(&writer.epochs));
         Ok(FlushJob {
             log: self,
             flushing,
             end,
+            size: writer.end.size,
             active: Arc::clone(&writer.active),
             file,
             sealed: std::mem::take(&mut writer.sealed),
@@ -178,11 +197,7 @@ impl<'a> FlushJob<'a> {
 
     /// Takes the directory offline if somebody has removed the file that holds the records: they are gone with the process.
     pub(crate) fn check_place(&self) -> Result<(), StorageError> {
-        let Some(file) = self.file.as_ref().filter(|file| file.is_removed()) else { return Ok(()) };
-        let gone = io::Error::new(io::ErrorKind::NotFound, "it was removed while it was in use");
-        let error = StorageError::io("find", file.path(), gone);
-        self.log.disk.take_offline(&error);
-        Err(error)
+        self.file.as_ref().map_or(Ok(()), |file| file.check_place(&self.log.disk))
     }
 
     /// What has to be written before it is synced: indexes and snapshots of segments that ended.
@@ -234,6 +249,9 @@ impl<'a> FlushJob<'a> {
         }
         let mut writer = log.writer.lock();
         writer.sealed.extend(unwritten);
+        if is_complete {
+            writer.note_durable(&self.active, self.size);
+        }
         if epochs == EpochFile::Behind {
             writer.epochs_dirty = true;
         } else if writer.end.offset == self.end {

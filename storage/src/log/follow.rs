@@ -55,6 +55,7 @@ impl Log {
     /// the lock of the cut: a replica that leads by now keeps what it has appended.
     fn begin_below(&self, epoch: i32, offset: i64, start: i64) -> Result<(), AppendError> {
         let _not_cleaning = self.pause_cleaning();
+        let _not_journaled = self.leave_journal()?;
         let _flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.check_fence(&writer, epoch)?;

@@ -13,6 +13,7 @@ mod damage;
 mod directory;
 mod flush;
 mod follow;
+mod journaled;
 mod keys;
 mod lookup;
 mod moving;
@@ -43,6 +44,7 @@ use crate::segment::{End, Segment};
 pub(crate) use damage::{Damage, Hole};
 pub(crate) use directory::Directory;
 pub(crate) use flush::{EpochFile, FlushJob};
+pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
 pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
@@ -70,9 +72,14 @@ pub struct Log {
     has_unreplicated: AtomicBool,
     /// Everything below is on the disk: data, snapshots, epochs and names. The recovery point.
     flushed: AtomicI64,
+    /// What lies between the recovery point and this offset is on the disk too, in the journal.
+    journaled: AtomicI64,
     writer: Mutex<Writer>,
     /// Held while syncing, never together with waiting for an append.
     flush_lock: Mutex<()>,
+    /// Held while bytes of the log are on their way into the journal, and by whoever wants none to be. Taken before the
+    /// flush lock.
+    journal_lock: Mutex<()>,
     /// [`Log::tend`] has something to do.
     untended: AtomicBool,
     /// Retention has been told that something happened here, and has not looked yet.
@@ -108,6 +115,8 @@ pub(crate) struct Writer {
     pub(crate) active: Arc<Segment>,
     /// The end including what is staged, and not published yet.
     pub(crate) end: End,
+    /// Up to here the active segment is on the disk, in its file or in the journal; `None` until a flush has told.
+    durable_size: Option<u32>,
     /// Blocks are reserved up to here.
     reserved: u64,
     /// Bytes appended since the last index entry.
@@ -139,6 +148,7 @@ impl Writer {
             names_dirty: false,
             active,
             end,
+            durable_size: None,
             reserved: u64::from(end.size),
             since_index,
             first_timestamp: None,
@@ -192,8 +202,10 @@ impl Log {
             first_unstable: AtomicI64::new(writer.producers.first_unstable_offset().unwrap_or(i64::MAX)),
             has_unreplicated: AtomicBool::new(writer.producers.has_unreplicated()),
             flushed: AtomicI64::new(parts.flushed),
+            journaled: AtomicI64::new(-1),
             writer: Mutex::new(writer),
             flush_lock: Mutex::new(()),
+            journal_lock: Mutex::new(()),
             checkpointed: AtomicI64::new(-1),
             deleted: AtomicBool::new(false),
             untended: AtomicBool::new(false),
@@ -286,9 +298,14 @@ impl Log {
         stable.max(self.log_start_offset())
     }
 
-    /// Everything below it is on the disk.
+    /// Everything below it is on the disk, in the log's own files: the recovery point.
     pub fn flushed_offset(&self) -> i64 {
         self.flushed.load(Ordering::Acquire)
+    }
+
+    /// Everything below it outlasts a crash: it is flushed, or in the journal.
+    pub fn durable_offset(&self) -> i64 {
+        self.flushed_offset().max(self.journaled.load(Ordering::Acquire))
     }
 
     /// Bytes of batches in all segments.
@@ -442,7 +459,7 @@ impl Log {
 
     /// The log is being deleted: no append begins after this returns.
     pub(crate) fn mark_deleted(&self) {
-        let _flushes_end = self.flush_lock.lock();
+        let _syncs_end = self.hold_flushes();
         let writer = self.writer.lock();
         self.deleted.store(true, Ordering::Release);
         drop(writer);

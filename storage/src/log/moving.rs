@@ -32,8 +32,8 @@ impl Log {
 
     /// Keeps syncs of this log waiting: the offset that it has promised to be on the disk stays the same. Appends go
     /// on.
-    pub(crate) fn hold_flushes(&self) -> MutexGuard<'_, ()> {
-        self.flush_lock.lock()
+    pub(crate) fn hold_flushes(&self) -> [MutexGuard<'_, ()>; 2] {
+        [self.journal_lock.lock(), self.flush_lock.lock()]
     }
 
     /// The same log, its directory having been renamed to `path`. Nobody but the caller may have used it so far.

@@ -67,9 +67,11 @@ impl Model {
 
     /// The machine stops within one.
     pub(crate) fn power_cut_in_the_middle(&mut self) {
-        let operations = self.rng.random_range(0..14);
+        // The journal is emptied first, which takes as many again.
+        let is_journaled = self.log.durable_offset() > self.log.flushed_offset();
+        let operations = self.rng.random_range(0..if is_journaled { 28 } else { 14 });
         let before = (self.end, self.start);
-        let what = self.rng.random_range(0..if self.config.compact { 8 } else { 6 });
+        let what = self.rng.random_range(0..if self.config.compact { 10 } else { 8 });
         tell!(self, "power cut after {operations} operations of kind {what}");
         match what {
             0 => {
@@ -123,6 +125,16 @@ impl Model {
                 if self.dir().close().is_ok() {
                     (self.durable_end, self.durable_start) = (self.end, self.start);
                 }
+            }
+            6 => {
+                self.append_durably();
+                self.append();
+                self.disk.cut_power_after(operations / 4);
+                self.make_durable();
+            }
+            7 => {
+                self.disk.cut_power_after(operations);
+                let _ = self.dir().empty_journal().and_then(|()| self.dir().tend_journal());
             }
             _ => {
                 self.was_compacting = true;

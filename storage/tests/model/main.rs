@@ -1,5 +1,5 @@
 //! A log against plain vectors: random histories of appends (idempotent, transactional, of several leader epochs),
-//! rolls, flushes, cuts at both ends, retention, compaction, full disks, clean and unclean restarts, and power cuts at
+//! rolls, flushes, syncs by the journal, cuts at both ends, retention, compaction, full disks, clean and unclean restarts, and power cuts at
 //! any moment, which lose what was not synced and tear pages of 512 and 4096 bytes. After the steps the log must hold what
 //! the vectors hold; after a power cut, what was flushed, and of the rest a beginning.
 //!
@@ -42,6 +42,8 @@ use support::*;
 
 /// Where a history starts to be too long for its time.
 const STEPS: usize = 30;
+/// Two files of four frames.
+const JOURNAL_BYTES: u64 = 40 << 10;
 
 struct Model {
     rng: StdRng,
@@ -142,6 +144,7 @@ fn open_on(disk: &Arc<Faulty>, root: &std::path::Path, config: &LogConfig) -> Lo
     let disk = Arc::clone(disk);
     open_with(root, config, |o| {
         o.recovery_threads = 1;
+        o.journal_bytes = JOURNAL_BYTES;
         o.faults = Some(disk);
     })
 }

@@ -31,7 +31,8 @@ impl Model {
     pub(crate) fn step(&mut self) {
         let choice = self.rng.random_range(0..100);
         match choice {
-            0..42 => self.append(),
+            0..30 => self.append(),
+            30..42 => self.append_durably(),
             42..46 if self.config.compact => self.compact(),
             42..46 => self.append(),
             46..52 => self.flush(),
@@ -160,6 +161,27 @@ impl Model {
         }
     }
 
+    /// Single batches, each waited for, as the broker does it: most go by the journal.
+    pub(crate) fn append_durably(&mut self) {
+        for _ in 0..self.rng.random_range(1..6) {
+            let made = self.make_batches(1);
+            self.try_append(&made).remove(0).unwrap();
+            made.into_iter().for_each(|made| self.take_in(made));
+            assert!(self.make_durable());
+            tell!(self, "durable at {}, flushed at {}", self.end, self.log.flushed_offset());
+            assert_eq!(self.log.durable_offset(), self.end);
+            if self.dir().journal_needs_tending() && self.rng.random_bool(0.8) {
+                self.dir().tend_journal().unwrap();
+            }
+        }
+    }
+
+    /// Whether it worked.
+    pub(crate) fn make_durable(&mut self) -> bool {
+        let (_, result) = self.dir().make_durable(std::slice::from_ref(&self.log)).remove(0);
+        result.inspect(|end| assert_eq!(*end, self.end)).inspect(|end| self.durable_end = *end).is_ok()
+    }
+
     /// The newest batch of a producer again: it is known, and nothing is written.
     fn resend(&mut self) {
         let producer = self.rng.random_range(1..3);
@@ -199,7 +221,13 @@ impl Model {
             self.take_in(made);
         }
         assert!(self.dir().is_online());
-        match self.rng.random_range(0..5) {
+        match self.rng.random_range(0..6) {
+            5 => {
+                let (_, result) = self.dir().make_durable(std::slice::from_ref(&self.log)).remove(0);
+                assert_eq!(result.unwrap(), self.end, "with the journal or without");
+                self.durable_end = self.durable_end.max(self.log.durable_offset());
+                self.dir().empty_journal().unwrap();
+            }
             0 => assert_eq!(self.log.flush().unwrap(), self.end, "what is in the log can be synced"),
             1 => drop(self.dir().checkpoint()),
             2 => {
@@ -322,6 +350,7 @@ impl Model {
             self.durable_start = to;
             self.history.batches.clear();
         }
+        assert!(self.log.durable_offset() <= to);
         self.end = to;
         self.durable_end = self.durable_end.min(to);
     }

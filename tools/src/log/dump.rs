@@ -159,6 +159,11 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
             let text = format!("{} bytes: what the next start needs of every partition, if it comes first", entry.len);
             printer.note(&text, json!({"closed_index_bytes": entry.len}))
         }
+        FileKind::Journal => {
+            let text =
+                format!("{} bytes: copies of the latest appends, which a start puts into their segments", entry.len);
+            printer.note(&text, json!({"journal_bytes": entry.len}))
+        }
         FileKind::UnfinishedImport => printer.note("an import did not end; the next one settles it", json!({})),
         FileKind::DamageReport => printer.note("what starts found damaged, for people to read", json!({})),
         FileKind::QuorumState => small::quorum_state(path, printer),

@@ -40,6 +40,7 @@ const DELIBERATE: &[(&str, &str)] = &[
 /// What Kafka does not have.
 const OWN: &[&str] = &[
     "log.check.compressed.records",
+    "log.journal.max.bytes",
     "log.write.caching",
     "metrics.listener",
     "retention.hold.groups",

@@ -1,7 +1,7 @@
 //! Settings of Jackdaw's own, which Kafka does not know.
 
 use super::{MAX_LONG, row};
-use crate::config::definition::Importance::{High, Medium};
+use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, List, Long, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
@@ -70,6 +70,16 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
 ];
 
 pub(super) const BROKER_DEFS: &[Def] = &[
+    row(
+        "log.journal.max.bytes",
+        Long,
+        Some("134217728"),
+        Check::Range(0, MAX_LONG),
+        Low,
+        ReadOnly,
+        "Jackdaw's own. How large the journal of a log directory may grow, in which one sync makes small appends to many \
+         partitions durable. 0: there is none, and each partition is synced by itself.",
+    ),
     row(
         "log.write.caching",
         Boolean,

@@ -89,6 +89,9 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
                     "an import did not end: no broker starts before the next one has settled it",
                 );
             }
+            FileKind::Journal => {
+                report.found(Kind::Note, &entry.path, "may hold records that segments lack; a start puts them there");
+            }
             FileKind::DamageReport => report.found(Kind::Note, &entry.path, "tells what starts found damaged"),
             FileKind::Unknown => report.found(Kind::Note, &entry.path, FOREIGN),
             _ => {}

@@ -1,0 +1,107 @@
+//! Which logs become durable by the journal, and how it is emptied behind them.
+
+use std::sync::Arc;
+
+use super::LogDir;
+use super::flush::flush_many;
+use super::shared::Shared;
+use crate::error::StorageError;
+use crate::journal::{Frame, Key};
+use crate::log::{Log, Tail};
+
+/// More than this of one log is synced where it is: to write it twice takes longer than a sync of its own.
+const TAIL_MAX: u32 = 128 << 10;
+
+/// What [`LogDir::journal`] has come to, by the index of each log.
+#[derive(Debug, Default)]
+pub struct Journaled {
+    /// The offset below which that log is on the disk.
+    pub done: Vec<(usize, Result<i64, StorageError>)>,
+    /// These need a flush: they have much to sync, or more than records, or the journal has no room.
+    pub left: Vec<usize>,
+}
+
+impl LogDir {
+    /// Makes what has been appended to these logs durable with one sync of the journal, as far as that takes it.
+    /// [`Log::durable_offset`] moves; the recovery point does not. Never waits for a flush.
+    pub fn journal(&self, logs: &[Arc<Log>]) -> Journaled {
+        let Shared { journal, disk, .. } = &*self.shared;
+        let Some((room, most)) = journal.room() else {
+            return Journaled { done: Vec::new(), left: (0..logs.len()).collect() };
+        };
+        let mut journaled = Journaled::default();
+        let mut tails: Vec<(usize, Tail<'_>)> = Vec::new();
+        let mut len = 0;
+        for (at, log) in logs.iter().enumerate() {
+            match log.tail() {
+                Some(tail) if tail.len() == 0 => journaled.done.push((at, tail.finish())),
+                Some(tail) if tail.len() <= TAIL_MAX && len + tail.entry_len() <= room && tails.len() < most => {
+                    len += tail.entry_len();
+                    tails.push((at, tail));
+                }
+                _ => journaled.left.push(at),
+            }
+        }
+        let mut frame = Frame::with_capacity(len);
+        let unread = tails.extract_if(.., |(_, tail)| tail.copy_into(&mut frame).is_err());
+        journaled.left.extend(unread.map(|(at, _)| at));
+        if tails.is_empty() {
+            return journaled;
+        }
+        let keys: Vec<Key> = tails.iter().map(|(at, _)| logs[*at].key()).collect();
+        let committed = journal.commit(disk, frame, &keys);
+        for (at, tail) in tails {
+            match &committed {
+                Ok(true) => journaled.done.push((at, tail.finish())),
+                Ok(false) => journaled.left.push(at),
+                Err(error) => journaled.done.push((at, Err(error.clone()))),
+            }
+        }
+        journaled
+    }
+
+    /// [`LogDir::journal`], and [`LogDir::flush_many`] of what that leaves.
+    pub fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
+        let Journaled { mut done, left } = self.journal(logs);
+        let rest: Vec<_> = left.iter().map(|at| Arc::clone(&logs[*at])).collect();
+        done.extend(self.flush_many(&rest).into_iter().map(|(at, result)| (left[at], result)));
+        done
+    }
+
+    /// Whether [`LogDir::tend_journal`] has something to do. Free to ask after every sync; `true` once for each reason.
+    pub fn journal_needs_tending(&self) -> bool {
+        self.shared.journal.needs_tending()
+    }
+
+    /// Makes the journal's files, and empties one that is full by a flush of its logs. Blocks for the disk, and holds up
+    /// neither appends nor the other file. If it is never called, every log is synced by itself.
+    pub fn tend_journal(&self) -> Result<(), StorageError> {
+        self.shared.journal.tend(&self.shared.disk, &|keys| self.shared.flush_named(keys))
+    }
+
+    /// Whether the journal holds something, and has taken nothing since the last call.
+    pub fn is_journal_idle(&self) -> bool {
+        self.shared.journal.is_idle()
+    }
+
+    /// Flushes the logs that the journal holds something of: their recovery points move, and their files may be closed. To be
+    /// called now and then.
+    pub fn empty_journal(&self) -> Result<(), StorageError> {
+        self.shared.journal.empty(&self.shared.disk, &|keys| self.shared.flush_named(keys))
+    }
+}
+
+impl Shared {
+    /// Flushes the logs of these names. Of one that was deleted nothing is owed, and one that was moved has all it promised in
+    /// its new place.
+    pub(super) fn flush_named(&self, keys: &[Key]) -> Result<(), StorageError> {
+        let logs: Vec<_> = {
+            let all = self.logs.lock();
+            keys.iter().filter_map(|key| all.get(key).cloned()).collect()
+        };
+        flush_many(&self.disk, &logs).into_iter().try_for_each(|(_, result)| match result {
+            Ok(_) | Err(StorageError::Deleted { .. } | StorageError::Moved { .. }) => Ok(()),
+            Err(error) => Err(error),
+        })
+    }
+}

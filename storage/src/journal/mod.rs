@@ -1,0 +1,277 @@
+//! The journal of a log directory: one sync makes small appends to many logs durable.
+//!
+//! An append goes to its segment. Who needs it on the disk copies those bytes, with their place, into a frame of the journal,
+//! and syncs that: blocks that were written before, in one file. The segments are synced later, many appends at once, and then
+//! the file is *emptied*. Two files take turns, so that frames go on meanwhile. After a crash, a start writes the bytes
+//! to their places (`replay`): then the segments are as if each had been synced.
+//!
+//! That is right only as long as the file of that name is the one that they were copied from. So a log *leaves* the journal
+//! before it is cut or compacted, and before another log takes its name: the files that speak of it are emptied.
+//!
+//! The files are made when they are first missed, grow when they fill up, and go with a clean stop. Where there is no room in
+//! them, logs are synced by themselves.
+
+mod file;
+mod frame;
+mod replay;
+
+use std::collections::HashSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::{Mutex, MutexGuard};
+use uuid::Uuid;
+
+use crate::disk::{Disk, unless_full};
+use crate::error::StorageError;
+
+use file::JournalFile;
+use frame::{BLOCK, FRAME_HEAD, encode_head};
+pub(crate) use frame::{Frame, Place};
+pub(crate) use replay::replay;
+
+/// The names of the files.
+pub(crate) const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
+
+/// The size of a new file: most brokers need no more.
+const FIRST_LEN: u64 = 1 << 20;
+/// Files that fill up grow by this factor.
+const GROWTH: u64 = 8;
+/// A file takes no more than this share of the space that is free.
+const SPACE_SHARE: u64 = 64;
+/// The largest frame.
+const FRAME_MAX: u64 = 4 << 20;
+
+/// Topic and partition.
+pub(crate) type Key = (Arc<str>, i32);
+/// Syncs these logs by their own files, those that are still there.
+pub(crate) type SyncLogs<'a> = &'a dyn Fn(&[Key]) -> Result<(), StorageError>;
+
+/// One of the two files, and what is in it.
+#[derive(Default)]
+struct Half {
+    /// `None` until it is made, and where the disk had no room for it.
+    file: Option<Arc<JournalFile>>,
+    len: u64,
+    salt: u64,
+    /// Where the next frame begins.
+    position: u64,
+    /// Of which it may hold something.
+    logs: HashSet<Key>,
+    /// It takes no frames before it is emptied.
+    is_closed: bool,
+}
+
+impl Half {
+    fn is_open(&self) -> bool {
+        self.file.is_some() && !self.is_closed
+    }
+
+    /// Whether a start might find a file.
+    fn has_traces(&self) -> bool {
+        self.file.is_some() || !self.logs.is_empty()
+    }
+}
+
+struct State {
+    halves: [Half; 2],
+    /// Which of them takes frames.
+    current: usize,
+    /// What a file grows to when it is emptied.
+    wanted_len: u64,
+    /// A frame came since [`Journal::is_idle`] was asked.
+    is_used: bool,
+}
+
+pub(crate) struct Journal {
+    /// Of each file; less than two blocks where there is to be no journal.
+    max_len: u64,
+    /// In each file: a log keeps a descriptor until it is synced.
+    max_logs: usize,
+    /// Held while a frame is written, not while it is synced.
+    state: Mutex<State>,
+    /// Held while files are made, emptied or removed.
+    tending: Mutex<()>,
+    untended: AtomicBool,
+}
+
+impl Journal {
+    /// One without files yet, whose files take at most `max_bytes` together, and speak of at most `max_logs`.
+    pub(crate) fn new(max_bytes: u64, max_logs: usize) -> Journal {
+        let max_len = whole_blocks(max_bytes / 2);
+        let state =
+            State { halves: Default::default(), current: 0, wanted_len: FIRST_LEN.min(max_len), is_used: false };
+        Journal {
+            max_len,
+            max_logs: (max_logs / 2).max(1),
+            state: Mutex::new(state),
+            tending: Mutex::new(()),
+            untended: AtomicBool::new(false),
+        }
+    }
+
+    /// How many bytes of entries, and of how many logs, a frame may have; `None` if none would be taken now.
+    pub(crate) fn room(&self) -> Option<(usize, usize)> {
+        let state = self.state.lock();
+        if self.max_len > BLOCK as u64 && !state.halves.iter().all(Half::is_open) {
+            self.untended.store(true, Ordering::Release);
+        }
+        let len = state.halves.iter().filter(|half| half.is_open()).map(|half| half.len).min()?;
+        Some(((len - BLOCK as u64).min(FRAME_MAX) as usize - FRAME_HEAD, self.max_logs))
+    }
+
+    /// Brings a frame with entries of these logs to the disk; `false` if there is no room for it.
+    pub(crate) fn commit(&self, disk: &Disk, frame: Frame, logs: &[Key]) -> Result<bool, StorageError> {
+        let mut frame = frame.finish();
+        let mut state = self.state.lock();
+        let Some(half) = self.half_for(&mut state, frame.len() as u64, logs) else { return Ok(false) };
+        let Some(file) = half.file.clone() else { return Ok(false) };
+        // Before the write: one that fails may leave the whole frame.
+        half.logs.extend(logs.iter().cloned());
+        let written = file.write(disk, frame.salted(half.salt), half.position);
+        half.position += frame.len() as u64;
+        // A start would stop reading where it failed.
+        half.is_closed = written.is_err();
+        drop(state);
+        match written {
+            Ok(write) => file.sync(disk, write).map(|()| true),
+            // Some file systems need new blocks for each write.
+            Err(error) if error.is_full_disk() => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The half that takes such a frame. One that does not is closed, and the other one has its turn.
+    fn half_for<'a>(&self, state: &'a mut State, len: u64, logs: &[Key]) -> Option<&'a mut Half> {
+        state.is_used = true;
+        for at in [state.current, 1 - state.current] {
+            let half = &mut state.halves[at];
+            if !half.is_open() {
+                continue;
+            }
+            let is_full = half.position + len > half.len;
+            let new_logs = || logs.iter().filter(|key| !half.logs.contains(*key)).count();
+            let is_crowded =
+                half.logs.len() + logs.len() > self.max_logs && half.logs.len() + new_logs() > self.max_logs;
+            if !is_full && !is_crowded {
+                state.current = at;
+                return Some(&mut state.halves[at]);
+            }
+            half.is_closed = true;
+            self.untended.store(true, Ordering::Release);
+            if is_full {
+                state.wanted_len = state.wanted_len.max(half.len * GROWTH).min(self.max_len);
+            }
+        }
+        None
+    }
+
+    /// Whether [`Journal::tend`] has something to do; `true` once for each reason.
+    pub(crate) fn needs_tending(&self) -> bool {
+        self.untended.load(Ordering::Relaxed) && self.untended.swap(false, Ordering::AcqRel)
+    }
+
+    /// Whether it holds something, and nothing has come since the last call.
+    pub(crate) fn is_idle(&self) -> bool {
+        let mut state = self.state.lock();
+        !std::mem::take(&mut state.is_used) && state.halves.iter().any(|half| !half.logs.is_empty())
+    }
+
+    /// Makes the files that are missing, and empties those that take no more frames.
+    pub(crate) fn tend(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
+        self.empty_where(disk, sync_logs, |half| !half.is_open())
+    }
+
+    /// Empties the files that hold anything.
+    pub(crate) fn empty(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
+        self.empty_where(disk, sync_logs, |half| !half.logs.is_empty())
+    }
+
+    /// Empties the files that speak of this log. Costs nothing if none does.
+    pub(crate) fn leave(&self, disk: &Disk, sync_logs: SyncLogs<'_>, log: &Key) -> Result<(), StorageError> {
+        self.empty_where(disk, sync_logs, |half| half.logs.contains(log))
+    }
+
+    /// Syncs what they hold, and removes the files. None is made while the directory is being closed.
+    pub(crate) fn close(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
+        // A file that is being made is there afterwards.
+        drop(self.tending.lock());
+        self.empty_where(disk, sync_logs, Half::has_traces)
+    }
+
+    fn empty_where(
+        &self,
+        disk: &Disk,
+        sync_logs: SyncLogs<'_>,
+        is_meant: impl Fn(&Half) -> bool,
+    ) -> Result<(), StorageError> {
+        if !self.state.lock().halves.iter().any(&is_meant) {
+            return Ok(());
+        }
+        let _tending = self.tending.lock();
+        // The current one last: the other one is ready for its frames by then.
+        let current = self.state.lock().current;
+        [1 - current, current].into_iter().try_for_each(|at| {
+            let state = self.state.lock();
+            if is_meant(&state.halves[at]) { self.renew(disk, sync_logs, state, at) } else { Ok(()) }
+        })
+    }
+
+    /// Syncs the logs of one half, and lets it begin again. After an error it stays closed, with all it holds.
+    fn renew(
+        &self,
+        disk: &Disk,
+        sync_logs: SyncLogs<'_>,
+        mut state: MutexGuard<'_, State>,
+        at: usize,
+    ) -> Result<(), StorageError> {
+        let wanted_len = state.wanted_len;
+        let half = &mut state.halves[at];
+        half.is_closed = true;
+        let (len, logs) = (half.len, Vec::from_iter(half.logs.iter().cloned()));
+        drop(state);
+        sync_logs(&logs)?;
+        let (_, usable) = disk.total_and_usable()?;
+        let new_len = wanted_len.min(whole_blocks(usable / SPACE_SHARE)).max(len);
+        let is_wanted = new_len > BLOCK as u64 && !disk.is_full() && disk.check_open().is_ok();
+        if is_wanted && unless_full(self.begin(disk, at, len, new_len))? { Ok(()) } else { self.remove(disk, at) }
+    }
+
+    /// Gives a file of `len` bytes, none if it is new, another salt and its new length, on the disk.
+    fn begin(&self, disk: &Disk, at: usize, len: u64, new_len: u64) -> Result<(), StorageError> {
+        let there = self.state.lock().halves[at].file.clone();
+        let file = there.map_or_else(|| JournalFile::create(disk, &path(disk, at)).map(Arc::new), Ok)?;
+        self.state.lock().halves[at].file = Some(Arc::clone(&file));
+        let salt = Uuid::new_v4().as_u64_pair().1;
+        file.sync(disk, file.write(disk, &encode_head(salt), 0)?)?;
+        file.grow(disk, len.max(BLOCK as u64), new_len)?;
+        if len == 0 {
+            disk.sync_dir(disk.root())?;
+        }
+        self.state.lock().halves[at] =
+            Half { file: Some(file), len: new_len, salt, position: BLOCK as u64, ..Half::default() };
+        Ok(())
+    }
+
+    /// Its logs count as being in it until the removal is on the disk.
+    fn remove(&self, disk: &Disk, at: usize) -> Result<(), StorageError> {
+        if self.state.lock().halves[at].has_traces() {
+            disk.remove_file(&path(disk, at))?;
+            let mut state = self.state.lock();
+            (state.halves[at].file, state.halves[at].len) = (None, 0);
+            drop(state);
+            disk.sync_dir(disk.root())?;
+        }
+        self.state.lock().halves[at] = Half::default();
+        Ok(())
+    }
+}
+
+fn path(disk: &Disk, at: usize) -> PathBuf {
+    disk.root().join(JOURNAL_FILES[at])
+}
+
+fn whole_blocks(bytes: u64) -> u64 {
+    bytes - bytes % BLOCK as u64
+}

@@ -1,0 +1,87 @@
+//! A log's part in the journal of its directory: which of its bytes a frame may stand for, and when none may.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use parking_lot::MutexGuard;
+
+use super::Log;
+use crate::disk::DataFile;
+use crate::error::StorageError;
+use crate::journal::{Frame, Key, Place};
+use crate::segment::{End, Segment};
+
+/// The bytes of the active segment that are not on the disk, where nothing else of the log waits for a sync.
+pub(crate) struct Tail<'a> {
+    log: &'a Log,
+    _journaling: MutexGuard<'a, ()>,
+    folder: &'a str,
+    active: Arc<Segment>,
+    file: Arc<DataFile>,
+    from: u32,
+    end: End,
+}
+
+impl Log {
+    pub(crate) fn key(&self) -> Key {
+        (Arc::clone(&self.topic), self.partition)
+    }
+
+    /// `None` where only a flush will do, or can tell what is wrong. Never waits for one.
+    pub(crate) fn tail(&self) -> Option<Tail<'_>> {
+        let _journaling = self.journal_lock.try_lock()?;
+        let writer = self.writer.lock();
+        self.check_syncable().ok()?;
+        let from = writer.durable_size.filter(|_| !writer.has_more_than_records())?;
+        let folder = self.path.file_name()?.to_str()?;
+        let (active, end) = (Arc::clone(&writer.active), writer.end);
+        Some(Tail { log: self, _journaling, folder, file: active.data_file().ok()?, active, from, end })
+    }
+
+    /// To be called before files of the log are replaced by others of their names, with neither flush nor append lock. Until the
+    /// answer is dropped, the journal holds nothing of this log.
+    pub(super) fn leave_journal(&self) -> Result<MutexGuard<'_, ()>, StorageError> {
+        let journaling = self.journal_lock.lock();
+        if let Some(shared) = self.shared.upgrade() {
+            shared.leave_journal(&self.key())?;
+        }
+        Ok(journaling)
+    }
+}
+
+impl Tail<'_> {
+    /// Bytes of batches.
+    pub(crate) fn len(&self) -> u32 {
+        self.end.size - self.from
+    }
+
+    /// What it takes in a frame.
+    pub(crate) fn entry_len(&self) -> usize {
+        self.place().entry_len(self.len() as usize)
+    }
+
+    fn place(&self) -> Place<'_> {
+        Place { folder: self.folder, base: self.active.base(), position: self.from, end_offset: self.end.offset }
+    }
+
+    pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {
+        frame.push(self.place(), self.len(), |bytes| {
+            if self.file.read_at(bytes, u64::from(self.from))? < bytes.len() {
+                return Err(StorageError::io("read", self.file.path(), std::io::ErrorKind::UnexpectedEof.into()));
+            }
+            Ok(())
+        })
+    }
+
+    /// Its frame is on the disk; answers the offset below which the log is.
+    pub(crate) fn finish(self) -> Result<i64, StorageError> {
+        self.file.check_place(&self.log.disk)?;
+        let mut writer = self.log.writer.lock();
+        // A flush may have begun meanwhile that has more to sync than records.
+        if writer.durable_size.is_some() {
+            writer.note_durable(&self.active, self.end.size);
+        }
+        self.log.journaled.fetch_max(self.end.offset, Ordering::SeqCst);
+        Ok(self.end.offset)
+    }
+}

@@ -1,0 +1,354 @@
+//! The journal: what it has taken outlasts a power cut, and no start writes it into a file that it was not copied from.
+#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
+#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
+
+mod support;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
+
+use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
+use jackdaw_storage::{
+    CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, LogDirOptions, OpenError, Operation, Pace,
+};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use support::faulty::Faulty;
+use support::*;
+use uuid::Uuid;
+
+/// A directory with a journal, on a disk whose power can be cut.
+struct Machine {
+    temp: tempfile::TempDir,
+    disk: Arc<Faulty>,
+    dir: LogDir,
+    config: LogConfig,
+}
+
+impl Machine {
+    fn new(config: LogConfig) -> Machine {
+        Machine::with(config, |_| {})
+    }
+
+    fn with(config: LogConfig, change: impl FnOnce(&mut LogDirOptions)) -> Machine {
+        let temp = fast_temp();
+        let disk = Arc::new(Faulty::new(temp.path()));
+        let dir = open_with(temp.path(), &config, |options| {
+            options.faults = Some(disk.clone());
+            options.journal_bytes = 64 << 10;
+            change(options);
+        });
+        dir.tend_journal().unwrap();
+        Machine { temp, disk, dir, config }
+    }
+
+    fn log(&self, partition: i32) -> Arc<Log> {
+        flushed_log(&self.dir, partition, &self.config)
+    }
+
+    /// Looks at the directories that power cuts at this moment may leave.
+    fn after_cuts(&self, look: impl Fn(&Path)) {
+        for seed in 0..12 {
+            let left = fast_temp();
+            self.disk.materialize(left.path(), &mut StdRng::seed_from_u64(seed));
+            look(left.path());
+        }
+    }
+
+    fn every_cut_leaves(&self, expected: &[&str]) {
+        self.after_cuts(|left| assert_eq!(values(&only_log(&open(left, &self.config))), expected));
+    }
+}
+
+/// A new log whose record "first" is flushed.
+fn flushed_log(dir: &LogDir, partition: i32, config: &LogConfig) -> Arc<Log> {
+    let log = dir.create(TOPIC, Uuid::from_u128(7), partition, config.clone()).unwrap();
+    append(&log, &keyed("first")).unwrap();
+    log.flush().unwrap();
+    log
+}
+
+fn keyed(value: &str) -> Batch {
+    let mut builder = BatchBuilder::new(Codec::None);
+    builder.push(NOW, Some(b"key"), Some(value.as_bytes()), &[]);
+    Batch::check(builder.build()).unwrap()
+}
+
+/// Appends a record; whether the journal has taken it.
+fn journal(dir: &LogDir, log: &Arc<Log>, value: &str) -> bool {
+    append(log, &keyed(value)).unwrap();
+    let journaled = dir.journal(std::slice::from_ref(log));
+    journaled.done.iter().for_each(|(_, result)| assert_eq!(*result.as_ref().unwrap(), log.log_end_offset()));
+    journaled.left.is_empty()
+}
+
+fn journal_files(dir: &Path) -> Vec<PathBuf> {
+    ["journal-a", "journal-b"].iter().map(|name| dir.join(name)).filter(|path| path.exists()).collect()
+}
+
+#[test]
+fn appends_to_a_hundred_logs_take_one_sync_and_outlast_a_power_cut() {
+    let machine = Machine::new(LogConfig::default());
+    let logs: Vec<_> = (0..100).map(|partition| machine.log(partition)).collect();
+    logs.iter().for_each(|log| drop(append(log, &keyed(&log.partition().to_string())).unwrap()));
+    machine.disk.cut_power_after(2); // a write and a sync
+    assert!(machine.dir.make_durable(&logs).into_iter().all(|(_, result)| result.unwrap() == 2));
+    assert!(logs.iter().all(|log| (log.flushed_offset(), log.durable_offset()) == (1, 2)));
+    machine.after_cuts(|left| {
+        let found = open(left, &machine.config).logs();
+        assert_eq!(found.len(), 100);
+        found.iter().for_each(|log| assert_eq!(values(log), ["first".to_owned(), log.partition().to_string()]));
+        assert_eq!(journal_files(left), [] as [PathBuf; 0]);
+    });
+}
+
+#[test]
+fn a_log_is_left_for_a_flush_where_it_has_much_to_sync_or_more_than_records() {
+    let machine =
+        Machine::with(LogConfig { segment_bytes: 300_000, ..LogConfig::default() }, |o| o.journal_bytes = 4 << 20);
+    let log = machine.log(0);
+    let is_left_until_flushed = |value: &str| {
+        assert!(!journal(&machine.dir, &log, value));
+        assert!(log.durable_offset() < log.log_end_offset());
+        log.flush().unwrap();
+        assert!(journal(&machine.dir, &log, "small"));
+    };
+    is_left_until_flushed(&"large".repeat(50_000));
+    is_left_until_flushed(&"next segment".repeat(5_000));
+    log.begin_epoch(1);
+    assert_eq!(machine.dir.journal(std::slice::from_ref(&log)).left, [0]);
+}
+
+#[test]
+fn a_full_file_gives_way_to_the_other_one_and_is_used_again_when_its_logs_are_flushed() {
+    let machine = Machine::new(LogConfig::default());
+    let log = machine.log(0);
+    let mut expected = vec!["first".to_owned()];
+    for lap in 0..3 {
+        // Two files of seven frames; the second time, they are not written to their ends.
+        for frame in 0..if lap == 1 { 9 } else { 14 } {
+            expected.push(format!("{lap} {frame}"));
+            assert!(journal(&machine.dir, &log, &expected[expected.len() - 1]), "{lap} {frame}");
+        }
+        machine.every_cut_leaves(&expected.iter().map(String::as_str).collect::<Vec<_>>());
+        assert!(machine.dir.journal_needs_tending());
+        machine.dir.empty_journal().unwrap();
+        assert_eq!(log.flushed_offset(), log.log_end_offset());
+    }
+    assert_eq!((0..20).filter(|_| journal(&machine.dir, &log, "nobody tends it")).count(), 14);
+}
+
+#[test]
+fn files_begin_small_and_grow_when_they_fill_up() {
+    let temp = fast_temp();
+    let dir = open_with(temp.path(), &LogConfig::default(), |options| options.journal_bytes = 3 << 20);
+    let log = flushed_log(&dir, 0, &LogConfig::default());
+    let sizes = || journal_files(temp.path()).iter().map(|path| path.metadata().unwrap().len()).collect::<Vec<_>>();
+    assert!(!journal(&dir, &log, "before there is one") && dir.journal_needs_tending());
+    dir.tend_journal().unwrap();
+    assert_eq!(sizes(), [1 << 20; 2]);
+    while journal(&dir, &log, &"x".repeat(50_000)) {}
+    dir.tend_journal().unwrap();
+    assert_eq!(sizes(), [3 << 19; 2]);
+}
+
+#[test]
+fn it_keeps_no_more_than_half_of_the_descriptors_open() {
+    let machine = Machine::with(LogConfig::default(), |options| options.descriptor_budget = 8);
+    let logs: Vec<_> = (0..9).map(|partition| machine.log(partition)).collect();
+    assert_eq!(logs.iter().filter(|log| journal(&machine.dir, log, "one")).count(), 4);
+    machine.dir.tend_journal().unwrap();
+    assert!(journal(&machine.dir, &logs[8], "two"));
+}
+
+#[test]
+fn records_that_were_cut_off_do_not_come_back_over_those_in_their_place() {
+    for cut in [|log: &Log| log.truncate_to(1), |log: &Log| log.restart_at(0, 0)] {
+        let machine = Machine::new(LogConfig::default());
+        let log = machine.log(0);
+        assert!(journal(&machine.dir, &log, "of the last leader"));
+        cut(&log).unwrap();
+        assert!(log.durable_offset() <= log.log_end_offset());
+        append(&log, &keyed("new")).unwrap();
+        log.flush().unwrap();
+        machine.every_cut_leaves(&values(&log).iter().map(String::as_str).collect::<Vec<_>>());
+    }
+}
+
+#[test]
+fn records_of_a_deleted_log_do_not_reach_the_next_one_of_its_name() {
+    let machine = Machine::new(LogConfig::default());
+    let old = machine.log(0);
+    assert!(journal(&machine.dir, &old, "deleted"));
+    machine.dir.delete(&old).unwrap();
+    machine.after_cuts(|left| assert!(open(left, &machine.config).logs().is_empty()));
+    machine.log(0);
+    machine.every_cut_leaves(&["first"]);
+}
+
+#[test]
+fn records_of_a_log_that_has_moved_away_do_not_reach_it_when_it_comes_back_with_others() {
+    let (here, there) = (Machine::new(LogConfig::default()), Machine::new(LogConfig::default()));
+    let log = here.log(0);
+    assert!(journal(&here.dir, &log, "moves along"));
+    let away = there.dir.begin_move(&log).unwrap().take_over(|_| {}).unwrap();
+    here.dir.delete(&log).unwrap();
+    there.every_cut_leaves(&["first", "moves along"]);
+    away.truncate_to(1).unwrap();
+    here.dir.begin_move(&away).unwrap().take_over(|_| {}).unwrap().flush().unwrap();
+    here.every_cut_leaves(&["first"]);
+}
+
+#[test]
+fn a_log_that_is_set_aside_has_all_of_its_records_in_its_own_files() {
+    let machine = Machine::new(LogConfig::default());
+    let log = machine.log(0);
+    assert!(journal(&machine.dir, &log, "stray"));
+    let aside = machine.dir.set_aside(&log).unwrap();
+    let segment = |dir: &Path| bytes_of(&data_files(&dir.join(aside.file_name().unwrap()))[0]);
+    machine.after_cuts(|left| assert_eq!(segment(left), segment(machine.temp.path())));
+}
+
+#[test]
+fn a_compacted_segment_gets_nothing_of_the_one_before_it_even_where_the_recovery_points_are_lost() {
+    struct Free;
+    impl CompactionHooks for Free {
+        fn throttle(&mut self, _: u64) -> Pace {
+            Pace::Go
+        }
+    }
+    let machine = Machine::new(LogConfig { compact: true, min_cleanable_dirty_ratio: 0.0, ..tiny() });
+    let log = machine.log(0);
+    assert!(journal(&machine.dir, &log, "second") && journal(&machine.dir, &log, "third"));
+    let large = "x".repeat(900);
+    append(&log, &keyed(&large)).unwrap();
+    log.set_high_watermark(4);
+    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Free, NOW).unwrap();
+    machine.after_cuts(|left| {
+        std::fs::remove_file(left.join("recovery-point-offset-checkpoint")).unwrap();
+        let found = only_log(&open(left, &machine.config));
+        assert!(found.quarantine().is_none());
+        assert_eq!(values(&found), ["third", &large]);
+    });
+}
+
+#[test]
+fn a_clean_stop_leaves_no_journal_and_a_start_takes_none_that_others_have_gone_on_without() {
+    for stops_cleanly in [true, false] {
+        let machine = Machine::new(LogConfig::default());
+        let (root, log) = (machine.temp.path(), machine.log(0));
+        assert!(journal(&machine.dir, &log, "unknown to them"));
+        let stale: Vec<_> = journal_files(root).into_iter().map(|path| (bytes_of(&path), path)).collect();
+        log.truncate_to(1).unwrap();
+        append(&log, &keyed("theirs")).unwrap();
+        if stops_cleanly {
+            machine.dir.close().unwrap();
+            assert_eq!(journal_files(root), [] as [PathBuf; 0]);
+        } else {
+            log.flush().unwrap();
+            machine.dir.checkpoint().unwrap();
+        }
+        drop(machine.dir);
+        stale.iter().for_each(|(bytes, path)| std::fs::write(path, bytes).unwrap());
+        assert_eq!(values(&only_log(&open(root, &machine.config))), ["first", "theirs"]);
+    }
+}
+
+#[test]
+fn a_journal_of_a_later_release_is_refused_and_kept() {
+    let machine = Machine::new(LogConfig::default());
+    drop(machine.dir);
+    let path = machine.temp.path().join("journal-b");
+    let mut bytes = bytes_of(&path).to_vec();
+    bytes[7] = 3;
+    std::fs::write(&path, &bytes).unwrap();
+    let error =
+        LogDir::open(machine.temp.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {}).err().unwrap();
+    assert!(matches!(error, OpenError::OtherFormat { found: 3, known: 2, .. }), "{error}");
+    assert_eq!(bytes_of(&path), bytes);
+}
+
+#[test]
+fn on_a_disk_that_needs_room_for_each_write_logs_are_flushed_and_the_journal_comes_back_with_the_room() {
+    let machine = Machine::new(LogConfig::default());
+    let log = machine.log(0);
+    assert!(journal(&machine.dir, &log, "second"));
+    append(&log, &keyed("third")).unwrap();
+    machine.disk.set_room(Some(200));
+    assert_eq!(machine.dir.make_durable(std::slice::from_ref(&log)).remove(0).1.unwrap(), 3);
+    machine.dir.empty_journal().unwrap();
+    machine.every_cut_leaves(&["first", "second", "third"]);
+    machine.disk.set_room(None);
+    assert!(machine.dir.probe_space());
+    assert!(journal(&machine.dir, &log, "fourth") && machine.dir.journal_needs_tending());
+    machine.dir.tend_journal().unwrap();
+    assert_eq!(journal_files(machine.temp.path()).len(), 2);
+    machine.every_cut_leaves(&["first", "second", "third", "fourth"]);
+}
+
+#[test]
+fn a_killed_broker_starts_on_such_a_disk_while_it_is_full() {
+    let machine = Machine::new(LogConfig::default());
+    assert!(journal(&machine.dir, &machine.log(0), "second"));
+    drop(machine.dir);
+    machine.disk.set_room(Some(0));
+    let dir = open_with(machine.temp.path(), &machine.config, |options| options.faults = Some(machine.disk.clone()));
+    assert_eq!(values(&only_log(&dir)), ["first", "second"]);
+}
+
+#[test]
+fn nothing_is_durable_whose_sync_has_failed_or_whose_file_somebody_has_removed() {
+    for removed in [None, Some("journal-a"), Some("orders-0/00000000000000000000.log")] {
+        let temp = fast_temp();
+        let fails = Arc::new(AtomicBool::new(false));
+        let is_broken = fails.clone();
+        let disk = move |operation: Operation, _: &Path| match operation {
+            Operation::Sync if is_broken.load(Ordering::SeqCst) => Err(io::Error::other("broken")),
+            _ => Ok(()),
+        };
+        let dir = open_with(temp.path(), &LogConfig::default(), |options| options.faults = Some(Arc::new(disk)));
+        dir.tend_journal().unwrap();
+        let log = flushed_log(&dir, 0, &LogConfig::default());
+        append(&log, &keyed("second")).unwrap();
+        match removed {
+            Some(name) => std::fs::remove_file(temp.path().join(name)).unwrap(),
+            None => fails.store(true, Ordering::SeqCst),
+        }
+        assert!(dir.journal(std::slice::from_ref(&log)).done.remove(0).1.is_err(), "{removed:?}");
+        assert_eq!((log.durable_offset(), dir.is_online()), (1, false));
+    }
+}
+
+#[test]
+fn it_goes_on_beside_a_flush_of_records_and_not_beside_one_that_has_more_to_sync() {
+    for rolls in [false, true] {
+        let temp = fast_temp();
+        let ((arrived, has_arrived), (go_on, may_go_on)) = (mpsc::channel(), mpsc::channel::<()>());
+        let gate = Arc::new(Mutex::new(None));
+        let closed = gate.clone();
+        let disk = move |operation: Operation, path: &Path| {
+            let is_segment = operation == Operation::Sync && path.extension().is_some_and(|end| end == "log");
+            let gate: Option<mpsc::Receiver<()>> = closed.lock().unwrap().take_if(|_| is_segment);
+            if let Some(gate) = gate {
+                arrived.send(()).unwrap();
+                let _ = gate.recv();
+            }
+            Ok(())
+        };
+        let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(Arc::new(disk)));
+        dir.tend_journal().unwrap();
+        let log = flushed_log(&dir, 0, &tiny());
+        append(&log, &keyed(&"x".repeat(if rolls { 850 } else { 1 }))).unwrap();
+        *gate.lock().unwrap() = Some(may_go_on);
+        let was_taken = std::thread::scope(|scope| {
+            let _go_on = go_on;
+            scope.spawn(|| log.flush().unwrap());
+            has_arrived.recv().unwrap();
+            journal(&dir, &log, "")
+        });
+        assert_eq!((was_taken, log.segment_count()), (!rolls, 1 + usize::from(rolls)));
+    }
+}
