@@ -92,7 +92,9 @@ fn journal_files(dir: &Path) -> Vec<PathBuf> {
 fn appends_to_a_hundred_logs_take_one_sync_and_outlast_a_power_cut() {
     let machine = Machine::new(LogConfig::default());
     let logs: Vec<_> = (0..100).map(|partition| machine.log(partition)).collect();
-    logs.iter().for_each(|log| drop(append(log, &keyed(&log.partition().to_string())).unwrap()));
+    for log in &logs {
+        append(log, &keyed(&log.partition().to_string())).unwrap();
+    }
     machine.disk.cut_power_after(2); // a write and a sync
     assert!(machine.dir.make_durable(&logs).into_iter().all(|(_, result)| result.unwrap() == 2));
     assert!(logs.iter().all(|log| (log.flushed_offset(), log.durable_offset()) == (1, 2)));
