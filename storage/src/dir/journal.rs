@@ -1,5 +1,6 @@
 //! Which logs become durable by the journal, and how it is emptied behind them.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use super::LogDir;
@@ -26,16 +27,15 @@ impl LogDir {
     /// [`Log::durable_offset`] moves; the recovery point does not. Never waits for a flush.
     pub fn journal(&self, logs: &[Arc<Log>]) -> Journaled {
         let Shared { journal, disk, .. } = &*self.shared;
-        let Some((room, most)) = journal.room() else {
-            return Journaled { done: Vec::new(), left: (0..logs.len()).collect() };
-        };
         let mut journaled = Journaled::default();
         let mut tails: Vec<(usize, Tail<'_>)> = Vec::new();
+        // Asked only where it is needed: that has the files made.
+        let room = LazyCell::new(|| journal.room());
         let mut len = 0;
         for (at, log) in logs.iter().enumerate() {
-            match log.tail() {
+            match log.tail().filter(|tail| tail.len() <= TAIL_MAX) {
                 Some(tail) if tail.len() == 0 => journaled.done.push((at, tail.finish())),
-                Some(tail) if tail.len() <= TAIL_MAX && len + tail.entry_len() <= room && tails.len() < most => {
+                Some(tail) if len + tail.entry_len() <= room.bytes && tails.len() < room.logs => {
                     len += tail.entry_len();
                     tails.push((at, tail));
                 }

@@ -117,6 +117,8 @@ impl DataFile {
         if !self.is_removed() {
             return Ok(());
         }
+        // If all of the directory is gone, that is what its owner has to hear.
+        disk.check_place();
         let gone = io::Error::new(io::ErrorKind::NotFound, "it was removed while it was in use");
         let error = StorageError::io("find", &self.path, gone);
         disk.take_offline(&error);

@@ -48,6 +48,13 @@ pub(crate) type Key = (Arc<str>, i32);
 /// Syncs these logs by their own files, those that are still there.
 pub(crate) type SyncLogs<'a> = &'a dyn Fn(&[Key]) -> Result<(), StorageError>;
 
+/// The most that one frame may have.
+pub(crate) struct Room {
+    /// Of entries.
+    pub(crate) bytes: usize,
+    pub(crate) logs: usize,
+}
+
 /// One of the two files, and what is in it.
 #[derive(Default)]
 struct Half {
@@ -111,14 +118,15 @@ impl Journal {
         }
     }
 
-    /// How many bytes of entries, and of how many logs, a frame may have; `None` if none would be taken now.
-    pub(crate) fn room(&self) -> Option<(usize, usize)> {
+    /// What a frame may have now. Asks for the files that are missing.
+    pub(crate) fn room(&self) -> Room {
         let state = self.state.lock();
         if self.max_len > BLOCK as u64 && !state.halves.iter().all(Half::is_open) {
             self.untended.store(true, Ordering::Release);
         }
-        let len = state.halves.iter().filter(|half| half.is_open()).map(|half| half.len).min()?;
-        Some(((len - BLOCK as u64).min(FRAME_MAX) as usize - FRAME_HEAD, self.max_logs))
+        let len = state.halves.iter().filter(|half| half.is_open()).map(|half| half.len).min();
+        let bytes = len.map_or(0, |len| (len - BLOCK as u64).min(FRAME_MAX) as usize - FRAME_HEAD);
+        Room { bytes, logs: self.max_logs }
     }
 
     /// Brings a frame with entries of these logs to the disk; `false` if there is no room for it.
