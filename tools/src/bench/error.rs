@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::client::ClientError;
+
 /// One benchmark's failure, with the value that caused it.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BenchError {
@@ -11,6 +13,8 @@ pub(crate) enum BenchError {
     Address { address: String, source: io::Error },
     #[error("connection to the broker: {0}")]
     Connection(#[from] io::Error),
+    #[error(transparent)]
+    Entrance(#[from] ClientError),
     #[error("the broker closed the connection after {answered} answers")]
     Closed { answered: u64 },
     #[error("{what} was answered with error code {code}{detail}")]

@@ -3,7 +3,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,11 +20,16 @@ use super::BenchError;
 use super::args::{bytes, resolve};
 use super::process::own_cpu_seconds;
 use super::report;
+use super::sendfile::{self, SendfileArgs};
 
 /// Frames above this size are not what the limits are about.
 const MAX_FRAME: usize = 64 << 20;
 const READ_AHEAD: usize = 64 << 10;
 const PREALLOCATE: u64 = 64 << 20;
+/// What a file holds before it is used: no zeros, which a disk may leave out.
+const FILLING: u8 = 0x55;
+/// A ring is filled page by page: the larger a folio of the page cache, the more a sync of a part of it costs.
+const PAGE: usize = 4 << 10;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct LimitArgs {
@@ -36,6 +41,8 @@ pub(crate) struct LimitArgs {
 enum Limit {
     /// Serve Kafka frames: read each whole, answer at once. Optionally checksum and store what arrives.
     Echo(EchoArgs),
+    /// Serve Kafka frames: answer each with a range of a cached file, by `sendfile`.
+    Sendfile(SendfileArgs),
     /// Copy bytes through loopback sockets, one writing and one reading thread per stream.
     Loopback {
         /// Streams at the same time.
@@ -51,16 +58,19 @@ enum Limit {
         #[arg(long, value_name = "FILE")]
         json: Option<PathBuf>,
     },
-    /// Append to a preallocated file and sync it, again and again.
+    /// Append to a preallocated file, or overwrite a reused one, and sync it, again and again.
     Fdatasync {
         /// Directory of the file, on the disk in question.
         #[arg(long, default_value = ".")]
         dir: PathBuf,
-        /// Bytes of each append.
+        /// Bytes of each write.
         #[arg(long, default_value = "16KiB", value_parser = bytes)]
         write_size: u64,
         #[arg(long, default_value_t = 2_000)]
         count: u64,
+        /// Overwrite a file of this size in a ring, which was written and synced before: a sync has no metadata to write.
+        #[arg(long, value_parser = bytes, value_name = "BYTES")]
+        reuse: Option<u64>,
         /// Write the report to FILE as JSON, too.
         #[arg(long, value_name = "FILE")]
         json: Option<PathBuf>,
@@ -89,11 +99,12 @@ struct EchoArgs {
 pub(super) fn run(args: &LimitArgs) -> Result<(), BenchError> {
     match &args.limit {
         Limit::Echo(echo) => serve(echo),
+        Limit::Sendfile(args) => sendfile::serve(args),
         Limit::Loopback { streams, write_size, bytes, json } => {
             report::finish(&loopback(*streams, to_usize(*write_size)?, *bytes)?, json.as_deref())
         }
-        Limit::Fdatasync { dir, write_size, count, json } => {
-            report::finish(&fdatasync(dir, to_usize(*write_size)?, *count)?, json.as_deref())
+        Limit::Fdatasync { dir, write_size, count, reuse, json } => {
+            report::finish(&fdatasync(dir, to_usize(*write_size)?, *count, *reuse)?, json.as_deref())
         }
     }
 }
@@ -102,23 +113,42 @@ fn to_usize(size: u64) -> Result<usize, BenchError> {
     usize::try_from(size).map_err(|error| BenchError::Arguments(error.to_string()))
 }
 
-/// Serves until it is killed.
-fn serve(args: &EchoArgs) -> Result<(), BenchError> {
-    let address = resolve(&args.listen)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(args.workers).enable_io().build()?;
-    // The accept loop runs on a worker too: connections are then spawned, and woken, there.
+/// Listens, says where, and serves by `accept` until it is killed.
+pub(super) fn listen<F>(
+    address: &str,
+    workers: usize,
+    accept: impl FnOnce(tokio::net::TcpListener) -> F,
+) -> Result<(), BenchError>
+where
+    F: Future<Output = Result<(), BenchError>> + Send + 'static,
+{
+    let address = resolve(address)?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_io().build()?;
     runtime.block_on(async {
-        let args = args.clone();
-        tokio::spawn(accept(address, args)).await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+        let listener = tokio::net::TcpListener::bind(address)
+            .await
+            .map_err(|source| BenchError::Connect { address: address.to_string(), source })?;
+        println!("listening on {}", listener.local_addr()?);
+        std::io::stdout().flush()?;
+        // The accept loop runs on a worker too: connections are then spawned, and woken, there.
+        tokio::spawn(accept(listener)).await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
     })
 }
 
-async fn accept(address: SocketAddr, args: EchoArgs) -> Result<(), BenchError> {
-    let listener = tokio::net::TcpListener::bind(address)
-        .await
-        .map_err(|source| BenchError::Connect { address: address.to_string(), source })?;
-    println!("listening on {}", listener.local_addr()?);
-    std::io::stdout().flush()?;
+/// Serves one connection beside the others, and tells of its failure.
+pub(super) fn spawn_connection(task: impl Future<Output = Result<(), BenchError>> + Send + 'static) {
+    tokio::spawn(async move {
+        if let Err(error) = task.await {
+            eprintln!("connection: {error}");
+        }
+    });
+}
+
+fn serve(args: &EchoArgs) -> Result<(), BenchError> {
+    listen(&args.listen, args.workers, |listener| accept(listener, args.clone()))
+}
+
+async fn accept(listener: tokio::net::TcpListener, args: EchoArgs) -> Result<(), BenchError> {
     let answer: Arc<[u8]> = answer_of(to_usize(args.answer_size)?)?.into();
     let mut count = 0;
     loop {
@@ -126,12 +156,7 @@ async fn accept(address: SocketAddr, args: EchoArgs) -> Result<(), BenchError> {
         stream.set_nodelay(true)?;
         count += 1;
         let store = args.store.as_ref().map(|dir| Store::create(dir, count)).transpose()?;
-        let task = echo(stream, Arc::clone(&answer), args.crc, store);
-        tokio::spawn(async move {
-            if let Err(error) = task.await {
-                eprintln!("connection: {error}");
-            }
-        });
+        spawn_connection(echo(stream, Arc::clone(&answer), args.crc, store));
     }
 }
 
@@ -186,7 +211,7 @@ async fn echo(
 }
 
 /// Length of the frame that begins there, once its prefix has arrived.
-fn next_frame(bytes: &[u8]) -> Result<Option<usize>, BenchError> {
+pub(super) fn next_frame(bytes: &[u8]) -> Result<Option<usize>, BenchError> {
     let Some(prefix) = bytes.first_chunk::<4>() else { return Ok(None) };
     let length = i32::from_be_bytes(*prefix);
     match usize::try_from(length) {
@@ -195,7 +220,50 @@ fn next_frame(bytes: &[u8]) -> Result<Option<usize>, BenchError> {
     }
 }
 
-/// A file that only grows, preallocated without changing its length; without a name, so that it goes with the process.
+/// An empty file in `dir` without a name, so that it goes with the process.
+pub(super) fn nameless_file(dir: &Path, number: usize) -> Result<File, BenchError> {
+    let path = dir.join(format!("limit-{}-{number}", std::process::id()));
+    let fail = |source| BenchError::File { path: path.display().to_string(), source };
+    let file = OpenOptions::new().read(true).write(true).create_new(true).open(&path).map_err(fail)?;
+    std::fs::remove_file(&path).map_err(fail)?;
+    Ok(file)
+}
+
+/// Writes `size` bytes to an empty file, `piece` at a time, and syncs them.
+pub(super) fn fill(file: &File, size: u64, piece: usize) -> Result<(), BenchError> {
+    let buffer = vec![FILLING; piece];
+    for at in (0..size).step_by(piece) {
+        file.write_all_at(&buffer[..to_usize((size - at).min(piece as u64))?], at)?;
+    }
+    Ok(file.sync_all()?)
+}
+
+/// A file whose blocks are all on the disk, overwritten from its start to its end again and again.
+struct Ring {
+    file: File,
+    size: u64,
+    next: u64,
+}
+
+impl Ring {
+    fn create(dir: &Path, size: u64, write_size: usize) -> Result<Self, BenchError> {
+        if size < write_size as u64 {
+            return Err(BenchError::Arguments(format!("--reuse {size}: give at least --write-size ({write_size})")));
+        }
+        let file = nameless_file(dir, 0)?;
+        fill(&file, size, PAGE)?;
+        Ok(Self { file, size, next: 0 })
+    }
+
+    fn overwrite(&mut self, bytes: &[u8]) -> Result<(), BenchError> {
+        let at = if self.next + bytes.len() as u64 > self.size { 0 } else { self.next };
+        self.file.write_all_at(bytes, at)?;
+        self.next = at + bytes.len() as u64;
+        Ok(())
+    }
+}
+
+/// A file that only grows, preallocated without changing its length.
 struct Store {
     file: File,
     end: u64,
@@ -204,11 +272,7 @@ struct Store {
 
 impl Store {
     fn create(dir: &Path, number: usize) -> Result<Self, BenchError> {
-        let path = dir.join(format!("limit-{}-{number}", std::process::id()));
-        let fail = |source| BenchError::File { path: path.display().to_string(), source };
-        let file = OpenOptions::new().read(true).write(true).create_new(true).open(&path).map_err(fail)?;
-        std::fs::remove_file(&path).map_err(fail)?;
-        Ok(Self { file, end: 0, allocated: 0 })
+        Ok(Self { file: nameless_file(dir, number)?, end: 0, allocated: 0 })
     }
 
     fn append(&mut self, bytes: &[u8]) -> Result<(), BenchError> {
@@ -278,20 +342,38 @@ fn drain(mut stream: TcpStream, size: usize, received: &AtomicU64) {
     }
 }
 
-fn fdatasync(dir: &Path, write_size: usize, count: u64) -> Result<Value, BenchError> {
-    let mut store = Store::create(dir, 0)?;
+/// A file that is written and synced.
+enum Synced {
+    Growing(Store),
+    Reused(Ring),
+}
+
+impl Synced {
+    fn write(&mut self, bytes: &[u8]) -> Result<&File, BenchError> {
+        match self {
+            Self::Growing(store) => store.append(bytes).map(|()| &store.file),
+            Self::Reused(ring) => ring.overwrite(bytes).map(|()| &ring.file),
+        }
+    }
+}
+
+fn fdatasync(dir: &Path, write_size: usize, count: u64, reuse: Option<u64>) -> Result<Value, BenchError> {
+    let mut synced = match reuse {
+        None => Synced::Growing(Store::create(dir, 0)?),
+        Some(size) => Synced::Reused(Ring::create(dir, size, write_size)?),
+    };
     let buffer = vec![7; write_size];
     let mut syncs = report::histogram();
     let started = Instant::now();
     for _ in 0..count {
-        store.append(&buffer)?;
+        let file = synced.write(&buffer)?;
         let begun = Instant::now();
-        store.file.sync_data()?;
+        file.sync_data()?;
         syncs.saturating_record(u64::try_from(begun.elapsed().as_nanos()).unwrap_or(u64::MAX));
     }
     Ok(json!({
         "command": "limit fdatasync",
-        "settings": { "write_size": write_size, "count": count },
+        "settings": { "write_size": write_size, "count": count, "reuse": reuse },
         "seconds": started.elapsed().as_secs_f64(),
         "fdatasync_us": report::latency(&syncs),
     }))
@@ -311,8 +393,33 @@ mod tests {
     #[test]
     fn syncs_are_timed_one_by_one() {
         let dir = tempfile::tempdir().unwrap();
-        let report = fdatasync(dir.path(), 512, 3).unwrap();
+        let report = fdatasync(dir.path(), 512, 3, None).unwrap();
         assert_eq!(report["fdatasync_us"]["count"], 3);
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn a_reused_file_is_written_before_and_never_grows() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut ring = Ring::create(dir.path(), 5_000, 2_000).unwrap();
+        let content = |ring: &Ring| {
+            let mut bytes = vec![0; usize::try_from(ring.file.metadata().unwrap().len()).unwrap()];
+            ring.file.read_exact_at(&mut bytes, 0).unwrap();
+            bytes
+        };
+        assert_eq!(content(&ring), [FILLING; 5_000]);
+        for byte in 1..=3 {
+            ring.overwrite(&[byte; 2_000]).unwrap();
+        }
+        assert_eq!(content(&ring), [&[3; 2_000][..], &[2; 2_000], &[FILLING; 1_000]].concat());
+    }
+
+    #[test]
+    fn syncs_of_a_reused_file_are_timed_unless_a_write_is_larger_than_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let report = fdatasync(dir.path(), 512, 3, Some(1_024)).unwrap();
+        assert_eq!(report["fdatasync_us"]["count"], 3);
+        assert_eq!(report["settings"]["reuse"], 1_024);
+        assert!(fdatasync(dir.path(), 512, 3, Some(511)).unwrap_err().to_string().contains("--reuse 511"));
     }
 }

@@ -5,11 +5,12 @@
 //! counted from the moment a request was *due*, so a stall of the broker is seen by every request that it delayed.
 //!
 //! Reading order: [`args`] (units and shared options), [`relay`] (the way through TLS and logins), [`wire`] (control connection), [`frames`] (templates of the hot
-//! requests), [`load`] (the event loop), [`produce`], [`consume`], [`latency`], [`start`], then [`limit`]: small
-//! programs that do only the unavoidable part of a broker's work.
+//! requests), [`load`] (the event loop), [`produce`], [`consume`], [`latency`], [`connect`], [`start`], then [`limit`] and
+//! [`sendfile`]: small programs that do only the unavoidable part of a broker's work.
 
 mod args;
 mod batch;
+mod connect;
 mod consume;
 mod error;
 mod frames;
@@ -20,6 +21,7 @@ mod process;
 mod produce;
 mod relay;
 mod report;
+mod sendfile;
 mod start;
 mod wire;
 
@@ -40,6 +42,8 @@ enum BenchCommand {
     Consume(consume::ConsumeArgs),
     /// One record at a time: the round trip of acks=1, and the way to a waiting consumer.
     Latency(latency::LatencyArgs),
+    /// New connections by schedule, each with a full handshake and one request.
+    Connect(connect::ConnectArgs),
     /// Start a broker: time to its first answer, then its memory and CPU when idle.
     Start(start::StartArgs),
     /// What the machine itself allows: bare servers and disk loops to compare a broker with.
@@ -53,6 +57,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), BenchError> {
         BenchCommand::Produce(args) => produce::run(args),
         BenchCommand::Consume(args) => consume::run(args),
         BenchCommand::Latency(args) => latency::run(args),
+        BenchCommand::Connect(args) => connect::run(args),
         BenchCommand::Start(args) => start::run(args),
         BenchCommand::Limit(args) => limit::run(args),
     }

@@ -1,5 +1,7 @@
 //! What another process has used, as `/proc` counts it.
 
+use std::collections::HashMap;
+use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::sync::Arc;
@@ -68,6 +70,47 @@ impl Usage {
 fn number_after(text: &str, label: &str) -> u64 {
     let rest = text.split_once(label).map_or("", |(_, rest)| rest);
     rest.split_ascii_whitespace().next().and_then(|number| number.parse().ok()).unwrap_or(0)
+}
+
+/// Counts how often the threads of a process wake, by their voluntary context switches: each time one goes to sleep again.
+///
+/// The count of a thread goes with it, so each is followed by itself, and [`Wakeups::look`] is called often.
+pub(super) struct Wakeups {
+    pid: u32,
+    by_thread: HashMap<OsString, u64>,
+    pub(super) count: u64,
+}
+
+impl Wakeups {
+    pub(super) fn start(pid: u32) -> Result<Self, BenchError> {
+        Ok(Self { pid, by_thread: switches_by_thread(pid)?, count: 0 })
+    }
+
+    /// Adds those since the last look.
+    pub(super) fn look(&mut self) -> Result<(), BenchError> {
+        let now = switches_by_thread(self.pid)?;
+        self.advance(now);
+        Ok(())
+    }
+
+    fn advance(&mut self, now: HashMap<OsString, u64>) {
+        for (thread, switches) in &now {
+            self.count += switches.saturating_sub(self.by_thread.remove(thread).unwrap_or(0));
+        }
+        // Those that are left woke to end.
+        self.count += self.by_thread.len() as u64;
+        self.by_thread = now;
+    }
+}
+
+fn switches_by_thread(pid: u32) -> Result<HashMap<OsString, u64>, BenchError> {
+    let tasks = fs::read_dir(format!("/proc/{pid}/task")).map_err(|source| BenchError::Process { pid, source })?;
+    // A thread may end between the listing and the look at it.
+    let switches = |task: fs::DirEntry| {
+        let status = fs::read_to_string(task.path().join("status")).ok()?;
+        Some((task.file_name(), number_after(&status, "\nvoluntary_ctxt_switches:")))
+    };
+    Ok(tasks.flatten().filter_map(switches).collect())
 }
 
 /// What a process used between two moments, and the most anonymous memory it had in between.
@@ -160,6 +203,24 @@ mod tests {
     fn own_process_has_memory_and_threads() {
         let usage = Usage::of(std::process::id()).unwrap();
         assert!(usage.rss_kib > 0 && usage.rss_peak_kib >= usage.anonymous_kib && usage.threads >= 1);
+    }
+
+    #[test]
+    fn each_sleep_of_a_thread_is_a_wakeup() {
+        let mut wakeups = Wakeups::start(std::process::id()).unwrap();
+        for _ in 0..3 {
+            thread::sleep(Duration::from_millis(20));
+        }
+        wakeups.look().unwrap();
+        assert!(wakeups.count >= 3, "{}", wakeups.count);
+    }
+
+    #[test]
+    fn a_thread_that_ends_hides_no_wakeups_of_the_others() {
+        let threads = |all: [(&str, u64); 2]| all.map(|(name, switches)| (OsString::from(name), switches)).into();
+        let mut wakeups = Wakeups { pid: 0, by_thread: threads([("stays", 10), ("ends", 500)]), count: 0 };
+        wakeups.advance(threads([("stays", 14), ("new", 2)]));
+        assert_eq!(wakeups.count, 4 + 1 + 2);
     }
 
     #[test]

@@ -10,13 +10,15 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::args::{Observe, resolve};
-use super::process::Usage;
+use super::process::{Usage, Wakeups};
 use super::report;
 use super::wire::Client;
 use super::{BenchError, relay};
 
 /// Between two attempts to reach the broker.
 const RETRY: Duration = Duration::from_micros(200);
+/// At the threads of an idle broker, which does not wake them.
+const LOOKS_A_SECOND: u32 = 10;
 const STOP_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
@@ -27,9 +29,12 @@ pub(crate) struct StartArgs {
     /// Kafka's client properties, for a broker that asks for TLS or a login.
     #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
-    /// How long it is watched while idle.
+    /// How long it is watched while idle, with one client connected that asks nothing.
     #[arg(long, default_value_t = 10, value_name = "SECONDS")]
     idle: u64,
+    /// How long it is watched after that, with nobody connected.
+    #[arg(long, default_value_t = 0, value_name = "SECONDS")]
+    idle_alone: u64,
     /// Connections that are opened, used once and left idle, to see what each costs.
     #[arg(long, default_value_t = 0, value_name = "CONNECTIONS")]
     idle_connections: usize,
@@ -79,19 +84,12 @@ fn observe(args: &StartArgs, address: SocketAddr, child: &mut Child, started: In
         "start_cpu_seconds": cpu,
     });
     if args.idle > 0 {
-        // The work that a start leaves behind (compilation, first flush) is no cost of idling.
-        thread::sleep(Duration::from_secs(2));
-        let before = Usage::of(pid)?;
-        thread::sleep(Duration::from_secs(args.idle));
-        let after = Usage::of(pid)?;
-        report["idle"] = json!({
-            "seconds": args.idle,
-            "cpu_percent": (after.cpu_seconds() - before.cpu_seconds()) / args.idle as f64 * 100.0,
-            "switches": after.voluntary_switches.saturating_sub(before.voluntary_switches),
-            "rss_kib": after.rss_kib,
-            "anonymous_kib": after.anonymous_kib,
-            "threads": after.threads,
-        });
+        report["idle"] = idle(pid, args.idle)?;
+    }
+    if args.idle_alone > 0 {
+        drop(client);
+        report["idle_alone"] = idle(pid, args.idle_alone)?;
+        client = Client::connect(address)?;
     }
     if args.idle_connections > 0 {
         let before = Usage::of(pid)?;
@@ -111,6 +109,28 @@ fn observe(args: &StartArgs, address: SocketAddr, child: &mut Child, started: In
     }
     client.api_versions()?;
     Ok(report)
+}
+
+/// What a process uses in so many seconds in which nothing is asked of it.
+fn idle(pid: u32, seconds: u64) -> Result<Value, BenchError> {
+    // The work that a start leaves behind (compilation, first flush) is no cost of idling.
+    thread::sleep(Duration::from_secs(2));
+    let before = Usage::of(pid)?;
+    let (mut wakeups, began) = (Wakeups::start(pid)?, Instant::now());
+    while let Some(left) = Duration::from_secs(seconds).checked_sub(began.elapsed()) {
+        thread::sleep(left.min(Duration::from_secs(1) / LOOKS_A_SECOND));
+        wakeups.look()?;
+    }
+    let after = Usage::of(pid)?;
+    Ok(json!({
+        "seconds": seconds,
+        "cpu_percent": (after.cpu_seconds() - before.cpu_seconds()) / seconds as f64 * 100.0,
+        "switches": wakeups.count,
+        "wakeups_per_second": wakeups.count as f64 / seconds as f64,
+        "rss_kib": after.rss_kib,
+        "anonymous_kib": after.anonymous_kib,
+        "threads": after.threads,
+    }))
 }
 
 /// Tries again and again until ApiVersions is answered.

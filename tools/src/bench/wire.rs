@@ -62,12 +62,15 @@ pub(super) fn encode<R: Request>(request: &R, version: i16, correlation_id: i32)
 pub(super) fn read_frame(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> Result<(), BenchError> {
     let mut prefix = [0; 4];
     stream.read_exact(&mut prefix)?;
-    let length = i32::from_be_bytes(prefix);
-    let size = usize::try_from(length).ok().filter(|size| (4..=MAX_ANSWER).contains(size));
-    let size = size.ok_or_else(|| BenchError::Malformed { what: "answer", why: format!("its length is {length}") })?;
-    buffer.resize(size, 0);
+    buffer.resize(answer_size(i32::from_be_bytes(prefix))?, 0);
     stream.read_exact(buffer)?;
     Ok(())
+}
+
+/// Bytes of an answer with this length prefix: at least those of its correlation id.
+pub(super) fn answer_size(length: i32) -> Result<usize, BenchError> {
+    let size = usize::try_from(length).ok().filter(|size| (4..=MAX_ANSWER).contains(size));
+    size.ok_or_else(|| BenchError::Malformed { what: "answer", why: format!("its length is {length}") })
 }
 
 /// A connection on which one request is in flight at a time.

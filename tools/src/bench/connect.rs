@@ -1,0 +1,159 @@
+//! `jackdaw bench connect`: new connections by schedule, each with a full handshake, a login if one is set, and one question.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use hdrhistogram::Histogram;
+use jackdaw_protocol::messages::ApiVersionsRequest;
+use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use tokio_rustls::rustls::client::Resumption;
+
+use super::args::Observe;
+use super::process::{Watch, own_cpu_seconds};
+use super::wire::{self, CLIENT_ID};
+use super::{BenchError, report};
+use crate::client::{self, Entrance};
+
+/// For one connection, from its first packet to its answer.
+const PATIENCE: Duration = Duration::from_secs(30);
+const CORRELATION_ID: i32 = 1;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ConnectArgs {
+    /// Broker to measure.
+    #[arg(long, default_value = "127.0.0.1:9092", value_name = "HOST:PORT")]
+    bootstrap_server: String,
+    /// Kafka's client properties, for a broker that asks for TLS or a login.
+    #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG")]
+    command_config: Option<PathBuf>,
+    /// Connections in all.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    count: u32,
+    /// Connections a second, by schedule (open loop).
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..), value_name = "CONNECTIONS")]
+    rate: u32,
+    /// Connections that are open at a time, at most; those that are due meanwhile wait, which counts as their latency.
+    #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..), value_name = "CONNECTIONS")]
+    at_once: u16,
+    #[command(flatten)]
+    observe: Observe,
+}
+
+/// What each connection does.
+struct Visit {
+    broker: String,
+    entrance: Entrance,
+    question: Bytes,
+}
+
+pub(super) fn run(args: &ConnectArgs) -> Result<(), BenchError> {
+    let entrance = args.command_config.as_deref().map(client::read_entrance).transpose();
+    let mut entrance = entrance.map_err(BenchError::Arguments)?.unwrap_or_default();
+    if let Some(tls) = &mut entrance.tls {
+        // A session that is resumed spares the broker its signature.
+        Arc::make_mut(&mut tls.config).resumption = Resumption::disabled();
+    }
+    let settings = json!({
+        "rate": args.rate, "at_once": args.at_once, "tls": entrance.tls.is_some(), "login": entrance.login.is_some(),
+    });
+    let question = wire::encode(&ApiVersionsRequest::default(), 0, CORRELATION_ID)?.freeze();
+    let visit = Arc::new(Visit { broker: args.bootstrap_server.clone(), entrance, question });
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let watch = Watch::start(args.observe.broker_pid)?;
+    let (own, started) = (own_cpu_seconds(), Instant::now());
+    let latency = runtime.block_on(by_schedule(args, &visit))?;
+    let seconds = started.elapsed().as_secs_f64();
+    let mut report = json!({
+        "command": "connect",
+        "settings": settings,
+        "connections": latency.len(),
+        "seconds": seconds,
+        "connections_per_second": latency.len() as f64 / seconds,
+        "generator_cpu_seconds": own_cpu_seconds() - own,
+        "latency_us": report::latency(&latency),
+    });
+    if let Some(watch) = watch {
+        report["broker"] = watch.stop()?.to_json(latency.len(), 0, 0);
+    }
+    report::finish(&report, args.observe.json.as_deref())
+}
+
+/// Makes all connections; for each, the time from when it was due to its answer.
+async fn by_schedule(args: &ConnectArgs, visit: &Arc<Visit>) -> Result<Histogram<u64>, BenchError> {
+    let (mut latency, mut open, started) = (report::histogram(), JoinSet::new(), Instant::now());
+    let mut begun = 0;
+    loop {
+        while begun < args.count && open.len() < usize::from(args.at_once) {
+            let due = started + Duration::from_secs(begun.into()) / args.rate;
+            open.spawn(Arc::clone(visit).at(due));
+            begun += 1;
+        }
+        let Some(ended) = open.join_next().await else { return Ok(latency) };
+        let took = ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
+        latency.saturating_record(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
+    }
+}
+
+impl Visit {
+    async fn at(self: Arc<Self>, due: Instant) -> Result<Duration, BenchError> {
+        tokio::time::sleep_until(due).await;
+        tokio::time::timeout(PATIENCE, self.ask()).await.map_err(std::io::Error::from)??;
+        Ok(due.elapsed())
+    }
+
+    async fn ask(&self) -> Result<(), BenchError> {
+        let mut entered = client::enter(&self.broker, CLIENT_ID, &self.entrance).await?;
+        entered.write.write_all(&self.question).await?;
+        entered.write.flush().await?;
+        let mut answer = vec![0; wire::answer_size(entered.read.read_i32().await?)?];
+        entered.read.read_exact(&mut answer).await?;
+        let got = answer.first_chunk::<4>().map_or(-1, |id| i32::from_be_bytes(*id));
+        if got != CORRELATION_ID {
+            return Err(BenchError::OutOfOrder { expected: CORRELATION_ID, got });
+        }
+        let code = answer[4..].first_chunk::<2>().map_or(-1, |code| i16::from_be_bytes(*code));
+        wire::refuse("ApiVersions", code, None)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// Five connections at 100 a second to a server that gives each this answer.
+    async fn visits(answer: [u8; 10]) -> Result<Histogram<u64>, BenchError> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let broker = listener.local_addr().unwrap().to_string();
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = listener.accept().await {
+                stream.read_u8().await.unwrap();
+                stream.write_all(&answer).await.unwrap();
+            }
+        });
+        let (bootstrap_server, observe) = (broker.clone(), Observe { broker_pid: None, json: None });
+        let args = ConnectArgs { bootstrap_server, command_config: None, count: 5, rate: 100, at_once: 2, observe };
+        let visit = Visit { broker, entrance: Entrance::default(), question: Bytes::from_static(b"?") };
+        by_schedule(&args, &Arc::new(visit)).await
+    }
+
+    #[tokio::test]
+    async fn every_connection_is_made_and_none_before_it_is_due() {
+        let began = Instant::now();
+        assert_eq!(visits([0, 0, 0, 6, 0, 0, 0, 1, 0, 0]).await.unwrap().len(), 5);
+        assert!(began.elapsed() >= Duration::from_millis(40));
+    }
+
+    #[tokio::test]
+    async fn a_refusal_or_the_answer_to_something_else_ends_the_run() {
+        assert!(matches!(visits([0, 0, 0, 6, 0, 0, 0, 1, 0, 35]).await, Err(BenchError::Refused { code: 35, .. })));
+        assert!(matches!(visits([0, 0, 0, 6, 0, 0, 0, 2, 0, 0]).await, Err(BenchError::OutOfOrder { got: 2, .. })));
+    }
+}
