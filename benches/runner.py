@@ -13,11 +13,14 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
 PEER = str(HERE / "peers" / "kafka")
 
+# The files of a topic that was deleted are gone by then.
+DELETED_WITHIN_S = 0.3
+
 QUICK = "--quick" in sys.argv[1:]
 # What a load of `jackdaw bench` may do then.
 LITTLE = {
     "--bytes": "2MiB", "--fill": "2MiB", "--requests": "200", "--records": "200", "--warmup": "20", "--count": "20",
-    "--idle": "1", "--idle-connections": "20",
+    "--idle": "1", "--idle-alone": "1", "--idle-connections": "20",
 }
 
 
@@ -29,6 +32,11 @@ def parser_for(about):
     )
     parser.add_argument("--binary", help="jackdaw binary [built from this tree]")
     return parser
+
+
+def add_memory_option(parser):
+    """For the programs that fill the page cache: see warm_memory.py."""
+    parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not touch the free memory first: a run has just done so")
 
 
 def amount(full, quick):
@@ -45,6 +53,7 @@ def load(command):
 def rest(seconds):
     """Lets the disk end what it was asked for, so that the next load does not pay for the last one."""
     if not QUICK:
+        time.sleep(DELETED_WITHIN_S)
         os.sync()
         time.sleep(seconds)
 

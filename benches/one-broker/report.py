@@ -6,6 +6,8 @@ from rows import ROWS
 from runner import number
 
 BEGIN, END = "<!-- figures: begin (written by benches/run) -->", "<!-- figures: end -->"
+# The system of `--against`: another binary of ours, with the work of "jackdaw".
+OTHER = "against"
 # For these, more is better; for all others less.
 MORE_IS_BETTER = {"requests_per_second", "mib_per_second", "records_per_second"}
 UNITS = {
@@ -17,6 +19,9 @@ UNITS = {
     "idle.rss_kib": "KiB RSS idle",
     "idle.anonymous_kib": "KiB of it anonymous",
     "idle.cpu_percent": "% of a core idle",
+    "idle.wakeups_per_second": "wake-ups a second idle",
+    "idle_alone.rss_kib": "KiB RSS with nobody connected",
+    "idle_alone.wakeups_per_second": "wake-ups a second with nobody connected",
     "idle_connections.anonymous_bytes_each": "bytes per idle connection",
 }
 
@@ -48,7 +53,7 @@ def best(numbers, metric):
 def cell(runs, metric):
     found = values(runs, metric)
     if not found:
-        return "failed" if runs else "-"
+        return "failed" if any("failed" in run for run in runs) else "-"
     return f"{number(best(found, metric))} / {number(statistics.median(found))}"
 
 
@@ -68,10 +73,10 @@ def slim(results):
     return results
 
 
-def judged(aim, row, results):
+def judged(aim, row, results, own="jackdaw"):
     """(measured ratio or value by medians, by bests, whether the aim is met), or None."""
     runs = results["runs"]
-    ours = values(runs.get(row["name"], {}).get("jackdaw", []), aim["metric"])
+    ours = values(runs.get(row["name"], {}).get(own, []), aim["metric"])
     if not ours:
         return None
     pairs = [(statistics.median(ours), best(ours, aim["metric"]))]
@@ -79,9 +84,7 @@ def judged(aim, row, results):
     if of:
         name, system = of if isinstance(of, tuple) else (row["name"], of)
         metric = aim.get("of_metric", aim["metric"])
-        if (name, system) == ("fdatasync", "disk"):
-            metric = "fdatasync_us.p99"
-        theirs = values(runs.get(name, {}).get(system, []), metric)
+        theirs = values(runs.get(name, {}).get(own if system == "jackdaw" else system, []), metric)
         if not theirs:
             return None
         pairs.append((statistics.median(theirs), best(theirs, metric)))
@@ -92,6 +95,34 @@ def judged(aim, row, results):
         median, top = pairs[0]
     met = median <= aim["most"] if "most" in aim else median >= aim["least"]
     return median, top, met
+
+
+def verdict(found):
+    """Two cells."""
+    if not found:
+        return "- | -"
+    median, top, met = found
+    return f"{number(median)}; {number(top)} | {'holds' if met else '**misses**'}"
+
+
+def comparison(results):
+    """The other binary beside ours: each figure with its ratio, and each aim for both."""
+    figures = ["| work | figure | against | ours | ours / against (medians; bests) |", "|---|---|---|---|---|"]
+    aims = ["| work | aim | against | | ours | |", "|---|---|---|---|---|---|"]
+    for row in ROWS:
+        systems = results["runs"].get(row["name"], {})
+        if OTHER not in systems:
+            continue
+        for metric in row["show"]:
+            found = judged({"metric": metric, "of": OTHER, "most": 1}, row, results)
+            ratio = f"{number(found[0])}; {number(found[1])}" if found else "-"
+            theirs, ours = (cell(systems.get(name, []), metric) for name in (OTHER, "jackdaw"))
+            figures.append(f"| {row['name']} | {unit(metric)} | {theirs} | {ours} | {ratio} |")
+        for aim in row["aims"]:
+            theirs, ours = (judged(aim, row, results, name) for name in (OTHER, "jackdaw"))
+            if theirs or ours:
+                aims.append(f"| {row['name']} | {aim['text']} | {verdict(theirs)} | {verdict(ours)} |")
+    return "\n".join([*figures, "", *aims]) + "\n"
 
 
 def markdown(results):
@@ -107,8 +138,10 @@ def markdown(results):
         systems = results["runs"].get(row["name"])
         if not systems:
             continue
-        limits = [name for name in systems if name not in ("kafka", "jackdaw")]
+        limits = [name for name in systems if name not in ("kafka", "jackdaw", OTHER)]
         for at, metric in enumerate(row["show"]):
+            if all(cell(runs, metric) == "-" for runs in systems.values()):
+                continue
             limit = cell(systems[limits[0]], metric) + f" ({limits[0]})" if limits else "-"
             if limits and not values(systems[limits[0]], metric):
                 limit = "-"
@@ -118,18 +151,18 @@ def markdown(results):
     lines += ["", "| work | aim | measured (ratio of medians; of bests) | |", "|---|---|---|---|"]
     for row in ROWS:
         for aim in row["aims"]:
-            found = judged(aim, row, results)
-            if found:
-                median, top, met = found
-                lines.append(
-                    f"| {row['name']} | {aim['text']} | {number(median)}; {number(top)} | {'holds' if met else '**misses**'} |"
-                )
+            if found := judged(aim, row, results):
+                lines.append(f"| {row['name']} | {aim['text']} | {verdict(found)} |")
     lines += extras(results)
     return "\n".join(lines) + "\n"
 
 
 def extras(results):
     lines = []
+    for name, systems in results["runs"].items():
+        for system, runs in systems.items():
+            if failed := sum("failed" in run for run in runs):
+                lines.append(f"- failed, and in no figure: {failed} of {len(runs)} rounds of {name} on {system}")
     for name, calls in results["syscalls"].items():
         if calls:
             total = sum(calls.values())

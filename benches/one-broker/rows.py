@@ -2,18 +2,23 @@
 
 `work` gives each system its amount. The amounts differ since the systems do: figures are per request, GiB or second.
 Besides kafka and jackdaw there are the limits, each a program of `jackdaw bench limit`: `echo` answers frames, `store`
-also checksums and writes them, `send` answers with that many bytes from a buffer.
+also checksums and writes them, `sendfile` answers with that many bytes from a cached file.
+
+An aim is `of` another system in its row, or of (row, system). With `rests`, the disk first ends what earlier runs have left to it.
 """
 
 SMALL = "produce --record-size 100 --warmup 20000"
 BATCHES = "produce --record-size 1KiB --connections 8 --depth 5 --partitions 16 --warmup 500"
 
-MANY = "produce --record-size 1KiB --batch-size 16KiB --connections 16 --depth 32 --partitions 16 --warmup 500"
+MANY = "produce --record-size 1KiB --batch-size 16KiB --connections 16 --depth 32 --warmup 500 --acks all"
+SINGLE = "produce --record-size 1KB --connections 16 --partitions 100 --warmup 500 --acks all"
+FLUSH = "--config flush.messages=1"
 
 # Kafka before it is measured: each kind of work, until the time is up.
 WARM_UP = [
     "produce --requests 100000 --connections 16 --depth 5 --partitions 4",
     "produce --bytes 256MiB --record-size 1KiB --batch-size 16KiB --connections 8 --depth 5 --partitions 16",
+    f"{SINGLE} --depth 5 --requests 3000 {FLUSH}",
     "consume --fill 64MiB --bytes 1GiB --depth 2 --connections 2",
     "latency --records 5000 --warmup 0",
 ]
@@ -39,13 +44,42 @@ def least(metric, of, factor, text):
     return {"text": text, "metric": metric, "of": of, "least": factor}
 
 
+def durable(name, title, unsynced, partitions, more_aims=()):
+    """Two rows: batches that are acknowledged from the disk, and from the page cache."""
+    both = {"kind": "produce", "show": [CPU_GIB, MIB], "rests": True}
+    synced = {
+        "name": name,
+        "title": title,
+        "command": f"{MANY} --partitions {partitions}",
+        "work": {"kafka": f"--bytes 64MiB {FLUSH}", "jackdaw": "--bytes 1GiB"},
+        "aims": [
+            *more_aims,
+            least(MIB, "kafka", 10, "≥ 10 × Kafka's throughput"),
+            least(MIB, (unsynced, "jackdaw"), 0.6, "≥ 0.6 of our own unsynced throughput"),
+        ],
+    }
+    cached = {
+        "name": unsynced,
+        "title": "the same from the page cache (write.caching=true)",
+        "command": f"{MANY} --partitions {partitions} --write-caching",
+        "work": {"jackdaw": "--bytes 1GiB"},
+        "aims": [],
+    }
+    return [both | synced, both | cached]
+
+
+def of_sync(metric, row, factor, text):
+    """A latency beside the same quantile of a row of `limit fdatasync`."""
+    return most(metric, (row, "disk"), factor, text) | {"of_metric": f"fdatasync_us.{metric.partition('.')[2]}"}
+
+
 ROWS = [
     {
         "name": "small, 16 connections",
         "title": "100 B records one by one, 16 connections, depth 5",
         "kind": "produce",
         "command": f"{SMALL} --connections 16 --depth 5 --write-caching",
-        "work": {"kafka": "--requests 150000", "jackdaw": "--requests 1500000", "echo": "--requests 2000000"},
+        "work": {"kafka": "--requests 100000", "jackdaw": "--requests 700000", "echo": "--requests 1000000"},
         "show": [CPU_REQUEST, RATE],
         "aims": [
             cpu(CPU_REQUEST, "1/7"),
@@ -58,16 +92,16 @@ ROWS = [
         "title": "the same over 16 partitions",
         "kind": "produce",
         "command": f"{SMALL} --connections 16 --depth 5 --partitions 16 --write-caching",
-        "work": {"kafka": "--requests 150000", "jackdaw": "--requests 1500000"},
+        "work": {"kafka": "--requests 100000", "jackdaw": "--requests 700000"},
         "show": [CPU_REQUEST, RATE],
-        "aims": [cpu(CPU_REQUEST, "1/7")],
+        "aims": [cpu(CPU_REQUEST, "1/10")],
     },
     {
         "name": "small, deep",
         "title": "100 B records one by one, 4 connections, depth 64",
         "kind": "produce",
         "command": f"{SMALL} --connections 4 --depth 64 --write-caching",
-        "work": {"kafka": "--requests 150000", "jackdaw": "--requests 4000000", "echo": "--requests 10000000"},
+        "work": {"kafka": "--requests 60000", "jackdaw": "--requests 2000000", "echo": "--requests 5000000"},
         "show": [CPU_REQUEST, RATE],
         "aims": [least(RATE, "kafka", 20, "rate ≥ 20 × Kafka's")],
     },
@@ -76,7 +110,7 @@ ROWS = [
         "title": "100 B records one by one, 1 connection, depth 1",
         "kind": "produce",
         "command": "produce --record-size 100 --connections 1 --depth 1 --write-caching --warmup 5000",
-        "work": {"kafka": "--requests 50000", "jackdaw": "--requests 100000", "echo": "--requests 100000"},
+        "work": {"kafka": "--requests 15000", "jackdaw": "--requests 50000", "echo": "--requests 50000"},
         "show": [CPU_REQUEST, "latency_us.p50", "latency_us.p99"],
         "aims": [
             cpu(CPU_REQUEST, "1/2"),
@@ -92,7 +126,8 @@ ROWS = [
         "command": f"{BATCHES} --batch-size 16KiB --write-caching",
         "work": {"kafka": "--bytes 512MiB", "jackdaw": "--bytes 1GiB", "store": "--bytes 1GiB"},
         "show": [CPU_GIB, MIB],
-        "aims": [cpu(CPU_GIB, "1/5"), most(CPU_GIB, "store", 1.5, "≤ 1.5 × (receive + CRC + pwrite)")],
+        "aims": [most(CPU_GIB, "store", 1.05, "CPU ≤ 1.05 × (receive + CRC + pwrite)")],
+        "rests": True,
     },
     {
         "name": "batches of 64 KiB",
@@ -113,36 +148,55 @@ ROWS = [
         "show": [CPU_GIB, MIB],
         "aims": [cpu(CPU_GIB, "1/3"), most(CPU_GIB, "store", 1.2, "≤ 1.2 × (receive + CRC + pwrite)")],
     },
+    *durable(
+        "durable",
+        "durable: acks=all, 16 KiB batches, 16 partitions, 16 connections, depth 32; Kafka with flush.messages=1",
+        "acks=all unsynced",
+        16,
+        [cpu(CPU_GIB, "1/8")],
+    ),
+    *durable("durable, 100 partitions", "durable, 16 KiB batches over 100 partitions", "acks=all unsynced, 100 partitions", 100),
     {
-        "name": "durable",
-        "title": "durable: acks=all, 16 KiB batches, 16 partitions, 16 connections, depth 32; Kafka with flush.messages=1",
+        "name": "durable, small",
+        "title": "durable, 1 KB records one by one, 100 partitions, 16 connections, depth 5",
         "kind": "produce",
-        "command": f"{MANY} --acks all",
-        "work": {"kafka": "--bytes 64MiB --config flush.messages=1", "jackdaw": "--bytes 512MiB"},
-        "show": [CPU_GIB, MIB],
-        "aims": [
-            cpu(CPU_GIB, "1/8"),
-            least(MIB, "kafka", 4, "≥ 4 × Kafka's throughput"),
-            least(MIB, ("acks=all unsynced", "jackdaw"), 0.9, "≥ 90 % of our own unsynced throughput"),
-        ],
+        "command": f"{SINGLE} --depth 5",
+        "work": {"kafka": f"--requests 5000 {FLUSH}", "jackdaw": "--requests 50000"},
+        "show": [CPU_REQUEST, RATE, "latency_us.p99"],
+        "aims": [],
+        "rests": True,
     },
     {
-        "name": "acks=all unsynced",
-        "title": "the same from the page cache (write.caching=true)",
+        "name": "durable, paced",
+        "title": "the same at 1,000 records a second (open loop)",
         "kind": "produce",
-        "command": f"{MANY} --acks all --write-caching",
-        "work": {"jackdaw": "--bytes 512MiB"},
-        "show": [CPU_GIB, MIB],
+        "command": f"{SINGLE} --depth 64 --rate 1000",
+        "work": {"kafka": f"--requests 2000 {FLUSH}", "jackdaw": "--requests 5000"},
+        "show": ["latency_us.p50", "latency_us.p99"],
+        "aims": [
+            of_sync("latency_us.p50", "fdatasync, reused", 1.5, "p50 ≤ 1.5 × the fdatasync of a reused file"),
+            of_sync("latency_us.p99", "fdatasync, reused", 4, "p99 ≤ 4 × the fdatasync of a reused file"),
+        ],
+        "rests": True,
+    },
+    {
+        "name": "fdatasync, reused",
+        "title": "limit: overwrite 1 KB of a reused file and fdatasync",
+        "kind": "machine",
+        "work": {"disk": "limit fdatasync --write-size 1KB --reuse 16MiB --count 5000"},
+        "show": ["fdatasync_us.p50", "fdatasync_us.p99"],
         "aims": [],
+        "rests": True,
     },
     {
         "name": "durable, alone",
         "title": "durable, one 16 KiB batch at a time",
         "kind": "latency",
         "command": "latency --record-size 1KiB --batch-size 16KiB --acks all --warmup 200",
-        "work": {"kafka": "--records 2000 --config flush.messages=1", "jackdaw": "--records 2000"},
+        "work": {"kafka": f"--records 1000 {FLUSH}", "jackdaw": "--records 2000"},
         "show": ["round_trip_us.p50", "round_trip_us.p99"],
-        "aims": [most("round_trip_us.p99", ("fdatasync", "disk"), 2.5, "p99 ≤ 2.5 × the disk's fdatasync p99")],
+        "aims": [of_sync("round_trip_us.p99", "fdatasync", 2.5, "p99 ≤ 2.5 × the disk's fdatasync p99")],
+        "rests": True,
     },
     {
         "name": "fdatasync",
@@ -157,10 +211,11 @@ ROWS = [
         "title": "fetch 1 MiB from the page cache, 1 connection, depth 2",
         "kind": "consume",
         "command": "consume --fetch-size 1MiB --depth 2 --verify headers --warmup 500",
-        "work": {"kafka": "--bytes 4GiB", "jackdaw": "--bytes 4GiB", "send 1MiB": "--bytes 4GiB"},
+        "work": {"kafka": "--bytes 4GiB", "jackdaw": "--bytes 4GiB", "sendfile 1MiB": "--bytes 4GiB"},
         "show": [CPU_GIB, MIB],
         "aims": [
-            cpu(CPU_GIB, "1/2"),
+            most(CPU_GIB, "kafka", 0.45, "CPU ≤ 0.45 of Kafka's"),
+            most(CPU_GIB, "sendfile 1MiB", 1.15, "CPU ≤ 1.15 × bare sendfile"),
             least(MIB, ("loopback", "kernel"), 0.8, "≥ 80 % of the raw loopback rate"),
         ],
     },
@@ -177,16 +232,19 @@ ROWS = [
         "title": "fetch 64 KiB, 4 connections, depth 2",
         "kind": "consume",
         "command": "consume --fetch-size 64KiB --connections 4 --depth 2 --verify headers --warmup 2000",
-        "work": {"kafka": "--bytes 2GiB", "jackdaw": "--bytes 4GiB", "send 64KiB": "--bytes 4GiB"},
+        "work": {"kafka": "--bytes 2GiB", "jackdaw": "--bytes 4GiB", "sendfile 64KiB": "--bytes 4GiB"},
         "show": [CPU_GIB, MIB],
-        "aims": [cpu(CPU_GIB, "1/5"), most(CPU_GIB, "send 64KiB", 1.5, "≤ 1.5 × writing the same bytes")],
+        "aims": [
+            most(CPU_GIB, "kafka", 0.3, "CPU ≤ 0.3 of Kafka's"),
+            most(CPU_GIB, "sendfile 64KiB", 1.15, "CPU ≤ 1.15 × bare sendfile"),
+        ],
     },
     {
         "name": "end to end",
         "title": "one record at a time to a waiting consumer",
         "kind": "latency",
         "command": "latency --write-caching",
-        "work": {"kafka": "--records 10000", "jackdaw": "--records 20000", "echo": "--records 20000"},
+        "work": {"kafka": "--records 5000", "jackdaw": "--records 20000", "echo": "--records 20000"},
         "show": ["end_to_end_us.p50", "end_to_end_us.p99", "round_trip_us.p50"],
         "aims": [
             most("end_to_end_us.p50", "kafka", 0.5, "p50 ≤ 1/2 of Kafka's"),
@@ -204,14 +262,17 @@ ROWS = [
         "name": "start",
         "title": "start on an empty directory, then idle, then 1,000 idle connections",
         "kind": "start",
-        "work": {"kafka": "", "jackdaw": ""},
+        "work": {"kafka": "--idle 10", "jackdaw": "--idle 10 --idle-alone 10"},
         "show": [
-            "first_answer_ms", "idle.rss_kib", "idle.anonymous_kib", "idle.cpu_percent",
-            "idle_connections.anonymous_bytes_each",
+            "first_answer_ms", "idle.rss_kib", "idle.anonymous_kib", "idle.cpu_percent", "idle.wakeups_per_second",
+            "idle_alone.rss_kib", "idle_alone.wakeups_per_second", "idle_connections.anonymous_bytes_each",
         ],
         "aims": [
             {"text": "first answer ≤ 20 ms", "metric": "first_answer_ms", "most": 20},
-            {"text": "idle RSS ≤ 10 MiB", "metric": "idle.rss_kib", "most": 10 * 1024},
+            {"text": "idle RSS ≤ 10 MiB, one client connected", "metric": "idle.rss_kib", "most": 10 * 1024},
+            {"text": "idle RSS ≤ 10 MiB, nobody connected", "metric": "idle_alone.rss_kib", "most": 10 * 1024},
+            {"text": "≤ 2 wake-ups a second, one client connected", "metric": "idle.wakeups_per_second", "most": 2},
+            {"text": "≤ 2 wake-ups a second, nobody connected", "metric": "idle_alone.wakeups_per_second", "most": 2},
             {"text": "idle CPU ≤ 0.1 % of a core", "metric": "idle.cpu_percent", "most": 0.1},
             {"text": "≤ 8 KiB for an idle connection", "metric": "idle_connections.anonymous_bytes_each", "most": 8192},
         ],

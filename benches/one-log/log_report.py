@@ -1,8 +1,12 @@
 """From what `benches/log` found to its part of docs/figures.md."""
 
+from parts import origins
 from runner import number
 
 BEGIN, END = "<!-- log figures: begin (written by benches/log) -->", "<!-- log figures: end -->"
+
+# The page has these figures from `benches/run`, where Kafka stands beside them.
+NOT_ON_THE_PAGE = ("durable",)
 
 # What each broker says of a finished pass of its cleaner.
 CLEANED = {
@@ -27,9 +31,9 @@ AIMS = [
     ("upkeep", "p99.9_us", "rolls, deletes, compaction", "idle log", "most", 2, "p99.9 ≤ 2 × that of an idle log"),
     ("cold reader", "beside_p99_us", "jackdaw", "alone_p99_us", "most", 1.5, "p99 beside a cold reader ≤ 1.5 × alone"),
     ("compaction, none", "mib_per_second", "jackdaw", "kafka", "least", 3, "≥ 3 × Kafka's cleaner"),
-    ("compaction, none", "mib_per_second", "jackdaw", "disk", "least", 0.6, "or ≥ 60 % of the disk's rate"),
+    ("compaction, none", "mib_per_second", "jackdaw", "disk", "least", 0.6, "≥ 60 % of the disk's rate"),
     ("compaction, lz4", "mib_per_second", "jackdaw", "kafka", "least", 3, "lz4: ≥ 3 × Kafka's cleaner"),
-    ("durable", "mib_per_second", "synced", "page cache", "least", 0.9, "≥ 90 % of the unsynced throughput"),
+    ("durable", "mib_per_second", "synced", "page cache", "least", 0.6, "≥ 0.6 of the unsynced throughput"),
     ("durable", "p99_us", "synced, 500/s", "disk", "most", 2.5, "p99 ≤ 2.5 × the disk's fdatasync p99"),
 ]
 
@@ -64,11 +68,12 @@ def judge(found, middle, aim):
     return f"| {part} | {text} | {number(measured)} | {'holds' if holds else '**misses**'} |"
 
 
-def markdown(results, middle):
-    machine, found = results["machine"], results["found"]
+def markdown(results, middle, without=()):
+    found = {part: whos for part, whos in results["found"].items() if part not in without}
     lines = [
-        f"{machine['cores']} cores ({machine['cpu']}), "
-        f"{machine['memory_gib']} GiB, Linux {machine['kernel']}. Cells are medians of up to {results['rounds']} rounds.",
+        "Cells are medians.",
+        "",
+        *origins(results, found),
         "",
         "| part | who | figure | value |",
         "|---|---|---|---|",

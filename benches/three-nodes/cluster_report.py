@@ -2,6 +2,7 @@
 
 import statistics
 
+from parts import origins
 from runner import number
 
 BEGIN, END = "<!-- cluster figures: begin (written by benches/cluster) -->", "<!-- cluster figures: end -->"
@@ -16,8 +17,8 @@ AIMS = [
     ("failover", "jackdaw", "leader+controller, java", "p99", None, 2000, "kill -9 of a leader that is the controller: p99 ≤ 2 s"),
     ("failover", "jackdaw", "leader+controller, java", "max", None, 4000, "kill -9 of a leader that is the controller: max ≤ 4 s"),
     ("failover", "jackdaw", "clean stop, java", "max", None, 300, "clean shutdown ≤ 0.3 s"),
-    ("replicated produce", "jackdaw", "CPU-s per GiB", "median", "kafka", 0.25, "CPU per GiB, synced, ≤ 1/4 of Kafka's unsynced"),
-    ("replicated produce", "jackdaw, page cache", "CPU-s per GiB", "median", "kafka", 0.25, "CPU per GiB, unsynced, ≤ 1/4 of Kafka's unsynced"),
+    ("replicated produce", "jackdaw", "CPU-s per GiB", "median", "kafka", 1 / 6, "CPU per GiB, synced, ≤ 1/6 of Kafka's unsynced"),
+    ("replicated produce", "jackdaw, page cache", "CPU-s per GiB", "median", "kafka", 1 / 6, "CPU per GiB, unsynced, ≤ 1/6 of Kafka's unsynced"),
     ("replicated produce", "jackdaw", "CPU-s per GiB", "median", "kafka, flush.messages=1", 0.25, "CPU per GiB, synced, ≤ 1/4 of Kafka's with flush.messages=1"),
     ("replicated produce", "jackdaw", "p99 us", "median", "kafka, flush.messages=1", 1, "p99 at 1,000 records/s ≤ Kafka's with flush.messages=1"),
     ("replicated produce", "jackdaw", "p99 us", "median", "kafka", None, "p99 at 1,000 records/s beside Kafka unsynced"),
@@ -68,11 +69,11 @@ def judge(found, aim):
 
 
 def markdown(results):
-    machine, found = results["machine"], results["found"]
+    found = results["found"]
     lines = [
-        f"{machine['cores']} cores ({machine['cpu']}), "
-        f"{machine['memory_gib']} GiB, Linux {machine['kernel']}; {results['rounds']} rounds. Cells of failover and propagation are "
-        "p50 / p99 / max of all samples, the others medians (and ranges).",
+        "Cells of failover and propagation are p50 / p99 / max of all samples, the others medians (and ranges).",
+        "",
+        *origins(results, found, sampled=SPREADS),
         "",
         "| row | figure | who | value |",
         "|---|---|---|---|",
