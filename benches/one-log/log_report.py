@@ -20,6 +20,7 @@ UNITS = {
     "clean_s": "s after a clean stop",
     "read_s": "s to read 4 GiB",
     "mib_per_second": "MiB/s",
+    "mib": "MiB of records",
     "cpu_s": "CPU-s",
     "seconds": "s",
 }
