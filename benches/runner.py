@@ -36,7 +36,7 @@ def parser_for(about):
 
 def add_memory_option(parser):
     """For the programs that fill the page cache: see warm_memory.py."""
-    parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not touch the free memory first: a run has just done so")
+    parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not touch all free memory first: a run has just done so, or the machine gives it back at once")
 
 
 def amount(full, quick):

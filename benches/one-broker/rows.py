@@ -262,7 +262,7 @@ ROWS = [
         "name": "start",
         "title": "start on an empty directory, then idle, then 1,000 idle connections",
         "kind": "start",
-        "work": {"kafka": "--idle 10", "jackdaw": "--idle 10 --idle-alone 10"},
+        "work": {"kafka": "--idle 3", "jackdaw": "--idle 10 --idle-alone 10"},
         "show": [
             "first_answer_ms", "idle.rss_kib", "idle.anonymous_kib", "idle.cpu_percent", "idle.wakeups_per_second",
             "idle_alone.rss_kib", "idle_alone.wakeups_per_second", "idle_connections.anonymous_bytes_each",
