@@ -126,7 +126,7 @@ ROWS = [
         "command": f"{BATCHES} --batch-size 16KiB --write-caching",
         "work": {"kafka": "--bytes 512MiB", "jackdaw": "--bytes 1GiB", "store": "--bytes 1GiB"},
         "show": [CPU_GIB, MIB],
-        "aims": [most(CPU_GIB, "store", 1.05, "CPU ≤ 1.05 × (receive + CRC + pwrite)")],
+        "aims": [cpu(CPU_GIB, "1/5"), most(CPU_GIB, "store", 1.05, "CPU ≤ 1.05 × (receive + CRC + pwrite)")],
         "rests": True,
     },
     {
