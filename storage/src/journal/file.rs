@@ -50,8 +50,6 @@ impl JournalFile {
             // Each piece by itself: frames of the other file do not wait behind all of them.
             let write = self.write(disk, &zeros[..PIECE.min((to - position) as usize)], position)?;
             self.sync(disk, write)?;
-            // The kernel has cached it in one large page, all of which it would walk for each frame.
-            self.file.forget_pages(position, PIECE as u64);
         }
         Ok(())
     }
