@@ -129,7 +129,12 @@ impl Filter {
         if transactions.data(&header) || records == 0 {
             return Ok(without_records(&header, keep_header, out));
         }
-        self.look(bytes, &header, Some(retain.map))?;
+        let (first, last, superseded) = (header.base_offset(), header.last_offset(), retain.map.superseded());
+        if (first..=last).all(|offset| superseded.contains(offset)) {
+            return Ok(without_records(&header, keep_header, out));
+        }
+        let has_bits = superseded.knows(first, last);
+        self.look(bytes, &header, (!has_bits).then_some(retain.map))?;
         let (kept, has_tombstone) = self.choose(&header, retain, is_past_horizon);
         if kept == 0 {
             return Ok(without_records(&header, keep_header, out));
@@ -192,16 +197,21 @@ impl Filter {
         })
     }
 
-    /// Decides about each record; how many stay, and whether a tombstone is among them.
+    /// Decides about each record; how many stay, and whether a tombstone is among them. The map is asked about
+    /// those whose keys were hashed, the bits about the others.
     fn choose(&mut self, header: &Header<'_>, retain: &RetainRules<'_>, is_past_horizon: bool) -> (u64, bool) {
         retain.map.get_all(&self.hashes, &mut self.found);
         let (mut kept, mut has_tombstone) = (0, false);
-        for (seen, &last) in self.seen.iter_mut().zip(&self.found) {
+        for (i, seen) in self.seen.iter_mut().enumerate() {
             let offset = header.base_offset() + i64::from(seen.offset_delta);
             seen.kept = if offset > retain.rules.map_covers {
                 true
             } else if seen.has_key {
-                offset >= last && (seen.has_value || !is_past_horizon)
+                let is_superseded = match self.found.get(i) {
+                    Some(&last) => offset < last,
+                    None => retain.map.superseded().contains(offset),
+                };
+                !is_superseded && (seen.has_value || !is_past_horizon)
             } else {
                 self.records_without_key += 1;
                 false

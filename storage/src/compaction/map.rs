@@ -5,9 +5,12 @@
 //! each run): the search for a key that is not there ends early, and the table may be nearly full.
 
 use std::hint::black_box;
+use std::ops::Range;
 
 use siphasher::sip128::SipHasher13;
 use uuid::Uuid;
+
+use super::superseded::Superseded;
 
 /// High half, low half, offset + 1; a third word of 0 is a free slot.
 type Slot = [u64; 3];
@@ -21,6 +24,8 @@ const HOMES_MIN: usize = 16;
 const RELAXED_PERCENT: u64 = 67;
 /// Hashes whose slots are asked for together, so that the waits for memory overlap.
 const TOGETHER: usize = 64;
+/// One of so many bytes is for the bits of superseded records: three bits for each slot of the table.
+const BITS_SHARE: usize = 64;
 
 /// The hash of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,6 +41,8 @@ pub(crate) struct KeyMap {
     load_factor: f64,
     len: usize,
     limit: usize,
+    superseded: Superseded,
+    superseded_bytes: usize,
 }
 
 impl KeyMap {
@@ -43,19 +50,24 @@ impl KeyMap {
     pub(crate) fn new(bytes: usize, load_factor: f64) -> KeyMap {
         let (secret, _) = Uuid::new_v4().as_u64_pair();
         let (other, _) = Uuid::new_v4().as_u64_pair();
+        let superseded_bytes = bytes / BITS_SHARE;
         KeyMap {
             hasher: SipHasher13::new_with_keys(secret, other),
             slots: Vec::new(),
             homes: 0,
-            homes_max: (bytes / SLOT_BYTES).saturating_sub(TAIL).max(HOMES_MIN),
+            homes_max: ((bytes - superseded_bytes) / SLOT_BYTES).saturating_sub(TAIL).max(HOMES_MIN),
             load_factor: load_factor.clamp(0.1, 0.95),
             len: 0,
             limit: 0,
+            superseded: Superseded::default(),
+            superseded_bytes,
         }
     }
 
-    /// Forgets everything, and gets ready for at most so many keys: a few keys take little memory.
-    pub(crate) fn clear(&mut self, expected: u64) {
+    /// Forgets everything, and gets ready for the keys of these offsets: a few take little memory.
+    pub(crate) fn clear(&mut self, offsets: Range<i64>) {
+        let expected = u64::try_from(offsets.end.saturating_sub(offsets.start)).unwrap_or(0);
+        self.superseded.clear(offsets, self.superseded_bytes);
         let relaxed = usize::try_from(expected.saturating_mul(100) / RELAXED_PERCENT).unwrap_or(usize::MAX);
         self.homes = relaxed.clamp(HOMES_MIN, self.homes_max);
         self.limit = if self.homes < self.homes_max {
@@ -76,6 +88,11 @@ impl KeyMap {
     /// How many keys there are.
     pub(crate) fn len(&self) -> usize {
         self.len
+    }
+
+    /// The offsets that were noted for a key, and gave way to a later one.
+    pub(crate) fn superseded(&self) -> &Superseded {
+        &self.superseded
     }
 
     #[inline]
@@ -147,6 +164,7 @@ impl KeyMap {
             match KeyHash(slot[0], slot[1]).cmp(&hash) {
                 std::cmp::Ordering::Less => at += 1,
                 std::cmp::Ordering::Equal => {
+                    self.superseded.insert(slot[2] as i64 - 1);
                     slot[2] = entry[2];
                     return true;
                 }
@@ -185,7 +203,7 @@ mod tests {
         #[test]
         fn it_agrees_with_a_hash_map(keys in prop::collection::vec(0u16..2000, 1..3000)) {
             let mut map = KeyMap::new(1 << 20, 0.9);
-            map.clear(keys.len() as u64);
+            map.clear(0..keys.len() as i64);
             let mut model = HashMap::new();
             for (offset, key) in keys.iter().enumerate() {
                 prop_assert!(put(&mut map, &key.to_be_bytes(), offset as i64));
@@ -196,12 +214,36 @@ mod tests {
                 prop_assert_eq!(get(&map, &key.to_be_bytes()), model.get(&key).copied().unwrap_or(-1));
             }
         }
+
+        #[test]
+        fn a_bit_is_set_where_a_later_offset_has_the_key_as_far_as_there_are_bits(
+            rounds in prop::collection::vec((0i64..1000, prop::collection::vec(0u8..100, 1..2000)), 1..4),
+        ) {
+            const BITS: i64 = 1024;
+            let mut map = KeyMap::new(BITS as usize / 8 * BITS_SHARE, 0.95);
+            for (from, keys) in rounds {
+                let to = from + keys.len() as i64;
+                map.clear(from..to);
+                let (mut last, mut superseded) = (HashMap::new(), Vec::new());
+                for (offset, key) in (from..).zip(keys) {
+                    if put(&mut map, &[key], offset) {
+                        superseded.extend(last.insert(key, offset));
+                    }
+                }
+                let known = from..to.min(from + BITS);
+                for offset in from - 70..to + 70 {
+                    let (is_known, bits) = (known.contains(&offset), map.superseded());
+                    prop_assert_eq!((bits.knows(from, offset), bits.knows(offset, from)), (is_known, is_known));
+                    prop_assert_eq!(bits.contains(offset), is_known && superseded.contains(&offset));
+                }
+            }
+        }
     }
 
     #[test]
     fn a_full_map_takes_no_new_key_and_still_updates_the_old_ones() {
         let mut map = KeyMap::new(100_000, 0.9);
-        map.clear(u64::MAX);
+        map.clear(0..i64::MAX);
         let fits = (0..10_000).take_while(|i: &i64| put(&mut map, &i.to_be_bytes(), *i)).count();
         assert!((3400..=3600).contains(&fits), "{fits}");
         assert!(!put(&mut map, b"another", 7));
@@ -210,17 +252,17 @@ mod tests {
             assert!(put(&mut map, &i.to_be_bytes(), i + 1_000_000));
         }
         assert_eq!(get(&map, b"another"), -1);
-        map.clear(10);
+        map.clear(0..10);
         assert_eq!((map.len(), get(&map, &0i64.to_be_bytes())), (0, -1));
     }
 
     #[test]
     fn its_memory_is_bounded_and_small_for_few_keys() {
         let mut map = KeyMap::new(1 << 20, 0.9);
-        map.clear(100);
-        assert!(map.slots.len() * SLOT_BYTES < 20_000);
-        map.clear(u64::MAX);
-        assert!(map.slots.len() * SLOT_BYTES <= 1 << 20);
+        map.clear(0..100);
+        assert!(map.slots.len() * SLOT_BYTES + map.superseded.bytes() < 20_000);
+        map.clear(0..i64::MAX);
+        assert!(map.slots.len() * SLOT_BYTES + map.superseded.bytes() <= 1 << 20);
         assert!(map.limit * SLOT_BYTES > 900 * 1024);
     }
 }

@@ -19,7 +19,7 @@ use crate::producers::LastBatch;
 use crate::segment::{End, Segment};
 use crate::sketch::KeySketch;
 use crate::swap::remove_leftovers;
-use crate::walk::{WalkError, Walker, Want};
+use crate::walk::{Step, WalkError, Walker, Want};
 
 use jackdaw_protocol::records::Header;
 
@@ -163,7 +163,7 @@ impl Round<'_> {
     fn learn_keys(&mut self) -> Result<i64, CompactError> {
         let (from, to) = (self.dirty.first_dirty_offset, self.dirty.first_uncleanable_offset);
         let at = self.segments.partition_point(|s| s.base() <= from).saturating_sub(1);
-        self.memory.map.clear(u64::try_from(to - from).unwrap_or(0));
+        self.memory.map.clear(from..to);
         let mut transactions = Transactions::new(self.log.aborted_transactions(from, to)?);
         for i in at..self.segments.len() {
             let segment = Arc::clone(&self.segments[i]);
@@ -177,6 +177,7 @@ impl Round<'_> {
             let input = std::mem::take(&mut self.memory.input);
             let mut walker = Walker::dense(&file, start, end, segment.base(), self.memory.io_bytes, input);
             while let Some(step) = walker.next(|_| Want::Checked).map_err(|e| damaged(&segment, e))? {
+                check_within(&segment, &step)?;
                 let len = step.bytes.len() as u64;
                 self.done.map_bytes += len;
                 if step.header.is_control() {
@@ -268,6 +269,7 @@ impl Round<'_> {
         let mut walker = Walker::dense(file, 0, size, segment.base(), self.memory.io_bytes, input);
         let mut forgotten = 0;
         while let Some(step) = walker.next(|_| Want::Checked).map_err(|e| damaged(segment, e))? {
+            check_within(segment, &step)?;
             let position = step.position;
             let bad = |reason| CompactError::Damaged { path: segment.path("log"), position, reason };
             let offset = step.header.base_offset();
@@ -363,6 +365,17 @@ fn facts_with_indexes(segment: &Segment) -> Facts {
 /// What came of asking a segment for its files. One that is dropped at that very moment ends the round, as no failure.
 fn unless_dropped<T>(segment: &Segment, asked: Result<T, StorageError>) -> Result<T, CompactError> {
     asked.map_err(|error| if segment.is_gone() { CompactError::Interrupted } else { error.into() })
+}
+
+/// No checksum covers a base offset. A batch that claims offsets of a later segment would share their bits: records of
+/// either could go for the other's keys.
+fn check_within(segment: &Segment, step: &Step<'_>) -> Result<(), CompactError> {
+    let (last, end) = (step.header.last_offset(), segment.end().offset);
+    if last < end {
+        return Ok(());
+    }
+    let reason = format!("it has offset {last}, and its segment ends before {end}");
+    Err(damaged(segment, WalkError::Bad { position: step.position, reason }))
 }
 
 fn damaged(segment: &Segment, error: WalkError) -> CompactError {

@@ -9,6 +9,7 @@ mod indexes;
 mod lookups;
 mod random;
 mod rules;
+mod superseded;
 #[path = "../support/mod.rs"]
 mod support;
 mod transactions;
