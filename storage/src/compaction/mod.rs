@@ -3,13 +3,16 @@
 //! `plan`: pure; what is dirty, what may not be cleaned yet, which segments are rewritten together. `map`: the last
 //! offset of each key of the dirty part, in bounded memory. `superseded`: a bit for each record that the map saw
 //! overwritten. `transactions`: which batches were aborted, and which markers nobody needs any more. `filter`: one batch
-//! in, what stays of it out. `rewrite`: segments in, one segment out.
+//! in, what stays of it out. `rewrite`: segments in, one segment out. `sink`: its file, which two threads (`helper`)
+//! write and sync meanwhile.
 //! The log's side (which thread, which lock, the swap) is in `log/compact.rs` and `log/replace.rs`.
 
 pub(crate) mod filter;
+mod helper;
 pub(crate) mod map;
 pub(crate) mod plan;
 pub(crate) mod rewrite;
+mod sink;
 pub(crate) mod superseded;
 pub(crate) mod transactions;
 
@@ -123,7 +126,7 @@ pub struct CleanerMemory {
     /// Read from segments into this, and written to them from that.
     pub(crate) input: Vec<u8>,
     pub(crate) output: Vec<u8>,
-    /// How large these two are, while no batch is larger.
+    /// How large the input is, while no batch is larger. The output has half of it: as much is being written meanwhile.
     pub(crate) io_bytes: usize,
     pub(crate) keys: Vec<(map::KeyHash, i64)>,
 }

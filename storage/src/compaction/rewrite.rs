@@ -2,22 +2,18 @@
 //!
 //! Nothing is written before the first change: a segment of which everything stays costs its reading only.
 
-use std::io::IoSlice;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use jackdaw_protocol::records::Header;
 
+use super::sink::Sink;
 use crate::disk::{DataFile, Disk};
 use crate::error::StorageError;
 use crate::index::AbortedTxn;
 use crate::index::{OffsetIndex, Place, TimeIndex, encode_txns};
 use crate::segment::Segment;
 use crate::times::{newest_known, newest_of};
-
-/// Written to the disk at the latest after so many bytes: the sync at the end is short, and producers' syncs do not wait
-/// behind a mountain of dirty pages.
-const SYNC_EVERY: u64 = 32 << 20;
 
 /// Why a batch was not taken.
 #[derive(Debug)]
@@ -39,13 +35,12 @@ pub(crate) struct Output {
     /// Names the files: the first of the segments that are replaced.
     first: Arc<Segment>,
     /// `None` before the first change.
-    file: Option<DataFile>,
+    file: Option<Sink>,
     /// Bytes in the file and in the buffer; before the first change, how far the source has been found unchanged.
     size: u64,
     /// Bytes that wait to be written.
     pub(crate) buffer: Vec<u8>,
     buffer_max: usize,
-    synced: u64,
     /// The pages are not expected to be read soon.
     is_cold: bool,
     index: OffsetIndex,
@@ -81,7 +76,6 @@ impl Output {
             size: 0,
             buffer,
             buffer_max,
-            synced: 0,
             is_cold: false,
             index: OffsetIndex::default(),
             times: TimeIndex::default(),
@@ -95,6 +89,11 @@ impl Output {
         self.file.is_some()
     }
 
+    /// Bytes of the batches taken so far.
+    pub(crate) fn size(&self) -> u64 {
+        self.size
+    }
+
     /// The source is not in memory: the written bytes must not push out those that are.
     pub(crate) fn set_cold(&mut self, is_cold: bool) {
         self.is_cold = is_cold;
@@ -105,7 +104,7 @@ impl Output {
         if self.is_started() {
             return Ok(());
         }
-        let file = self.disk.open_data(&cleaned_path(&self.first, "log"), true)?;
+        let mut file = Sink::new(&self.disk, self.disk.open_data(&cleaned_path(&self.first, "log"), true)?);
         let mut position = 0;
         while position < self.size {
             let wanted = (self.size - position).min(self.buffer_max.max(4096) as u64) as usize;
@@ -113,10 +112,9 @@ impl Output {
             if source.read_at(&mut self.buffer, position)? < wanted {
                 return Err(StorageError::io("read", source.path(), std::io::ErrorKind::UnexpectedEof.into()));
             }
-            file.write_all_at(&self.disk, &mut [IoSlice::new(&self.buffer)], position)?;
+            file.append(&mut self.buffer, self.is_cold)?;
             position += wanted as u64;
         }
-        self.buffer.clear();
         self.file = Some(file);
         Ok(())
     }
@@ -150,25 +148,10 @@ impl Output {
         }
         self.since_index += len;
         self.size += len;
-        if self.buffer.len() >= self.buffer_max { Ok(self.write()?) } else { Ok(()) }
-    }
-
-    fn write(&mut self) -> Result<(), StorageError> {
-        let Some(file) = &self.file else { return Ok(()) };
-        let position = self.size - self.buffer.len() as u64;
-        file.write_all_at(&self.disk, &mut [IoSlice::new(&self.buffer)], position)?;
-        self.buffer.clear();
-        if self.size - self.synced >= SYNC_EVERY { self.sync() } else { Ok(()) }
-    }
-
-    fn sync(&mut self) -> Result<(), StorageError> {
-        let Some(file) = &self.file else { return Ok(()) };
-        file.sync(&self.disk)?;
-        if self.is_cold {
-            file.forget_pages(self.synced, self.size - self.synced);
+        match &mut self.file {
+            Some(file) if self.buffer.len() >= self.buffer_max => Ok(file.append(&mut self.buffer, self.is_cold)?),
+            _ => Ok(()),
         }
-        self.synced = self.size;
-        Ok(())
     }
 
     /// Brings everything to the disk; `None` if there was no change, and the source stays.
@@ -177,10 +160,8 @@ impl Output {
         txns: &[AbortedTxn],
         last_source: &DataFile,
     ) -> Result<(Option<Written>, Vec<u8>), StorageError> {
-        self.write()?;
-        let Some(file) = &self.file else { return Ok((None, self.buffer)) };
-        file.take_time_of(last_source);
-        self.sync()?;
+        let Some(file) = self.file.take() else { return Ok((None, self.buffer)) };
+        file.finish(&mut self.buffer, last_source, self.is_cold)?;
         self.times.mark();
         let write = |suffix: &str, bytes: &[u8]| {
             let path = cleaned_path(&self.first, suffix);

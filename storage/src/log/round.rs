@@ -213,7 +213,7 @@ impl Round<'_> {
         let Some(first) = old.first().cloned() else { return Ok(()) };
         let buffer = std::mem::take(&mut self.memory.output);
         let interval = self.config.index_interval_bytes;
-        let mut output = Output::new(&self.log.disk, &first, interval, buffer, self.memory.io_bytes);
+        let mut output = Output::new(&self.log.disk, &first, interval, buffer, self.memory.io_bytes / 2);
         let (mut last_file, mut sketch) = (None, KeySketch::default());
         for segment in &old {
             transactions.go_on_at(segment.base());
@@ -273,7 +273,7 @@ impl Round<'_> {
             let position = step.position;
             let bad = |reason| CompactError::Damaged { path: segment.path("log"), position, reason };
             let offset = step.header.base_offset();
-            let before = output.buffer.len();
+            let (before, size_before) = (output.buffer.len(), output.size());
             let memory = &mut *self.memory;
             let on_key = &mut |key: Option<&[u8]>| sketch.add(key);
             let mut retain = RetainRules { rules: *rules, map: &memory.map, last_batch: &last_batch, on_key };
@@ -306,7 +306,7 @@ impl Round<'_> {
                     output.took(&header).map_err(|e| self.write_error(segment, e))?;
                 }
             }
-            let written = output.buffer.len().saturating_sub(before) as u64;
+            let written = if output.is_started() { output.size() - size_before } else { 0 };
             let next = position + step.bytes.len() as u64;
             self.pace(step.bytes.len() as u64 + written)?;
             if is_cold && next - forgotten >= FORGET_BYTES {

@@ -5,6 +5,7 @@
 mod beside;
 mod cleaned;
 mod crash;
+mod helpers;
 mod indexes;
 mod lookups;
 mod random;
