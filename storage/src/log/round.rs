@@ -19,7 +19,7 @@ use crate::producers::LastBatch;
 use crate::segment::{End, Segment};
 use crate::sketch::KeySketch;
 use crate::swap::remove_leftovers;
-use crate::walk::{WalkError, Walker, Want};
+use crate::walk::{Step, WalkError, Walker, Want};
 
 use jackdaw_protocol::records::Header;
 
@@ -165,7 +165,7 @@ impl Round<'_> {
     fn learn_keys(&mut self) -> Result<i64, CompactError> {
         let (from, to) = (self.dirty.first_dirty_offset, self.dirty.first_uncleanable_offset);
         let at = self.segments.partition_point(|s| s.base() <= from).saturating_sub(1);
-        self.memory.map.clear(u64::try_from(to - from).unwrap_or(0));
+        self.memory.map.clear(from..to);
         let mut transactions = Transactions::new(self.log.aborted_transactions(from, to)?);
         for i in at..self.segments.len() {
             let segment = Arc::clone(&self.segments[i]);
@@ -179,6 +179,7 @@ impl Round<'_> {
             let input = std::mem::take(&mut self.memory.input);
             let mut walker = Walker::dense(&file, start, end, segment.base(), self.memory.io_bytes, input);
             while let Some(step) = walker.next(|_| Want::Checked).map_err(|e| damaged(&segment, e))? {
+                check_within(&segment, &step)?;
                 let len = step.bytes.len() as u64;
                 self.done.map_bytes += len;
                 if step.header.is_control() {
@@ -214,7 +215,7 @@ impl Round<'_> {
         let Some(first) = old.first().cloned() else { return Ok(()) };
         let buffer = std::mem::take(&mut self.memory.output);
         let interval = self.config.index_interval_bytes;
-        let mut output = Output::new(&self.log.disk, &first, interval, buffer, self.memory.io_bytes);
+        let mut output = Output::new(&self.log.disk, &first, interval, buffer, self.memory.io_bytes / 2);
         let (mut last_file, mut sketch) = (None, KeySketch::default());
         for segment in &old {
             transactions.go_on_at(segment.base());
@@ -270,10 +271,11 @@ impl Round<'_> {
         let mut walker = Walker::dense(file, 0, size, segment.base(), self.memory.io_bytes, input);
         let mut forgotten = 0;
         while let Some(step) = walker.next(|_| Want::Checked).map_err(|e| damaged(segment, e))? {
+            check_within(segment, &step)?;
             let position = step.position;
             let bad = |reason| CompactError::Damaged { path: segment.path("log"), position, reason };
             let offset = step.header.base_offset();
-            let before = output.buffer.len();
+            let (before, size_before) = (output.buffer.len(), output.size());
             let memory = &mut *self.memory;
             let on_key = &mut |key: Option<&[u8]>| sketch.add(key);
             let mut retain = RetainRules { rules: *rules, map: &memory.map, last_batch: &last_batch, on_key };
@@ -306,7 +308,7 @@ impl Round<'_> {
                     output.took(&header).map_err(|e| self.write_error(segment, e))?;
                 }
             }
-            let written = output.buffer.len().saturating_sub(before) as u64;
+            let written = if output.is_started() { output.size() - size_before } else { 0 };
             let next = position + step.bytes.len() as u64;
             self.pace(step.bytes.len() as u64 + written)?;
             if is_cold && next - forgotten >= FORGET_BYTES {
@@ -365,6 +367,17 @@ fn facts_with_indexes(segment: &Segment) -> Facts {
 /// What came of asking a segment for its files. One that is dropped at that very moment ends the round, as no failure.
 fn unless_dropped<T>(segment: &Segment, asked: Result<T, StorageError>) -> Result<T, CompactError> {
     asked.map_err(|error| if segment.is_gone() { CompactError::Interrupted } else { error.into() })
+}
+
+/// No checksum covers a base offset. A batch that claims offsets of a later segment would share their bits: records of
+/// either could go for the other's keys.
+fn check_within(segment: &Segment, step: &Step<'_>) -> Result<(), CompactError> {
+    let (last, end) = (step.header.last_offset(), segment.end().offset);
+    if last < end {
+        return Ok(());
+    }
+    let reason = format!("it has offset {last}, and its segment ends before {end}");
+    Err(damaged(segment, WalkError::Bad { position: step.position, reason }))
 }
 
 fn damaged(segment: &Segment, error: WalkError) -> CompactError {

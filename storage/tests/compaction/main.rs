@@ -5,10 +5,12 @@
 mod beside;
 mod cleaned;
 mod crash;
+mod helpers;
 mod indexes;
 mod lookups;
 mod random;
 mod rules;
+mod superseded;
 #[path = "../support/mod.rs"]
 mod support;
 mod transactions;
