@@ -114,7 +114,7 @@ impl Broker {
         self.cluster.is_alone() && self.topics.image().brokers.keys().all(|id| *id == node)
     }
 
-    /// Waits between two looks at what requests and other nodes do: longer while there are none. Whether nobody was connected
+    /// Waits between two looks at what requests and other nodes do: longer while there are none. Whether no client was heard
     /// meanwhile.
     pub(crate) async fn pause(&self, usual: Duration) -> bool {
         // All who wait look around at the same moment, so that an idle machine wakes once.

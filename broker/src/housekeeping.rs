@@ -52,6 +52,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 let_go = Some(now);
                 jackdaw_storage::let_go_of_program();
             }
+        } else if broker.connections.count() > 0 {
+            // A client that speaks now and then is not to wait for the same pages again and again.
+            let_go = let_go.map(|_| broker.clock.monotonic());
         }
     }
 }

@@ -7,6 +7,7 @@ mod configs;
 mod damage;
 mod exactly_once;
 mod idempotence;
+mod idle;
 mod log_dirs;
 mod long_poll;
 mod moves;

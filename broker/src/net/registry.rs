@@ -13,10 +13,15 @@ use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use crate::clock::Clock;
 use crate::limits;
 
 /// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
 pub(super) const HELD_UP: u64 = u64::MAX;
+
+/// A connection is silent after so many milliseconds without a byte. By the coarse clock, one that has just spoken may have done so a
+/// whole round of the watch ago.
+const SILENT_MS: u64 = limits::CONNECTION_CHECK.as_millis() as u64 * 3 / 2;
 
 /// What a connection's task and the watch share. Times are the coarse clock's milliseconds; 0 means "not now".
 #[derive(Default)]
@@ -66,6 +71,12 @@ impl Vitals {
 
     fn quiet_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.active_ms.load(Ordering::Relaxed))
+    }
+
+    /// Whether it says nothing, and misses no deadline if it goes on so during the longest rest.
+    fn lets_rest(&self, now_ms: u64, idle_ms: u64) -> bool {
+        let after_rest = now_ms + limits::QUIET_CHECK.as_millis() as u64;
+        self.quiet_ms(now_ms) > SILENT_MS && self.overdue(after_rest, idle_ms).is_none()
     }
 
     /// The deadline this connection has missed, if any.
@@ -228,7 +239,9 @@ pub struct Registry {
     next_id: AtomicU64,
     is_stopping: AtomicBool,
     connections: Mutex<Connections>,
-    /// Tells that somebody is connected after nobody was.
+    /// At the last look no connection needed watching, and none has stirred since.
+    is_silent: AtomicBool,
+    /// Tells that somebody is connected after nobody was, or stirs after all were silent.
     came: Notify,
 }
 
@@ -264,7 +277,7 @@ impl Registry {
             connections.try_out(id);
         }
         connections.by_id.insert(id, Known { vitals: vitals.clone(), origin });
-        if connections.by_id.len() == 1 {
+        if self.is_silent.swap(false, Ordering::Relaxed) || connections.by_id.len() == 1 {
             self.came.notify_waiters();
         }
         Ok((id, vitals))
@@ -311,26 +324,50 @@ impl Registry {
         self.count() == 0 && tokio::time::timeout(at_most, came).await.is_err()
     }
 
-    /// Waits `usual`, or `at_most` if no connection is open meanwhile; whether none was. A connection that comes later than
-    /// `usual` ends it at once.
+    /// Waits as long as all connections are silent, at most so long; whether they were.
+    async fn stay_silent(&self, at_most: Duration) -> bool {
+        let came = self.came.notified();
+        self.is_silent.load(Ordering::Relaxed) && tokio::time::timeout(at_most, came).await.is_err()
+    }
+
+    /// Tells that a connection has something to do. The coarse clock is right afterwards: it stands while the watch rests.
+    pub(super) fn stir(&self, clock: &Clock) {
+        if self.is_silent.load(Ordering::Relaxed) {
+            clock.tick();
+            self.is_silent.store(false, Ordering::Relaxed);
+            self.came.notify_waiters();
+        }
+    }
+
+    /// Waits `usual`, or `at_most` if no connection is open meanwhile, or all are silent; whether it was so. A connection that comes
+    /// or stirs later than `usual` ends it at once.
     pub async fn rest(&self, usual: Duration, at_most: Duration) -> bool {
         let due = tokio::time::sleep(usual).deadline();
-        if self.stay_empty(at_most).await {
+        let has_rested = match self.count() {
+            0 => self.stay_empty(at_most).await,
+            _ => self.stay_silent(at_most).await,
+        };
+        if has_rested {
             return true;
         }
         tokio::time::sleep_until(due).await;
         false
     }
 
-    /// Ends those that missed a deadline.
+    /// Ends those that missed a deadline, and notes whether all are silent.
     pub fn check(&self, now_ms: u64, idle_ms: u64) {
         let connections = self.connections.lock();
+        let mut is_silent = connections.on_trial.is_empty();
         for (id, Known { vitals, .. }) in &connections.by_id {
+            is_silent = is_silent && vitals.lets_rest(now_ms, idle_ms);
             if let Some(reason) = vitals.overdue(now_ms, idle_ms) {
                 vitals.close(reason);
             } else if connections.on_trial.contains(id) && vitals.quiet_ms(now_ms) > limits::TRIAL.as_millis() as u64 {
                 vitals.close(NOT_A_NODE);
             }
+        }
+        if self.is_silent.swap(is_silent, Ordering::Relaxed) && !is_silent {
+            self.came.notify_waiters();
         }
     }
 
@@ -476,6 +513,38 @@ mod tests {
             stayed_empty = registry.rest(usual, Duration::from_secs(3600)) => assert!(!stayed_empty),
             () = coming => panic!("it goes on though somebody is there"),
         }
+    }
+
+    #[tokio::test]
+    async fn silent_connections_let_the_watch_rest_unless_a_deadline_is_near() {
+        let registry = Registry::default();
+        let enter = || registry.enter(from(10, 10, 10), Comers::Clients, 0).unwrap().1;
+        let rests = || registry.rest(Duration::ZERO, Duration::ZERO);
+        let vitals = enter();
+        for (now_ms, idle_ms, may) in [(1_001, u64::MAX, false), (2_000, 6_999, false), (2_000, 7_000, true)] {
+            registry.check(now_ms, idle_ms);
+            assert_eq!(rests().await, may, "after {now_ms} of {idle_ms} ms");
+        }
+        enter();
+        assert!(!rests().await, "another one has come");
+        vitals.stall(1);
+        registry.check(limits::WRITE_DEADLINE.as_millis() as u64, u64::MAX);
+        assert!(!rests().await, "one is about to be closed for not reading");
+    }
+
+    #[tokio::test]
+    async fn who_stirs_after_a_silence_ends_the_rest_and_finds_the_clock_right() {
+        let (registry, clock) = (Registry::default(), Clock::new());
+        registry.enter(from(10, 10, 10), Comers::Clients, 0).unwrap();
+        registry.check(2_000, u64::MAX);
+        let stirring = async {
+            tokio::time::sleep(Duration::from_millis(2)).await;
+            registry.stir(&clock);
+        };
+        let resting =
+            tokio::time::timeout(Duration::from_secs(20), registry.rest(Duration::ZERO, Duration::from_secs(3600)));
+        assert_eq!(tokio::join!(resting, stirring).0, Ok(false));
+        assert!(clock.coarse_ms() >= 2);
     }
 
     #[test]
