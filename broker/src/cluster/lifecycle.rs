@@ -157,10 +157,13 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut trouble = Trouble::default();
     loop {
         let interval = Duration::from_millis(broker.config().broker_heartbeat_interval_ms);
-        let wait = match beat(&broker, broker.lifecycle.is_stopping()).await {
+        let said = heartbeat(&broker, broker.lifecycle.is_stopping());
+        let mut is_settled = false;
+        let wait = match beat(&broker, &said).await {
             Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
                 None => {
                     trouble.over();
+                    is_settled = !answer.is_fenced && !names_partitions(&said);
                     // One that waits to be let in asks again soon.
                     if answer.is_fenced { PAUSE } else { interval }
                 }
@@ -184,13 +187,23 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 PAUSE
             }
         };
-        rest(&broker, wait.min(interval)).await;
+        while rest(&broker, wait.min(interval)).await && is_settled {
+            // A broker that rests is its own controller, and is not missed there: it need not tell itself the same again.
+            if heartbeat(&broker, broker.lifecycle.is_stopping()) != said {
+                break;
+            }
+        }
     }
 }
 
+/// Whether it names partitions that are in trouble here: the controller sees to them as often as it is told.
+fn names_partitions(heartbeat: &BrokerHeartbeatRequest) -> bool {
+    [OFFLINE_TAG, FULL_TAG].iter().any(|tag| heartbeat.unknown_tagged_fields.contains_key(tag))
+}
+
 /// Waits for the next heartbeat: less, if there is news, or the connection to the controller closes, or another one
-/// decides.
-async fn rest(broker: &Broker, wait: Duration) {
+/// decides. Whether the broker was alone meanwhile, and nothing happened.
+async fn rest(broker: &Broker, wait: Duration) -> bool {
     let mut leadership = broker.cluster.leadership();
     leadership.mark_unchanged();
     let changed = async {
@@ -205,11 +218,11 @@ async fn rest(broker: &Broker, wait: Duration) {
         }
     };
     tokio::select! {
-        _ = broker.pause(wait) => {}
-        () = broker.lifecycle.news.notified() => {}
-        () = broker.topics.view().new_full_partition() => {}
-        () = changed => {}
-        () = closed => {}
+        has_rested = broker.pause(wait) => has_rested,
+        () = broker.lifecycle.news.notified() => false,
+        () = broker.topics.view().new_full_partition() => false,
+        () = changed => false,
+        () = closed => false,
     }
 }
 
@@ -232,7 +245,8 @@ impl Trouble {
     }
 }
 
-async fn beat(broker: &Arc<Broker>, want_shut_down: bool) -> Result<BrokerHeartbeatResponse, ChannelError> {
+/// What the broker has to say now.
+fn heartbeat(broker: &Broker, want_shut_down: bool) -> BrokerHeartbeatRequest {
     let applied = i64::try_from(broker.topics.image().version).unwrap_or(i64::MAX);
     let offline = offline_partitions(broker);
     let failed = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_online());
@@ -261,13 +275,17 @@ async fn beat(broker: &Arc<Broker>, want_shut_down: bool) -> Result<BrokerHeartb
     if !full.is_empty() {
         request = request.with_unknown_tagged_field(FULL_TAG, write_partitions(&full));
     }
+    request
+}
+
+async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<BrokerHeartbeatResponse, ChannelError> {
     let session = Duration::from_millis(broker.config().broker_session_timeout_ms);
     // One in this process knows as little as this broker, if both were frozen.
     let is_own =
         |broker: &Broker| broker.cluster.active_controller().is_none_or(|active| active.id == broker.node_id());
     let (at, was_own) = (broker.clock.monotonic(), is_own(broker));
     broker.topics.view().asks_controller(at);
-    let answer = call_controller(broker, &request, session / 2).await?;
+    let answer = call_controller(broker, request, session / 2).await?;
     broker.topics.view().controller_answered();
     // By now it has to know what was decided while it was not heard.
     let tags = &answer.unknown_tagged_fields;
@@ -351,7 +369,7 @@ pub(crate) async fn leave(broker: &Arc<Broker>) {
     broker.lifecycle.stopping.store(true, Ordering::Release);
     let handed_over = async {
         loop {
-            match beat(broker, true).await {
+            match beat(broker, &heartbeat(broker, true)).await {
                 Ok(answer) if answer.error_code == 0 && answer.should_shut_down => break,
                 Ok(answer) if answer.error_code != 0 => {
                     tracing::debug!(error = %reason(answer.error_code, None), "the controller does not take the leave yet");

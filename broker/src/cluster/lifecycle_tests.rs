@@ -176,6 +176,17 @@ async fn a_leader_whose_log_is_damaged_gives_way_to_one_that_has_everything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_rests_is_heard_again_when_the_metadata_have_changed() {
+    let broker = TestBroker::start(&[]).await;
+    let here = broker.broker();
+    until("its first heartbeat", || here.lifecycle.turn.load(Ordering::Relaxed) > 0).await;
+    let (epoch, defaults) = (here.lifecycle.epoch(), election_defaults(&here.config()));
+    let fenced = Record::BrokerFenced { broker: here.node_id(), epoch, defaults };
+    here.topics.change(|_| (vec![fenced], ())).unwrap();
+    until("it to be let in again", || own(&broker).is_active()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_is_told_at_once_and_not_with_the_next_heartbeat() {
     let hour = "3600000";
     let broker =
