@@ -1,7 +1,8 @@
 //! Append: admit, give offsets, write everything of a call with one `pwritev`, publish.
 
 use std::io::IoSlice;
-use std::sync::Arc;
+use std::ops::{Deref, DerefMut};
+use std::sync::LazyLock;
 use std::sync::atomic::Ordering;
 
 use jackdaw_protocol::records::{Batch, HEADER_LEN, Header, PATCHED_LEN, patched_head, stamp_log_append_time};
@@ -25,16 +26,35 @@ const STACK_PARTS: usize = 32;
 /// The most parts the system takes at once.
 const PARTS_MAX: usize = 1024;
 
+/// The [`Buffers`] of a log, made when they are first written to: of many logs, most are idle.
+#[derive(Default)]
+pub(crate) struct Scratch(Option<Box<Buffers>>);
+
+impl Deref for Scratch {
+    type Target = Buffers;
+
+    fn deref(&self) -> &Buffers {
+        static EMPTY: LazyLock<Buffers> = LazyLock::new(Buffers::default);
+        self.0.as_deref().unwrap_or_else(|| &EMPTY)
+    }
+}
+
+impl DerefMut for Scratch {
+    fn deref_mut(&mut self) -> &mut Buffers {
+        self.0.get_or_insert_default()
+    }
+}
+
 /// Buffers of an append, kept from call to call so that the steady state allocates nothing.
 #[derive(Default)]
-pub(crate) struct Scratch {
+pub(crate) struct Buffers {
     pub(super) staged: Vec<Staged>,
     pub(super) aborted: Vec<AbortedTxn>,
     /// The state before what is staged.
     pub(super) undo: Undo,
 }
 
-impl Scratch {
+impl Buffers {
     /// Nothing is staged.
     pub(super) fn clear(&mut self) {
         self.staged.clear();
@@ -248,7 +268,7 @@ impl Log {
         config: &LogConfig,
         batches: &[Append<'_>],
     ) -> Result<(), StorageError> {
-        let active = Arc::clone(&writer.active);
+        let active = &writer.active;
         let mut position = u64::from(active.end().size);
         if position == 0 {
             // A leader's batch may be larger than a segment is here.
@@ -276,9 +296,9 @@ impl Log {
             position += chunk.iter().map(|s| batches[s.index].batch.size_in_bytes() as u64).sum::<u64>();
         }
         self.index_staged(writer, config, batches)?;
-        active.publish(writer.end);
+        writer.active.publish(writer.end);
         if !writer.scratch.aborted.is_empty() {
-            active.with_txns(|txns| txns.append(&mut writer.scratch.aborted))?;
+            writer.active.with_txns(|txns| txns.append(&mut writer.scratch.aborted))?;
         }
         if writer.producers.first_unstable_offset().is_some() || self.first_unstable.load(Ordering::Relaxed) != i64::MAX
         {
@@ -296,7 +316,7 @@ impl Log {
         config: &LogConfig,
         batches: &[Append<'_>],
     ) -> Result<(), StorageError> {
-        let active = Arc::clone(&writer.active);
+        let active = &writer.active;
         let mut position = active.end().size;
         active.with_times(|times| {
             for staged in &writer.scratch.staged {
@@ -353,4 +373,18 @@ fn check_client_batch(header: &Header<'_>, size: usize, config: &LogConfig, now_
 
 fn marker_of(batch: &Batch) -> Option<Marker> {
     if batch.header().is_control() { transaction_marker(batch) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn buffers_take_no_memory_until_they_are_written_to() {
+        let mut scratch = Scratch::default();
+        assert!(scratch.staged.is_empty() && scratch.0.is_none());
+        scratch.staged.reserve(1);
+        scratch.clear();
+        assert!(scratch.staged.capacity() > 0, "they are kept");
+    }
 }
