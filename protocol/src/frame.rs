@@ -167,10 +167,10 @@ fn client_id(rest: &mut Bytes, size: usize) -> Result<Option<StrBytes>, FrameErr
     if length > rest.len() {
         return Err(FrameError::BadClientId(claimed));
     }
-    let bytes = rest.split_to(length);
     // Kafka takes any bytes here and shows what is not UTF-8 as U+FFFD.
-    let id = StrBytes::from_utf8(bytes.clone())
-        .unwrap_or_else(|_| StrBytes::from_string(String::from_utf8_lossy(&bytes).into_owned()));
+    let id = StrBytes::from_utf8(rest.slice(..length))
+        .unwrap_or_else(|_| StrBytes::from_string(String::from_utf8_lossy(&rest[..length]).into_owned()));
+    rest.advance(length);
     Ok(Some(id))
 }
 

@@ -70,6 +70,9 @@ struct Item {
     outcome: usize,
 }
 
+/// The address of a partition, and which item of a run is for it: sorted, they stand as they are appended.
+type Turn = (usize, usize);
+
 /// Produce requests of one connection that are appended together.
 #[derive(Default)]
 pub struct ProduceRun {
@@ -81,6 +84,8 @@ pub struct ProduceRun {
     outcomes: Vec<PartitionResponse>,
     items: Vec<Item>,
     batches: Vec<Batch>,
+    /// Of the append that is under way; both are kept for their memory.
+    order: Vec<Turn>,
     results: Vec<Result<Appended, AppendError>>,
     /// Of each item: its last offset, or -1 if it was refused.
     last_offsets: Vec<i64>,
@@ -273,21 +278,36 @@ impl ProduceRun {
     /// Appends everything but batches of transactions that are not open in their partition, and notes what became of it.
     fn append(&mut self, now_ms: i64) {
         let check = if self.transactions.is_empty() { TxnCheck::None } else { TxnCheck::Open(Ticket::NONE) };
-        if let [item] = &self.items[..] {
-            let partition = &item.partition;
-            let epoch = partition.append_checked(&self.batches, Origin::Client, check, now_ms, &mut self.results);
-            self.epochs.push(epoch);
-        } else {
-            self.append_by_partition(check, now_ms);
-        }
-        let is_unopened = |begun: &InTransaction| {
-            matches!(self.results.get(begun.item), Some(Err(AppendError::NotInTransaction { .. })))
-        };
-        self.unopened.extend((0..self.transactions.len()).filter(|at| is_unopened(&self.transactions[*at])));
         self.last_offsets.resize(self.items.len(), -1);
-        // Results are in the order of the items, and so of the requests and their outcomes.
+        self.epochs.resize(self.items.len(), -1);
+        let mut order = std::mem::take(&mut self.order);
+        order.extend(self.items.iter().enumerate().map(|(at, item)| (Arc::as_ptr(&item.partition).addr(), at)));
+        // Requests of one connection to one partition take effect in their order.
+        order.sort_unstable();
+        for group in order.chunk_by(|a, b| a.0 == b.0) {
+            self.append_together(group, check, now_ms);
+        }
+        self.unopened.sort_unstable();
+        order.clear();
+        self.order = order;
+    }
+
+    /// Appends the items of one partition.
+    fn append_together(&mut self, group: &[Turn], check: TxnCheck, now_ms: i64) {
+        let (&[(_, first), ..], &[.., (_, last)]) = (group, group) else { return };
+        let batches = match &self.batches[first..=last] {
+            in_a_row if in_a_row.len() == group.len() => Cow::Borrowed(in_a_row),
+            _ => group.iter().map(|&(_, item)| self.batches[item].clone()).collect(),
+        };
         let mut results = std::mem::take(&mut self.results);
-        for (item, result) in results.drain(..).enumerate() {
+        let epoch = self.items[first].partition.append_checked(&batches, Origin::Client, check, now_ms, &mut results);
+        drop(batches);
+        debug_assert_eq!(results.len(), group.len());
+        for (&(_, item), result) in group.iter().zip(results.drain(..)) {
+            if matches!(result, Err(AppendError::NotInTransaction { .. })) {
+                self.unopened.extend(self.transactions.binary_search_by_key(&item, |begun| begun.item).ok());
+            }
+            self.epochs[item] = epoch;
             self.settle(item, result.map_err(|error| errors::append(&error)));
         }
         self.results = results;
@@ -307,35 +327,6 @@ impl ProduceRun {
             Err(failure) => fail(outcome, failure),
         }
     }
-
-    fn append_by_partition(&mut self, check: TxnCheck, now_ms: i64) {
-        if self.items.windows(2).all(|pair| Arc::ptr_eq(&pair[0].partition, &pair[1].partition)) {
-            if let Some(item) = self.items.first() {
-                let partition = &item.partition;
-                let epoch = partition.append_checked(&self.batches, Origin::Client, check, now_ms, &mut self.results);
-                self.epochs.resize(self.items.len(), epoch);
-            }
-            return;
-        }
-        let mut order: Vec<usize> = (0..self.items.len()).collect();
-        // Stable: requests of one connection to one partition take effect in order.
-        order.sort_by_key(|&at| Arc::as_ptr(&self.items[at].partition));
-        let mut sorted: Vec<Option<Result<Appended, AppendError>>> = Vec::new();
-        sorted.resize_with(self.items.len(), || None);
-        self.epochs.resize(self.items.len(), -1);
-        for group in order.chunk_by(|&a, &b| Arc::ptr_eq(&self.items[a].partition, &self.items[b].partition)) {
-            let batches: Vec<Batch> = group.iter().map(|&at| self.batches[at].clone()).collect();
-            let mut results = Vec::with_capacity(group.len());
-            let partition = &self.items[group[0]].partition;
-            let epoch = partition.append_checked(&batches, Origin::Client, check, now_ms, &mut results);
-            for (&at, result) in group.iter().zip(results) {
-                sorted[at] = Some(result);
-                self.epochs[at] = epoch;
-            }
-        }
-        self.results.extend(sorted.into_iter().flatten());
-        debug_assert_eq!(self.results.len(), self.items.len());
-    }
 }
 
 /// Why the client may not write to a topic.
@@ -349,7 +340,8 @@ fn denied(ctx: &Context<'_>, name: &str, id: uuid::Uuid) -> Option<Failure> {
 fn find(ctx: &Context<'_>, name: &str, id: uuid::Uuid, index: i32) -> Result<Arc<Partition>, Failure> {
     let topics = &ctx.broker.topics;
     if ctx.api_version >= TOPIC_ID_SINCE {
-        let topic = topics.topic_by_id(id).ok_or(Failure::from(ResponseError::UnknownTopicId))?;
+        let registry = topics.glance();
+        let topic = registry.topic_by_id(id).ok_or(ResponseError::UnknownTopicId)?;
         return topic.partition(index).cloned().map_err(|error| errors::find(error).into());
     }
     topics.find(name, index).map_err(|error| errors::find(error).into())
@@ -393,17 +385,16 @@ fn admit(
     if ctx.api_version < ZSTD_SINCE && header.codec().is_ok_and(|codec| codec == Codec::Zstd) {
         return Err(Failure::with(ResponseError::UnsupportedCompressionType, "zstd needs Produce version 7"));
     }
-    partition.with_config(|config| {
+    let now = *now_ms.get_or_insert_with(|| ctx.broker.clock.now_ms());
+    let taken = partition.with_config(|config| {
         if size > config.max_message_bytes {
             return Err(Failure::with(
                 ResponseError::MessageTooLarge,
                 format!("the batch has {size} bytes, max.message.bytes is {}", config.max_message_bytes),
             ));
         }
-        Ok(())
+        Ok(intake::take_in_at_once(&batch, config, now))
     })?;
-    let now = *now_ms.get_or_insert_with(|| ctx.broker.clock.now_ms());
-    let taken = partition.with_config(|config| intake::take_in_at_once(&batch, config, now));
     let taken = taken.unwrap_or_else(|| {
         // Others append meanwhile.
         *now_ms = None;
@@ -534,13 +525,37 @@ mod tests {
 
     /// A request of version 9 for partition 0 of `t`: one record of so many bytes.
     fn request(size: usize) -> Bytes {
+        request_to(0, size)
+    }
+
+    fn request_to(index: i32, size: usize) -> Bytes {
         let mut batch = BatchBuilder::new(Codec::None);
         batch.push(0, None, Some(&vec![7; size]), &[]);
-        let data = PartitionProduceData::default().with_records(Some(batch.build()));
+        let data = PartitionProduceData::default().with_index(index).with_records(Some(batch.build()));
         let data = TopicProduceData::default().with_name(topic("t")).with_partition_data(vec![data]);
         let mut body = bytes::BytesMut::new();
         ProduceRequest::default().with_acks(ALL).with_topic_data(vec![data]).encode(&mut body, 9).unwrap();
         body.freeze()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn batches_of_a_run_come_to_their_partitions_in_their_order_however_they_are_mixed() {
+        let test = TestBroker::start(&[]).await;
+        test.create("t", 3, &[]);
+        let (ctx, mut run) = (test.context(9), ProduceRun::default());
+        // The topic has no partition 7.
+        for (size, index) in [1, 0, 0, 7, 2, 1, 2, 1].into_iter().enumerate() {
+            run.add(&ctx, 1, request_to(index, size)).unwrap();
+        }
+        run.append(0);
+        let offsets: Vec<i64> = run.outcomes.iter().map(|outcome| outcome.base_offset).collect();
+        assert_eq!(offsets, [0, 0, 1, -1, 0, 1, 1, 2]);
+        for (index, sizes) in [(0, &[1, 2][..]), (1, &[0, 5, 7]), (2, &[4, 6])] {
+            let log = test.broker().topics.find("t", index).unwrap().log();
+            let slice = log.read(0, limits::READ_BUFFER_BYTES, true, log.log_end_offset()).unwrap();
+            let size = |batch: Result<Batch, _>| batch.unwrap().body().iter().filter(|byte| **byte == 7).count();
+            assert_eq!(Batch::split_all(slice.bytes).map(size).collect::<Vec<_>>(), sizes, "partition {index}");
+        }
     }
 
     #[tokio::test(flavor = "multi_thread")]

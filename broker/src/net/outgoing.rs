@@ -138,6 +138,11 @@ impl Outgoing {
         }
     }
 
+    /// All that waits, where it is in the one buffer of small answers, as it usually is.
+    pub(super) fn small_answers(&self) -> Option<&[u8]> {
+        self.parts.is_empty().then_some(&self.tail)
+    }
+
     /// Fills `slices` with the next bytes to write; returns how many slices are set.
     pub fn slices<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
         let mut count = 0;

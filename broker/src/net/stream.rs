@@ -74,6 +74,9 @@ impl Stream {
 
     /// Sends some of what waits; returns how many bytes were taken. Without TLS, large ranges of records go from their files.
     pub(super) fn poll_send(&mut self, cx: &mut Context<'_>, out: &Outgoing) -> Poll<io::Result<usize>> {
+        if let Some(small) = out.small_answers() {
+            return Pin::new(self).poll_write(cx, small);
+        }
         let mut slices = [IoSlice::new(&[]); limits::SLICES_PER_WRITE];
         let count = out.slices(&mut slices);
         let slices = &slices[..count];
@@ -89,7 +92,7 @@ impl Stream {
                 Some(large) => return poll_io(stream, cx, |sent| send_head(&slices[..large], stream, sent)),
             }
         }
-        // One slice, the usual case, is cheaper to send than a vector of one.
+        // One slice is cheaper to send than a vector of one.
         match slices {
             [one] => Pin::new(self).poll_write(cx, one),
             _ => Pin::new(self).poll_write_vectored(cx, slices),
