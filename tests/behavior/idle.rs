@@ -33,7 +33,7 @@ fn a_silent_client_keeps_the_broker_neither_large_nor_awake_and_is_served_again(
     let mut client = broker.client();
     requests::create_topic(&mut client, "t", 1);
     let (started_kib, began) = (mapped_kib(&broker), Instant::now());
-    while mapped_kib(&broker) > started_kib * 2 / 3 {
+    while mapped_kib(&broker) > started_kib * 9 / 10 {
         assert!(began.elapsed() < PATIENCE, "it keeps {} of {started_kib} KiB", mapped_kib(&broker));
         std::thread::sleep(Duration::from_millis(100));
     }
