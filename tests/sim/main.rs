@@ -20,9 +20,12 @@ use world::{Mistake, World};
 
 const SEEDS: u64 = 400;
 /// Seeds that find a loss as soon as its mend is taken out of the product, and what they find then. They run first.
+/// A change of the world, or of what the machines send, gives a seed another story: these are to be looked for again then.
 const KEPT: &[(u64, &str)] = &[
-    (35, "`min.insync.replicas` is lowered, and who was eligible before stays so"),
-    (214, "a broker that was unregistered comes back empty, and is eligible still"),
+    (41, "`min.insync.replicas` is lowered, and who was eligible before stays so"),
+    (10, "a leader acknowledges by a lower `min.insync.replicas` than the controller takes replicas for eligible by"),
+    (116, "a new leader needs nobody else by a lower `min.insync.replicas`, and the others stay eligible"),
+    (191, "a broker that was unregistered comes back empty, and is eligible still"),
     (22, "the last replica in sync comes back with an empty disk, leads, and the others drop what they have"),
     (9, "somebody joins below a high watermark that is worked out and not in force yet"),
     (0, "records are said to be deleted that a replica in sync still has"),
