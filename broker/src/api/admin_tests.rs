@@ -12,6 +12,7 @@ use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition,
 use jackdaw_protocol::messages::delete_topics_request::DeleteTopicState;
 use jackdaw_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use jackdaw_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
+use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
@@ -274,13 +275,23 @@ async fn changes_that_meet_the_stop_of_the_active_controller_are_sent_to_the_nex
     let delete = DeleteTopicsRequest::default().with_topic_names(vec![topic("t")]);
     let grow = CreatePartitionsTopic::default().with_name(topic("t")).with_count(2).with_assignments(None);
     let ids = AllocateProducerIdsRequest::default().with_broker_id(BrokerId(1)).with_broker_epoch(epoch);
+    let alter = |kind: i8, name: &'static str, key: &'static str| {
+        let (key, value) = (StrBytes::from_static_str(key), StrBytes::from_static_str("7000"));
+        let config = AlterableConfig::default().with_name(key).with_value(Some(value));
+        let resource = AlterConfigsResource::default().with_resource_type(kind).with_configs(vec![config]);
+        let resource = resource.with_resource_name(StrBytes::from_static_str(name));
+        IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
+    };
+    let (of_topic, of_brokers) = (alter(2, "t", "retention.ms"), alter(4, "", "log.retention.ms"));
     let told = [
+        broker.ask(1, of_topic).await.responses[0].error_code,
+        broker.ask(1, of_brokers).await.responses[0].error_code,
         broker.ask(7, create).await.topics[0].error_code,
         broker.ask(5, delete).await.responses[0].error_code,
         broker.ask(3, CreatePartitionsRequest::default().with_topics(vec![grow])).await.results[0].error_code,
         broker.ask(0, ids).await.error_code,
     ];
-    assert_eq!(told, [Code::NotController.code(); 4]);
+    assert_eq!(told, [Code::NotController.code(); 6]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

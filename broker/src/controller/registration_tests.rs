@@ -437,3 +437,37 @@ fn the_first_broker_of_a_new_cluster_brings_the_minimum_that_all_go_by() {
         "in a cluster that exists the files hold until somebody sets it"
     );
 }
+
+/// The file of the controller says 2. That of the leader says 1, from the beginning or since its last start.
+#[test]
+fn nobody_is_eligible_beside_a_leader_whose_file_has_a_lower_minimum_than_the_controllers() {
+    let two = ElectionDefaults { min_insync_replicas: 2, ..DEFAULTS };
+    let start = |catalog: &mut Catalog, broker, min_isr| {
+        let mut wish = again(broker, -1);
+        wish.extras.min_insync_replicas = Some(min_isr);
+        let granted = register(catalog.image(), "c", Presence::Gone, &wish, two).unwrap();
+        apply(catalog, &granted.records);
+        let reply = beat(catalog.image(), &beat_of(broker, granted.epoch), two).unwrap();
+        apply(catalog, &reply.records);
+        granted.epoch
+    };
+    let without_follower = |leaders_min_isr| {
+        let mut catalog = Catalog::default();
+        start(&mut catalog, 1, leaders_min_isr);
+        let epoch = start(&mut catalog, 2, 2);
+        let (name, assignments) = ("t".to_owned(), vec![vec![1, 2]]);
+        apply(&mut catalog, &[Record::TopicCreated { name, id: TOPIC, assignments, configs: BTreeMap::new() }]);
+        let gone = fence(catalog.image(), 2, epoch, two).unwrap();
+        apply(&mut catalog, &[gone]);
+        catalog
+    };
+    let state = |catalog: &Catalog| {
+        let partition = &catalog.image().topic("t").unwrap().partitions[0];
+        (partition.leader, partition.elr().to_vec())
+    };
+    assert_eq!(state(&without_follower(1)), (1, vec![]));
+    let mut catalog = without_follower(2);
+    assert_eq!(state(&catalog), (1, vec![2]));
+    start(&mut catalog, 1, 1);
+    assert_eq!(state(&catalog), (1, vec![]));
+}
