@@ -114,7 +114,9 @@ fn writers_go_on_without_a_frozen_follower_long_before_its_session_ends() {
     cluster.create_topic("goes-on", 1, 3, &[]);
     let producer = Producer::new(&cluster);
     cluster.produce("goes-on", 0, &producer.batch(0, 10));
-    let frozen = another(&cluster, cluster.leader("goes-on", 0));
+    // A frozen controller is given up by the next one: the leader would not have to do anything.
+    let spared = [cluster.leader("goes-on", 0), cluster.controller()];
+    let frozen = cluster.ids().into_iter().find(|id| !spared.contains(id)).unwrap();
     cluster.pause(frozen);
     let began = Instant::now();
     cluster.produce("goes-on", 0, &producer.batch(10, 10));
