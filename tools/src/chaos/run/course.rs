@@ -100,6 +100,7 @@ impl<'a> Course<'a> {
             slowest_send_ms: 0,
             clients_noticed: false,
             bit: done.bit,
+            is_judged_by_clients: fault.kind.shows_to_clients_only(),
             note: format!("{missed}{}", done.note),
         });
         self.nemesis.look(&name, &self.may_die(Some(&done)));

@@ -43,6 +43,24 @@ impl Compression {
     }
 }
 
+/// How the members of librdkafka's group share the partitions.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Assignor {
+    /// In each rebalance, every member gives up all that it has
+    #[default]
+    Range,
+    /// Members go on reading what stays theirs; a partition moves in two rebalances
+    CooperativeSticky,
+}
+
+impl Assignor {
+    /// As clients call it.
+    pub(super) fn name(self) -> String {
+        self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    }
+}
+
 /// Lots that are fixed on the command line.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Drawn by the seed, unless given")]
@@ -89,6 +107,9 @@ pub(super) struct Fixed {
     /// Of a hundred records to a topic of its own, so many ask for acks=1 or acks=0; the others must be there
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     weak_acks: Option<u32>,
+    /// How the group of librdkafka rebalances
+    #[arg(long, value_enum, value_name = "NAME")]
+    assignor: Option<Assignor>,
 }
 
 fn node_count(text: &str) -> Result<usize, String> {
@@ -116,6 +137,7 @@ pub(super) struct Drawn {
     pub(super) copiers: u32,
     pub(super) retention: u32,
     pub(super) weak_acks: u32,
+    pub(super) assignor: Assignor,
 }
 
 impl Fixed {
@@ -138,6 +160,7 @@ impl Fixed {
             copiers: fixed_or(self.copiers, pick(&[1, 2, 2, 3], &mut random)),
             retention: fixed_or(self.retention, pick(&[100_000, 400_000], &mut random)),
             weak_acks: fixed_or(self.weak_acks, pick(&[10, 50, 90], &mut random)),
+            assignor: fixed_or(self.assignor, pick(Assignor::value_variants(), &mut random)),
         }
     }
 }
@@ -155,12 +178,14 @@ impl Drawn {
     pub(super) fn flags(&self) -> String {
         let Drawn { nodes, partitions, min_isr, codec, record_size, .. } = self;
         let Drawn { keys, in_flight, members, segment_size, session, transactional, copiers, .. } = self;
-        let Drawn { retention, weak_acks, .. } = self;
+        let Drawn { retention, weak_acks, assignor, .. } = self;
         format!(
             "--nodes {nodes} --partitions {partitions} --min-isr {min_isr} --codec {} --record-size {record_size} --keys {keys} \
              --in-flight {in_flight} --members {members} --segment-size {segment_size} --session {session} \
-             --transactional {transactional} --copiers {copiers} --retention {retention} --weak-acks {weak_acks}",
-            codec.name()
+             --transactional {transactional} --copiers {copiers} --retention {retention} --weak-acks {weak_acks} \
+             --assignor {}",
+            codec.name(),
+            assignor.name()
         )
     }
 

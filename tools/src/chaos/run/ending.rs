@@ -55,6 +55,8 @@ pub(super) async fn lose_power(
         slowest_send_ms: 0,
         clients_noticed: false,
         bit: None,
+        // Nobody sends any more.
+        is_judged_by_clients: false,
         note,
     })
 }

@@ -155,6 +155,12 @@ impl Kind {
             || matches!(self, Kind::Mute | Kind::Deafen | Kind::IsolateLeader | Kind::IsolateController)
     }
 
+    /// Whether only the sends of clients can show that it bit: no controller is left to replace anybody, or the node is there
+    /// again before anybody would do without it.
+    pub(super) fn shows_to_clients_only(self) -> bool {
+        matches!(self, Kind::KillMajority | Kind::KillAll | Kind::PowerCutAll | Kind::Stutter)
+    }
+
     /// Whether what one node has is gone for good.
     pub(super) fn takes_a_disk(self) -> bool {
         matches!(self, Kind::Wipe | Kind::ReplaceDisk | Kind::ReplaceBroker)

@@ -52,14 +52,10 @@ impl Nemesis {
     pub(super) async fn prove(&mut self, kind: Kind, before: &Before, done: &Done) -> Option<Result<String, String>> {
         let packets = self.links.touched() - before.touched;
         match kind {
-            // Nobody is left to ask; their processes ended by our hand.
-            Kind::KillMajority | Kind::KillAll | Kind::PowerCutAll | Kind::RollingRestart => {
-                return Some(Ok(String::new()));
-            }
+            _ if kind.shows_to_clients_only() => return None,
+            Kind::RollingRestart => return Some(handed_over(&before.topics, &self.look_before(&[]).await.topics)),
             // It has told if the disk was kept.
             Kind::Wipe => return done.bit.is_none().then(|| Ok(String::new())),
-            // It is there again before anybody would do without it: that clients waited for it shows in their sends.
-            Kind::Stutter => return None,
             Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets => {
                 let said = format!("{packets} packets");
                 return Some(if packets > 0 { Ok(said) } else { Err(said) });
@@ -139,6 +135,23 @@ fn learn(known: &mut Topics, seen: Topics) {
     }
 }
 
+/// Whether every node that led something has given some of it up, if only for a while.
+fn handed_over(before: &Topics, now: &Topics) -> Result<String, String> {
+    let mut led_anew: BTreeMap<i32, usize> = BTreeMap::new();
+    for (name, topic) in before {
+        for (index, was) in topic.partitions.iter().filter(|(_, was)| was.leader > 0) {
+            let is = now.get(name).and_then(|topic| topic.partitions.get(index));
+            *led_anew.entry(was.leader).or_default() +=
+                usize::from(is.is_some_and(|is| is.leader_epoch > was.leader_epoch));
+        }
+    }
+    match led_anew.iter().find(|(_, count)| **count == 0) {
+        Some((node, _)) => Err(format!("node {node} led all the time")),
+        None if led_anew.is_empty() => Err("nobody said who led".to_owned()),
+        None => Ok(format!("{} partitions in a new leader epoch", led_anew.values().sum::<usize>())),
+    }
+}
+
 fn change(before: &Topics, now: &Topics, victims: &[i32]) -> Change {
     let mut change = Change::default();
     for (name, topic) in before {
@@ -177,6 +190,25 @@ mod tests {
         assert_eq!(found(&topics(2, &[2, 3]), 1), Change { replaced: 1, dropped: 1, led_anew: 1 });
         assert_eq!(found(&topics(2, &[2, 3]), 3), Change { replaced: 0, dropped: 0, led_anew: 1 });
         assert_eq!(found(&topics(1, &[1, 2]), 3), Change { replaced: 0, dropped: 1, led_anew: 0 });
+    }
+
+    #[test]
+    fn a_rolling_restart_bit_if_every_leader_has_given_something_up() {
+        let led = |epochs: [i32; 2]| {
+            let mut led = topics(1, &[1, 2, 3]);
+            for topic in led.values_mut() {
+                let first = topic.partitions[&0].clone();
+                let of =
+                    |(index, leader_epoch)| (index, Partition { leader: index + 1, leader_epoch, ..first.clone() });
+                topic.partitions = (0..).zip(epochs).map(of).collect();
+            }
+            led
+        };
+        let before = led([0, 0]);
+        assert_eq!(handed_over(&before, &led([2, 1])), Ok("2 partitions in a new leader epoch".to_owned()));
+        assert_eq!(handed_over(&before, &led([2, 0])), Err("node 2 led all the time".to_owned()));
+        assert!(handed_over(&before, &Topics::new()).is_err());
+        assert!(handed_over(&Topics::new(), &before).is_err());
     }
 
     #[test]

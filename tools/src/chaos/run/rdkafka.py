@@ -179,7 +179,7 @@ class Member:
         self.consumer = Consumer({
             **common, "group.id": options["group"], "session.timeout.ms": 10000, "heartbeat.interval.ms": 2000,
             "enable.auto.commit": False, "auto.offset.reset": "earliest", "isolation.level": "read_committed",
-            "fetch.wait.max.ms": 300, "max.poll.interval.ms": 60000,
+            "fetch.wait.max.ms": 300, "max.poll.interval.ms": 60000, "partition.assignment.strategy": options["assignor"],
         }, logger=logger)
         begin("subscribe", keys=list(names.values()))
         self.consumer.subscribe(sorted(set(options["topics"])), on_assign=self.moved, on_revoke=self.moved, on_lost=self.moved)
@@ -221,7 +221,9 @@ class Member:
             failed = [str(error)]
             if error.args[0].code() in refused:
                 end("fail", "poll", error=failed[0])
-                self.positions = {}
+                # A cooperative member keeps keys through the rebalance, and reads none of them again: it commits them later.
+                if options["assignor"] != "cooperative-sticky":
+                    self.positions = {}
                 return True
         if failed:
             end("info", "poll", error=failed[0])

@@ -92,7 +92,7 @@ impl Helper {
             "keys": keys.iter().map(|key| (&key.name, &key.topic, key.partition)).collect::<Vec<_>>(),
             "topics": topics, "acks": load.acks, "pause": load.pause.as_secs_f64() * 4.0, "group": GROUP,
             "codec": load.drawn.codec.name(), "in_flight": load.drawn.in_flight,
-            "transaction_ms": TIMEOUT.as_millis(),
+            "transaction_ms": TIMEOUT.as_millis(), "assignor": load.drawn.assignor.name(),
         });
         let mut child = Command::new(python)
             .args(["-u", "-c", PROGRAM])

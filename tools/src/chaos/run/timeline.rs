@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::fault::Kind;
 use super::history::Sample;
 use crate::output;
 
@@ -23,6 +22,9 @@ pub(super) struct Happened {
     pub(super) clients_noticed: bool,
     /// Whether it was seen to do what it is for; none where nobody looked.
     pub(super) bit: Option<bool>,
+    /// It bit if clients noticed, which is known when the run is over.
+    #[serde(skip)]
+    pub(super) is_judged_by_clients: bool,
     pub(super) note: String,
 }
 
@@ -40,6 +42,7 @@ impl Happened {
             slowest_send_ms: 0,
             clients_noticed: false,
             bit: Some(false),
+            is_judged_by_clients: false,
             note,
         }
     }
@@ -121,9 +124,7 @@ impl Timeline {
             }
         }
         stalled.into_iter().for_each(|(at, _)| timeline.buckets[at].stalled += 1);
-        let stutter = Kind::Stutter.name();
-        let stutters = timeline.faults.iter_mut().filter(|fault| fault.kind == stutter);
-        stutters.for_each(Happened::judge_by_clients);
+        timeline.faults.iter_mut().filter(|fault| fault.is_judged_by_clients).for_each(Happened::judge_by_clients);
         timeline
     }
 
@@ -215,6 +216,7 @@ mod tests {
             slowest_send_ms: 0,
             clients_noticed: false,
             bit: None,
+            is_judged_by_clients: false,
             note: String::new(),
         };
         let sample = |key, began: i64, ended: i64, acknowledged| Sample {
@@ -265,14 +267,16 @@ mod tests {
     }
 
     #[test]
-    fn a_stutter_bit_if_clients_noticed() {
+    fn a_fault_that_only_clients_can_tell_of_bit_if_they_noticed() {
         let fault = |kind: &str, began_ms| Happened {
             healed_ms: began_ms + 1000,
             bit: None,
+            is_judged_by_clients: true,
             ..Happened::not_done(kind.to_owned(), began_ms, String::new())
         };
         let sample = Sample { key: 0, began: 1_100_000_000, ended: 2_900_000_000, acknowledged: true };
-        let faults = vec![fault("stutter", 1000), fault("stutter", 5000), fault("kill-all", 9000)];
+        let at_the_end = Happened { is_judged_by_clients: false, ..fault("kill-all", 9000) };
+        let faults = vec![fault("stutter", 1000), fault("kill-all", 5000), at_the_end];
         let timeline = Timeline::new("x", 1, 3, faults, &[sample]);
         let bit: Vec<Option<bool>> = timeline.faults.iter().map(|fault| fault.bit).collect();
         assert_eq!(bit, [Some(true), Some(false), None]);
