@@ -163,7 +163,12 @@ impl Codec {
             }
             Codec::Gzip => self.read_capped(MultiGzDecoder::new(data), data.len(), cap, out),
             Codec::Snappy => snappy_decompress(data, cap, out),
-            Codec::Lz4 => self.read_capped(FrameDecoder::new(data), data.len(), cap, out),
+            // The library's decoder copies every byte twice more, through buffers that it makes anew.
+            Codec::Lz4 if super::lz4::unpack_plain(data, cap, out).is_some() => Ok(()),
+            Codec::Lz4 => {
+                out.clear();
+                self.read_capped(FrameDecoder::new(data), data.len(), cap, out)
+            }
             Codec::Zstd => {
                 let decoder = zstd::stream::read::Decoder::with_buffer(data).map_err(|e| self.corrupt(&e))?;
                 self.read_capped(decoder, data.len(), cap, out)

@@ -106,8 +106,52 @@ impl<'a> Frame<'a> {
     }
 }
 
+/// Unpacks the usual frame, one without checksums and size, straight into the empty `out`. `None` of any other, of one that
+/// is wrong and of one above `cap`: `out` holds anything then.
+pub(super) fn unpack_plain(data: &[u8], cap: usize, out: &mut Vec<u8>) -> Option<()> {
+    let mut frame = Frame::open(data).ok().filter(|frame| frame.flags == VERSION | INDEPENDENT)?;
+    let first = frame.next(out).ok()?;
+    out.truncate(first);
+    let mut block = Vec::new();
+    while out.len() <= cap {
+        match frame.next(&mut block).ok()? {
+            0 => return frame.rest.is_empty().then_some(()),
+            len => out.extend_from_slice(&block[..len]),
+        }
+    }
+    None
+}
+
 fn xxh32(bytes: &[u8]) -> u32 {
     let mut hasher = XxHash32::with_seed(0);
     hasher.write(bytes);
     hasher.finish() as u32
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a panic is a failed test")]
+mod tests {
+    use std::io::Read as _;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::records::Codec;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(64))]
+        #[test]
+        fn a_plain_frame_gives_what_the_library_reads_within_the_cap_and_nothing_if_it_is_cut(
+            piece in prop::collection::vec(any::<u8>(), 1..300),
+            len in 1..200_000usize,
+        ) {
+            let data: Vec<u8> = piece.iter().copied().cycle().take(len).collect();
+            let frame = Codec::Lz4.compress(&data, None).unwrap();
+            let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+            lz4_flex::frame::FrameDecoder::new(&frame[..]).read_to_end(&mut theirs).unwrap();
+            prop_assert!(unpack_plain(&frame, len, &mut ours).is_some() && ours == theirs);
+            prop_assert!(unpack_plain(&frame, len - 1, &mut Vec::new()).is_none());
+            prop_assert!(unpack_plain(&frame[..frame.len() - 1], len, &mut Vec::new()).is_none());
+        }
+    }
 }
