@@ -259,6 +259,28 @@ fn a_clean_stop_leaves_no_journal_and_a_start_takes_none_that_others_have_gone_o
     }
 }
 
+/// Written down by hand: no change of the code changes these bytes.
+#[test]
+fn a_stored_journal_of_format_2_gives_its_records_to_a_segment_that_lacks_them() {
+    let machine = Machine::new(LogConfig::default());
+    let log = machine.log(0);
+    let position = log.size_bytes() as usize;
+    append(&log, &keyed("second")).unwrap();
+    drop(machine.dir);
+    let segment = data_files(&partition_path(machine.temp.path())).remove(0);
+    let whole = bytes_of(&segment);
+    let (kept, lost) = whole.split_at(position);
+    std::fs::write(&segment, kept).unwrap();
+    let (salt, number) = (&b"any salt"[..], |number: usize| (number as u32).to_be_bytes());
+    let entry =
+        [&b"\x08orders-0"[..], &[0; 8], &number(position), &2u64.to_be_bytes(), &number(lost.len()), lost].concat();
+    let crc = jackdaw_protocol::crc::crc32c(&entry).to_be_bytes();
+    let mut blocks = [[b"JDJN\0\0\0\x02", salt].concat(), [salt, &number(entry.len()), &crc, &entry].concat()];
+    blocks.iter_mut().for_each(|block| block.resize(4096, 0));
+    std::fs::write(machine.temp.path().join("journal-b"), blocks.concat()).unwrap();
+    assert_eq!(values(&only_log(&open(machine.temp.path(), &machine.config))), ["first", "second"]);
+}
+
 #[test]
 fn a_journal_of_a_later_release_is_refused_and_kept() {
     let machine = Machine::new(LogConfig::default());
