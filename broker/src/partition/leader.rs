@@ -249,10 +249,10 @@ impl Leader {
         self.isr.len() >= min_isr
     }
 
-    /// Whether nobody else is in sync who could lead instead, or one of them has followed this leader since then.
+    /// Whether nobody else is in sync, or may be by now, or one of them has followed this leader since then.
     #[must_use]
     pub fn is_followed_since(&self, then: Duration) -> bool {
-        let mut others = self.followers.iter().filter(|follower| self.isr.contains(&follower.id)).peekable();
+        let mut others = self.followers.iter().filter(|follower| self.counts(follower.id)).peekable();
         others.peek().is_none()
             || others.any(|follower| follower.followed_at >= then && !follower.followed_at.is_zero())
     }

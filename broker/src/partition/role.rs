@@ -285,7 +285,13 @@ impl Partition {
         let role = self.role.load();
         let Some(leading) = role.leading() else { return role.leads() };
         let view = &leading.view;
-        view.is_heard() || leading.state.lock().is_followed_since(view.now().saturating_sub(view.asked_within()))
+        let since = view.now().saturating_sub(view.asked_within());
+        view.is_heard() || (!self.is_alone_below_min_isr(leading) && leading.state.lock().is_followed_since(since))
+    }
+
+    /// Then no follower can tell that this broker leads, and yet others may be elected: those that are eligible.
+    fn is_alone_below_min_isr(&self, leading: &Leading) -> bool {
+        self.min_isr(leading) > 1 && leading.state.lock().isr().len() == 1
     }
 
     /// Whether others may lead what this broker takes itself for the leader of: neither the controller nor any follower in sync
@@ -298,7 +304,9 @@ impl Partition {
     /// Whether the log ends here where the partition does: not on a follower, nor on a leader that others may have replaced.
     /// A consumer begins again if it is told that its offset lies behind the end.
     pub fn knows_end(&self) -> bool {
-        self.leadership_confirmed()
+        // The active controller's broker has a sign only when it asks for one: else it would never tell.
+        let is_undisputed = |leading: &Leading| self.is_alone_below_min_isr(leading) && !leading.view.is_unanswered();
+        self.leadership_confirmed() || self.role.load().leading().is_some_and(is_undisputed)
     }
 
     /// The disk is full here: others may have room.

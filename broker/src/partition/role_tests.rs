@@ -310,6 +310,32 @@ async fn a_leader_alone_in_sync_is_sure_to_lead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_leader_alone_below_the_minimum_is_sure_only_while_the_controller_hears_it_for_others_are_eligible() {
+    let here = here(2);
+    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    assert!(!here.partition.leadership_confirmed());
+    assert!(here.partition.knows_end(), "nothing says that it is cut off");
+    here.view.asks_controller(Duration::ZERO);
+    soon(async {
+        while here.partition.knows_end() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    })
+    .await;
+    here.view.heard(here.view.now() + Duration::from_secs(3600));
+    assert!(here.partition.leadership_confirmed() && here.partition.knows_end());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_alone_in_sync_is_not_sure_once_it_has_asked_for_another_to_join() {
+    let here = here(1);
+    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    here.fetch(2, 3, 0);
+    assert_eq!(here.view.isr_requests_now().len(), 1);
+    assert!(!here.partition.leadership_confirmed(), "the controller may have let it, and made it leader");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn too_few_replicas_in_sync_are_told_before_anything_is_appended() {
     let here = here(2);
     here.partition.update_role(&here.view, &image(1, 3, &[1]));
