@@ -233,3 +233,28 @@ fn aborted_records_go_only_once_the_marker_far_above_them_is_on_the_disk() {
     }
     assert!(flushed <= marker_at && log.flushed_offset() > marker_at);
 }
+
+#[test]
+fn files_that_a_full_disk_left_to_a_later_flush_have_their_names_on_the_disk_when_the_recovery_point_moves() {
+    let temp = fast_temp();
+    let disk = Arc::new(faulty::Faulty::new(temp.path()));
+    let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+    let log = create(&dir, &tiny());
+    append(&log, &transactional(9, 0, 0, &["aborted"])).unwrap();
+    let abort = Append { batch: &marker(9, 0, false), leader_epoch: 0, origin: Origin::Coordinator };
+    log.append(&[abort], NOW, &mut Vec::new());
+    log.flush().unwrap();
+    fill(&log, 0..15);
+    disk.set_room(Some(0));
+    log.flush().unwrap();
+    assert_eq!(log.flushed_offset(), 2, "the indexes of the first segment did not fit");
+    disk.set_room(None);
+    log.flush().unwrap();
+    dir.checkpoint().unwrap();
+    for seed in 0..12 {
+        let left = fast_temp();
+        disk.materialize(left.path(), &mut rand::SeedableRng::seed_from_u64(seed));
+        let found = open(left.path(), &tiny());
+        assert_eq!(only_log(&found).aborted_transactions(0, 2).unwrap().len(), 1, "seed {seed}");
+    }
+}

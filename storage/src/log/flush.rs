@@ -141,6 +141,8 @@ impl Log {
             writer.durable_size = None;
         }
         let epochs = std::mem::take(&mut writer.epochs_dirty).then(|| encode_epochs(&writer.epochs));
+        // Also where a flush on a full disk has synced the names of before: the files that it left unwritten are new ones.
+        let makes_files = epochs.is_some() || !writer.sealed.is_empty();
         Ok(FlushJob {
             log: self,
             flushing,
@@ -149,7 +151,7 @@ impl Log {
             active: Arc::clone(&writer.active),
             file,
             sealed: std::mem::take(&mut writer.sealed),
-            sync_names: std::mem::take(&mut writer.names_dirty) || epochs.is_some(),
+            sync_names: std::mem::take(&mut writer.names_dirty) || makes_files,
             epochs,
             fresh: std::mem::take(&mut writer.fresh),
         })
