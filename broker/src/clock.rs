@@ -3,8 +3,6 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use rustix::time::{ClockId, clock_gettime};
-
 /// Wall clock and monotonic clock of this process.
 pub struct Clock {
     started: Instant,
@@ -29,9 +27,10 @@ impl Clock {
         self.started.elapsed()
     }
 
-    /// Begins to measure how long something takes, to a tick of the kernel (1 to 10 ms): cheap enough for every append.
+    /// Begins to measure how long something takes.
+    #[expect(clippy::disallowed_methods, reason = "this file is the one reader of time")]
     pub fn stopwatch(&self) -> Stopwatch {
-        Stopwatch(last_tick())
+        Stopwatch(Instant::now())
     }
 
     /// Milliseconds since the clock was made, as of the last [`Clock::tick`]: free to read on the hot path.
@@ -46,38 +45,17 @@ impl Clock {
 }
 
 /// See [`Clock::stopwatch`].
-pub struct Stopwatch(Duration);
+pub struct Stopwatch(Instant);
 
 impl Stopwatch {
     /// The time since it was begun.
     pub fn elapsed(&self) -> Duration {
-        last_tick().saturating_sub(self.0)
+        self.0.elapsed()
     }
-}
-
-/// When the kernel ticked last: a number that it keeps in memory, so that no counter of the processor is read.
-fn last_tick() -> Duration {
-    clock_gettime(ClockId::MonotonicCoarse).try_into().unwrap_or_default()
 }
 
 impl Default for Clock {
     fn default() -> Self {
         Clock::new()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_stopwatch_tells_the_time_since_it_was_begun() {
-        let clock = Clock::new();
-        let stopwatch = clock.stopwatch();
-        while stopwatch.elapsed() < Duration::from_millis(20) {
-            assert!(clock.monotonic() < Duration::from_secs(20), "it stands");
-            std::thread::sleep(Duration::from_millis(1));
-        }
-        assert!(clock.monotonic() >= Duration::from_millis(5), "it runs ahead by more than a tick");
     }
 }
