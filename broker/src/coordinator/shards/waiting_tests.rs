@@ -77,6 +77,8 @@ async fn without_replicas_the_next_coordinator_tells_offsets_though_another_grou
     let next = Groups::new(Arc::new(ArcSwap::from_pointee(Config::clone(&here.config()))), here.clock.clone());
     next.follow(&here.topics.registry(), here.node_id());
     tokio::task::block_in_place(|| next.load());
+    // OffsetFetch gets this sign from the controller first.
+    here.topics.view().heard(here.clock.monotonic() + Duration::from_secs(3600));
     let fetched = |group: &str| next.fetch(&GroupId::from(group), &[("t".into(), 0)], true);
     let told = fetched("committed").wait().await.unwrap();
     assert!(matches!(&told[..], [FetchedOffset::Committed(value)] if value.offset == 7), "{told:?}");
