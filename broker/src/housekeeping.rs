@@ -25,7 +25,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut dirs: Vec<Upkeep> = broker.flushers().iter().map(upkeep).collect();
     let mut takes_writes = true;
     let mut online = broker.flushers().len();
-    let mut let_go = None;
+    let mut pages = ProgramPages::default();
     loop {
         broker.clock.tick();
         let idle_ms = broker.config().connections_max_idle_ms.unwrap_or(u64::MAX);
@@ -46,16 +46,39 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let is_waited_for = |flusher: &Arc<Flusher>| flusher.dir().is_full() || flusher.dir().has_deleted();
         if broker.flushers().iter().any(is_waited_for) {
             tokio::time::sleep(limits::CONNECTION_CHECK).await;
-        } else if broker.pause(limits::CONNECTION_CHECK).await {
-            let now = broker.clock.monotonic();
-            if let_go.is_none_or(|at| now.saturating_sub(at) >= limits::IDLE_FILES) {
-                let_go = Some(now);
+        } else {
+            let has_rested = broker.pause(limits::CONNECTION_CHECK).await;
+            if pages.are_due(broker.clock.monotonic(), has_rested, broker.connections.count() > 0) {
                 jackdaw_storage::let_go_of_program();
             }
-        } else if broker.connections.count() > 0 {
-            // A client that speaks now and then is not to wait for the same pages again and again.
-            let_go = let_go.map(|_| broker.clock.monotonic());
         }
+    }
+}
+
+/// When a broker that rests lets go of the pages of its program: once a minute, and when its last client has left.
+#[derive(Default)]
+struct ProgramPages {
+    /// When that minute began; none before the first time.
+    since: Option<Duration>,
+    /// Somebody was connected at the last time, or after it.
+    had_clients: bool,
+}
+
+impl ProgramPages {
+    /// After each pause.
+    fn are_due(&mut self, now: Duration, has_rested: bool, has_clients: bool) -> bool {
+        self.had_clients |= has_clients;
+        if !has_rested {
+            // A client that speaks now and then is not to wait for the same pages again and again.
+            self.since = self.since.map(|since| if has_clients { now } else { since });
+            return false;
+        }
+        let is_time = self.since.is_none_or(|since| now.saturating_sub(since) >= limits::IDLE_FILES);
+        let are_due = is_time || (self.had_clients && !has_clients);
+        if are_due {
+            *self = ProgramPages { since: Some(now), had_clients: has_clients };
+        }
+        are_due
     }
 }
 
@@ -133,6 +156,27 @@ fn warn_unless_told(dir: &LogDir, result: Result<(), StorageError>, what: &str) 
 mod tests {
     use super::*;
     use crate::api::testing::TestBroker;
+
+    #[test]
+    fn pages_go_at_the_first_rest_then_once_a_minute_of_silence_and_when_the_last_client_has_left() {
+        // Second, whether the broker has rested, whether somebody is connected, whether the pages go.
+        let pauses = [
+            (1, false, true, false),
+            (5, true, true, true),
+            (10, true, true, false),
+            (30, false, true, false),
+            (65, true, true, false),
+            (90, true, true, true),
+            (91, false, false, false),
+            (95, true, false, true),
+            (100, true, false, false),
+            (155, true, false, true),
+        ];
+        let mut pages = ProgramPages::default();
+        for (second, has_rested, has_clients, are_due) in pauses {
+            assert_eq!(pages.are_due(Duration::from_secs(second), has_rested, has_clients), are_due, "at {second} s");
+        }
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_checkpoint_is_due_as_often_as_is_set() {
