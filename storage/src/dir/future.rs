@@ -37,7 +37,7 @@ pub struct FutureLog {
     log: Arc<Log>,
     to: Arc<Shared>,
     /// How often the source's end had been cut off when the copy began.
-    cuts: usize,
+    cuts: u32,
 }
 
 impl LogDir {

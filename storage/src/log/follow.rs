@@ -118,7 +118,7 @@ impl Log {
     }
 
     /// How often the end of the log was cut off since it was opened.
-    pub(crate) fn cuts(&self) -> usize {
+    pub(crate) fn cuts(&self) -> u32 {
         self.cuts.load(Ordering::Acquire)
     }
 

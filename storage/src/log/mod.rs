@@ -26,7 +26,7 @@ mod types;
 mod undo;
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::ArcSwap;
@@ -94,10 +94,11 @@ pub struct Log {
     /// Held by a compaction from its beginning to its end, and by whoever must not meet one.
     cleaning: Mutex<()>,
     /// How many wait for the compaction to give up.
-    cleaning_unwanted: AtomicUsize,
+    cleaning_unwanted: AtomicU32,
     /// How often the end of the log was cut off.
-    cuts: AtomicUsize,
-    damage: Option<Damage>,
+    cuts: AtomicU32,
+    /// Boxed, as is all that few logs have: most partitions are sound and idle.
+    damage: Option<Box<Damage>>,
 }
 
 /// What only appends (and flushes and cuts, briefly) touch.
@@ -128,7 +129,7 @@ pub(crate) struct Writer {
     /// Ended since the last flush, with the files to write and to sync.
     pub(crate) sealed: Vec<Arc<SealedFiles>>,
     /// The next segment's file, made beforehand.
-    prepared: Option<Prepared>,
+    prepared: Option<Box<Prepared>>,
     /// It was asked for.
     next_asked: bool,
     /// The leader of an epoch below appends nothing.
@@ -213,9 +214,9 @@ impl Log {
             look_at_ms: AtomicI64::new(i64::MAX),
             moved: AtomicBool::new(false),
             cleaning: Mutex::new(()),
-            cleaning_unwanted: AtomicUsize::new(0),
-            cuts: AtomicUsize::new(0),
-            damage: parts.damage,
+            cleaning_unwanted: AtomicU32::new(0),
+            cuts: AtomicU32::new(0),
+            damage: parts.damage.map(Box::new),
         }
     }
 
@@ -401,11 +402,11 @@ impl Log {
 
     /// Why the log takes no appends and cannot be read to its end, if it is so: damage below its recovery point.
     pub fn quarantine(&self) -> Option<&StorageError> {
-        self.damage.as_ref().map(Damage::error)
+        self.damage.as_deref().map(Damage::error)
     }
 
     pub(crate) fn holes(&self) -> &[Hole] {
-        self.damage.as_ref().map_or(&[], Damage::holes)
+        self.damage.as_deref().map_or(&[], Damage::holes)
     }
 
     /// The first offset that cannot be read because of damage that the start found.

@@ -81,7 +81,7 @@ impl Log {
         &self,
         to: &Arc<Log>,
         directory: &dyn Directory,
-        cuts: usize,
+        cuts: u32,
         taken: impl FnOnce(),
     ) -> Result<(), StorageError> {
         let writer = self.writer.lock();

@@ -109,7 +109,7 @@ impl Log {
         let prepared = if wants_next { self.prepare().map(Some) } else { Ok(None) };
         ended.iter().try_for_each(|ended| ended.seal(&self.disk))?;
         if let Some(prepared) = prepared? {
-            self.writer.lock().prepared = Some(prepared);
+            self.writer.lock().prepared = Some(Box::new(prepared));
         }
         Ok(())
     }
