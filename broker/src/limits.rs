@@ -23,9 +23,9 @@ pub const ANSWER_BYTES: usize = 100_000_000;
 /// The explanations of errors in one answer, where there may be one for each partition.
 pub const MESSAGES_BYTES: usize = 1024 * 1024;
 
-/// Without TLS, ranges of records of so many bytes and more go to the socket from their file. For smaller ones, opening the file costs
-/// about what is saved.
-pub const SENT_FROM_FILE: usize = 48 * 1024;
+/// Without TLS, ranges of records of so many bytes and more go to the socket from their file. For smaller ones, opening the file and
+/// sending head, records and end by a call each cost more than the copy.
+pub const SENT_FROM_FILE: usize = 192 * 1024;
 
 /// Slices given to one vectored write (Linux takes at most 1024).
 pub const SLICES_PER_WRITE: usize = 64;

@@ -98,7 +98,7 @@ fn answers_arrive_the_same_whether_their_records_come_from_a_file_or_from_memory
     let stored = stored();
     let in_memory = Bytes::copy_from_slice(&stored.records);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let size = prop_oneof![1..600usize, SENT_FROM_FILE - 2..SENT_FROM_FILE + 3, SENT_FROM_FILE..8 * SENT_FROM_FILE];
+    let size = prop_oneof![1..600usize, SENT_FROM_FILE - 2..SENT_FROM_FILE + 3, SENT_FROM_FILE..3 * SENT_FROM_FILE];
     let step = prop_oneof![1_000..5_000usize, 50_000..500_000usize];
     let config = ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() };
     let asked = (vec(vec(size, 0..4), 1..6), step);
