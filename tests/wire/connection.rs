@@ -32,6 +32,41 @@ fn a_thousand_requests_in_flight_are_answered_in_order() {
 }
 
 #[test]
+fn producers_that_write_to_one_partition_at_once_are_told_the_offsets_of_their_own_records() {
+    let (mut reader, topic) = with_topic("crowd");
+    let write = |acks: i16| {
+        let mut client = client();
+        let (producer, epoch) = requests::producer_id(&mut client);
+        let mut told = Vec::new();
+        for first in (0..400).step_by(4) {
+            let text = |sequence: i32| format!("{producer} {sequence}");
+            let request = |sequence: i32| {
+                let batch = Batch::of([text(sequence)]).producer(producer, epoch, sequence);
+                requests::produce_request(&topic, 0, acks, batch.bytes())
+            };
+            // The last one is sent twice.
+            let sent = [0, 1, 2, 3, 3].map(|next| (client.send(PRODUCE, &request(first + next)), text(first + next)));
+            for (id, text) in sent {
+                let response = client.recv::<ProduceRequest>(PRODUCE, id);
+                let outcome = &response.responses[0].partition_responses[0];
+                assert_eq!(outcome.error_code, 0, "{text}");
+                told.push((usize::try_from(outcome.base_offset).unwrap(), text));
+            }
+        }
+        told
+    };
+    let told: Vec<(usize, String)> = std::thread::scope(|scope| {
+        let writers = [1, -1, 1, -1, 1, -1].map(|acks| scope.spawn(move || write(acks)));
+        writers.into_iter().flat_map(|writer| writer.join().unwrap()).collect()
+    });
+    let texts = requests::texts(&mut reader, &topic, 0);
+    assert_eq!(texts.len(), 6 * 400);
+    for (offset, text) in told {
+        assert_eq!(texts[offset], text, "at {offset}");
+    }
+}
+
+#[test]
 fn requests_behind_a_parked_fetch_take_effect_and_their_answers_wait_their_turn() {
     let (mut client, topic) = with_topic("parked");
     let parked = client.send(FETCH, &requests::fetch_request(&topic, 0, 0, 20_000, 1));
