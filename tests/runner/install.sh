@@ -31,7 +31,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     benchmarks) printf '%s\n' 'benches/peers/kafka install 4.3.1' 'tests/clients/confluent-kafka/run install' ;;
     cluster) echo "$tools"; for name in tests/clients/*/{ride,run}; do echo "$name install"; done ;;
     chaos) echo 'tests/clients/confluent-kafka/run install' ;;
-    all) for part in chaos cargo kafka benchmarks clients secure cluster real-data misuse suites; do installers $part; done ;;
+    all) for part in chaos cargo kafka benchmarks clients secure cluster real-data misuse; do installers $part; done ;; # suites: later
   esac
 }
 

@@ -2,7 +2,7 @@
 # Sourced by every suite's `run BOOTSTRAP`, on top of ../lib.sh. A suite is other people's tests, taken from a package registry,
 # one process per test; $home/tests lists them as `TEST<TAB>COMMAND`.
 unset CARGO_TARGET_DIR # a suite builds where it lies
-export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_TEST_DEBUG=0 # once, and nobody debugs it here
+export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_TEST_DEBUG=0 CFLAGS='-O0 -g0' # once, and nobody debugs it here
 suites=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=../clients/lib.sh
 source "$suites/../clients/lib.sh"
