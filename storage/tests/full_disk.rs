@@ -242,7 +242,7 @@ fn a_sync_without_room_for_the_epochs_makes_records_durable_and_leaves_the_recov
     append_all(&log, &[batch(&["a"])], 3, NOW).pop().unwrap().unwrap();
     disk.make_room(0);
     assert_eq!(log.flush().unwrap(), 1);
-    assert_eq!(log.flushed_offset(), 0);
+    assert_eq!((log.durable_offset(), log.flushed_offset()), (1, 0));
     assert!(log.needs_flush());
     log.set_high_watermark(1);
     assert!(dir.checkpoint().is_err());

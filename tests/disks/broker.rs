@@ -1,6 +1,8 @@
 //! The whole broker on such a file system.
 
 use std::io::Write as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -146,6 +148,43 @@ fn a_full_xfs_refuses_producers_until_there_is_room() {
     a_full_disk_refuses_producers_until_there_is_room(FileSystem::Xfs, 320);
 }
 
+/// Takes all room that is left; answers the file that has it.
+fn fill(volume: &Volume) -> PathBuf {
+    let ballast = volume.path().join("ballast");
+    let mut file = std::fs::File::create(&ballast).unwrap();
+    for size in [1 << 20, 4096, 1] {
+        while file.write(&vec![7; size]).is_ok() {}
+    }
+    ballast
+}
+
+#[test]
+fn a_record_that_begins_a_segment_is_acknowledged_though_the_indexes_of_the_last_one_find_no_room() {
+    let mut volume = Volume::new(FileSystem::Ext4, 64);
+    let mut broker = Options::new().data_dir(&volume.path().join("data")).start();
+    let mut client = broker.client();
+    requests::create_topic_with(&mut client, TOPIC, 1, &[("segment.bytes", "8388608")]);
+    // Nine fit into a segment, and the tenth into the blocks that the next one gets beforehand.
+    let record = Batch::of(["x".repeat(900_000)]);
+    for _ in 0..9 {
+        requests::produce(&mut client, TOPIC, 0, &record);
+    }
+    let next = volume.path().join(format!("data/{TOPIC}-0/next-segment.tmp"));
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while !next.metadata().is_ok_and(|file| file.blocks() * 512 >= 1 << 20) {
+        assert!(Instant::now() < deadline, "the next segment was not made:\n{}", broker.said());
+        std::thread::sleep(Duration::from_millis(2));
+    }
+    fill(&volume);
+    assert_eq!(requests::produce(&mut client, TOPIC, 0, &record), 9);
+    assert_eq!(requests::produce_bytes(&mut client, TOPIC, 0, record.bytes()).error_code, 56);
+    volume.cut_power();
+    broker.kill();
+    volume.mount_again();
+    broker.start_again();
+    assert_eq!(requests::read_all(&mut broker.client(), TOPIC, 0).len(), 10);
+}
+
 /// Commits an offset; the error's code.
 fn commit(client: &mut Client, offset: i64) -> i16 {
     requests::commit(client, "readers", TOPIC, offset, &"x".repeat(4000))
@@ -160,15 +199,10 @@ fn a_coordinator_that_a_full_disk_stopped_serves_its_groups_again_though_nobody_
     requests::create_topic(&mut client, TOPIC, 1);
     requests::coordinator(&mut client, "readers");
     assert_eq!(commit(&mut client, 1), 0);
-    let ballast = volume.path().join("ballast");
-    let file = std::fs::File::create(&ballast).unwrap();
-    for size in [1 << 20, 4096, 1] {
-        while (&file).write(&vec![7; size]).is_ok() {}
-    }
+    let ballast = fill(&volume);
     // The blocks that the log has reserved are used up first.
     let refused = (2..20_000).find(|offset| commit(&mut client, *offset) != 0);
     assert!(refused.is_some(), "the disk is never full");
-    drop(file);
     std::fs::remove_file(&ballast).unwrap();
     let deadline = Instant::now() + Duration::from_secs(20);
     while commit(&mut client, 7) != 0 {
@@ -194,17 +228,12 @@ fn a_full_disk_refuses_changes_of_the_metadata_until_there_is_room() {
     // Long, so that what the log has reserved is used up soon.
     let long = |round: usize| (round..round + 3_500).map(|n| format!("{n}:1")).collect::<Vec<_>>().join(",");
     for round in 0..2 {
-        let ballast = volume.path().join("ballast");
-        let file = std::fs::File::create(&ballast).unwrap();
-        for size in [1 << 20, 4096, 1] {
-            while (&file).write(&vec![7; size]).is_ok() {}
-        }
+        let ballast = fill(&volume);
         let refused = (0..200).map(|number| alter(&mut client, &long(number))).find(|code| *code != 0);
         assert_eq!(refused, Some(56), "{}", broker.said());
         let asked = Instant::now();
         assert_eq!(alter(&mut client, &long(1_000)), 56);
         assert!(asked.elapsed() < Duration::from_secs(2), "an answer at once, not after {:?}", asked.elapsed());
-        drop(file);
         if round == 0 {
             std::fs::remove_file(&ballast).unwrap();
             let deadline = Instant::now() + Duration::from_secs(10);

@@ -186,7 +186,7 @@ impl Log {
             self.start.store(start, Ordering::Release);
         }
         self.flushed.fetch_min(offset, Ordering::AcqRel);
-        self.journaled.fetch_min(offset, Ordering::AcqRel);
+        self.durable.fetch_min(offset, Ordering::AcqRel);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
         shared
             .lower_checkpoint(self, offset, start_over.is_some())

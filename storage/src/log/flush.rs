@@ -237,7 +237,7 @@ impl<'a> FlushJob<'a> {
 
     /// Everything is on the disk: moves the recovery point, and lets the descriptor go if nothing came meanwhile. If
     /// the disk was too full for the epochs or the indexes, the records are on it all the same, and what those would say
-    /// is in them: then the recovery point waits, so that a start would read it there.
+    /// is in them: then they count as durable, but the recovery point waits, so that a start would read it there.
     pub(crate) fn finish(self, epochs: EpochFile) -> i64 {
         self.finish_holding(epochs).0
     }
@@ -249,6 +249,7 @@ impl<'a> FlushJob<'a> {
         if is_complete && log.flushed.swap(self.end, Ordering::SeqCst) != self.end {
             log.checkpoint_is_due();
         }
+        log.durable.fetch_max(self.end, Ordering::SeqCst);
         let mut writer = log.writer.lock();
         writer.sealed.extend(unwritten);
         if is_complete {

@@ -81,7 +81,7 @@ impl Tail<'_> {
         if writer.durable_size.is_some() {
             writer.note_durable(&self.active, self.end.size);
         }
-        self.log.journaled.fetch_max(self.end.offset, Ordering::SeqCst);
+        self.log.durable.fetch_max(self.end.offset, Ordering::SeqCst);
         Ok(self.end.offset)
     }
 }

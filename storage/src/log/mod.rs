@@ -72,8 +72,9 @@ pub struct Log {
     has_unreplicated: AtomicBool,
     /// Everything below is on the disk: data, snapshots, epochs and names. The recovery point.
     flushed: AtomicI64,
-    /// What lies between the recovery point and this offset is on the disk too, in the journal.
-    journaled: AtomicI64,
+    /// What lies between the recovery point and this offset is on the disk too: in the journal, or in segments whose
+    /// indexes or epochs a full disk has left unwritten.
+    durable: AtomicI64,
     writer: Mutex<Writer>,
     /// Held while syncing, never together with waiting for an append.
     flush_lock: Mutex<()>,
@@ -203,7 +204,7 @@ impl Log {
             first_unstable: AtomicI64::new(writer.producers.first_unstable_offset().unwrap_or(i64::MAX)),
             has_unreplicated: AtomicBool::new(writer.producers.has_unreplicated()),
             flushed: AtomicI64::new(parts.flushed),
-            journaled: AtomicI64::new(-1),
+            durable: AtomicI64::new(-1),
             writer: Mutex::new(writer),
             flush_lock: Mutex::new(()),
             journal_lock: Mutex::new(()),
@@ -304,9 +305,9 @@ impl Log {
         self.flushed.load(Ordering::Acquire)
     }
 
-    /// Everything below it outlasts a crash: it is flushed, or in the journal.
+    /// Everything below it outlasts a crash: it is synced in its segments, or in the journal.
     pub fn durable_offset(&self) -> i64 {
-        self.flushed_offset().max(self.journaled.load(Ordering::Acquire))
+        self.flushed_offset().max(self.durable.load(Ordering::Acquire))
     }
 
     /// Bytes of batches in all segments.

@@ -169,7 +169,6 @@ impl Model {
             made.into_iter().for_each(|made| self.take_in(made));
             assert!(self.make_durable());
             tell!(self, "durable at {}, flushed at {}", self.end, self.log.flushed_offset());
-            assert_eq!(self.log.durable_offset(), self.end);
             if self.dir().journal_needs_tending() && self.rng.random_bool(0.8) {
                 self.dir().tend_journal().unwrap();
             }
@@ -179,7 +178,10 @@ impl Model {
     /// Whether it worked.
     pub(crate) fn make_durable(&mut self) -> bool {
         let (_, result) = self.dir().make_durable(std::slice::from_ref(&self.log)).remove(0);
-        result.inspect(|end| assert_eq!(*end, self.end)).inspect(|end| self.durable_end = *end).is_ok()
+        let Ok(end) = result else { return false };
+        assert_eq!((end, self.log.durable_offset()), (self.end, self.end));
+        self.durable_end = end;
+        true
     }
 
     /// The newest batch of a producer again: it is known, and nothing is written.
@@ -223,12 +225,10 @@ impl Model {
         assert!(self.dir().is_online());
         match self.rng.random_range(0..6) {
             5 => {
-                let (_, result) = self.dir().make_durable(std::slice::from_ref(&self.log)).remove(0);
-                assert_eq!(result.unwrap(), self.end, "with the journal or without");
-                self.durable_end = self.durable_end.max(self.log.durable_offset());
+                assert!(self.make_durable(), "with the journal or without");
                 self.dir().empty_journal().unwrap();
             }
-            0 => assert_eq!(self.log.flush().unwrap(), self.end, "what is in the log can be synced"),
+            0 => self.flush(),
             1 => drop(self.dir().checkpoint()),
             2 => {
                 let to = self.cut_place();
@@ -252,7 +252,7 @@ impl Model {
 
     fn flush(&mut self) {
         tell!(self, "flush at {}", self.end);
-        assert_eq!(self.log.flush().unwrap(), self.end);
+        assert_eq!((self.log.flush().unwrap(), self.log.durable_offset()), (self.end, self.end));
         self.durable_end = self.end;
     }
 
