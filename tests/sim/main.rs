@@ -22,7 +22,9 @@ const SEEDS: u64 = 400;
 /// Seeds that find a loss as soon as its mend is taken out of the product, and what they find then. They run first.
 /// A change of the world, or of what the machines send, gives a seed another story: these are to be looked for again then.
 const KEPT: &[(u64, &str)] = &[
-    (41, "`min.insync.replicas` is lowered, and who was eligible before stays so"),
+    (70, "a topic's `min.insync.replicas` is lowered, and who was eligible before stays so"),
+    (41, "`min.insync.replicas` is lowered for all brokers, and who was eligible before stays so"),
+    (1884, "a leader asks for fewer in sync, and does not say by which `min.insync.replicas` it acknowledges"),
     (10, "a leader acknowledges by a lower `min.insync.replicas` than the controller takes replicas for eligible by"),
     (116, "a new leader needs nobody else by a lower `min.insync.replicas`, and the others stay eligible"),
     (191, "a broker that was unregistered comes back empty, and is eligible still"),

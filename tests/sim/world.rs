@@ -119,6 +119,8 @@ enum Event {
 pub(crate) struct World {
     pub(crate) tells: bool,
     mistake: Mistake,
+    /// The operator sets `min.insync.replicas` for all brokers, not for the topic.
+    sets_for_all: bool,
     random: SmallRng,
     now: Duration,
     queue: BTreeMap<(Duration, u64), Event>,
@@ -148,6 +150,7 @@ impl World {
         let mut world = World {
             tells: false,
             mistake,
+            sets_for_all: seed % 2 == 1,
             random,
             now: Duration::ZERO,
             queue: BTreeMap::new(),

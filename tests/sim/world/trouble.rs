@@ -20,7 +20,7 @@ pub(super) fn mistaken(
     let (was, now) = (partition_of(before, partition)?, partition_of(after, partition)?);
     let is_struck_off = |id: &&i32| !now.elr().contains(id) && !now.isr.contains(id);
     let kept: Vec<i32> = match (mistake, record) {
-        (Mistake::KeepsEligible, Record::TopicConfigsChanged { .. }) => {
+        (Mistake::KeepsEligible, Record::TopicConfigsChanged { .. } | Record::BrokerConfigsChanged { .. }) => {
             was.elr().iter().filter(is_struck_off).copied().collect()
         }
         (Mistake::KnowsWhoWasUnregistered, Record::BrokerRegistered { broker, .. })
@@ -123,11 +123,15 @@ impl World {
         Ok(())
     }
 
-    /// For the topic; or the files of the brokers say it again.
+    /// For the topic or for all brokers; or the files of the brokers say it again.
     fn change_min_isr(&mut self) -> Result<(), String> {
         let min_isr = self.random.random_range(0..=3);
         let configs = (min_isr > 0).then(|| ("min.insync.replicas".to_owned(), min_isr.to_string()));
-        self.commit(Record::TopicConfigsChanged { id: TOPIC_ID, configs: configs.into_iter().collect() })
+        let configs = configs.into_iter().collect();
+        self.commit(match self.sets_for_all {
+            true => Record::BrokerConfigsChanged { broker: None, configs },
+            false => Record::TopicConfigsChanged { id: TOPIC_ID, configs },
+        })
     }
 
     /// Another `min.insync.replicas` in the file of one broker, which is restarted for that.
