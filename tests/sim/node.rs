@@ -88,6 +88,8 @@ pub(crate) struct Node {
     pub(crate) catalog: Catalog,
     /// Records of the metadata that it knows; on its disk too.
     pub(crate) applied: usize,
+    /// So many were committed when it started: it makes no log before it knows them.
+    pub(crate) catches_up_to: usize,
     pub(crate) logs: Vec<Log>,
     pub(crate) high_watermarks: Vec<i64>,
     /// High watermarks and log starts, as the checkpoint files have them.
@@ -120,6 +122,7 @@ impl Node {
             incarnation: id as u128,
             catalog: Catalog::default(),
             applied: 0,
+            catches_up_to: 0,
             logs: vec![Log::default(); PARTITIONS],
             high_watermarks: vec![0; PARTITIONS],
             checkpoints: vec![(0, 0); PARTITIONS],
@@ -161,11 +164,12 @@ impl Node {
         gone
     }
 
-    /// Whether the log of a partition stays away: not where others have everything and do not count on this broker.
+    /// Whether the log of a partition stays away: not where others have everything and cannot come to count on this broker.
     fn is_missing(&mut self, partition: usize, image: &PartitionImage) -> bool {
         let mut holders = image.isr.iter().chain(image.elr()).peekable();
         let is_held_by_others = holders.peek().is_some() && !holders.any(|id| *id == self.id);
-        self.missing[partition] &= !is_held_by_others;
+        let may_join_as_before = self.epoch().is_none() && self.catalog.image().is_active(self.id);
+        self.missing[partition] &= !is_held_by_others || may_join_as_before || self.applied < self.catches_up_to;
         self.missing[partition]
     }
 

@@ -22,6 +22,8 @@ pub(super) struct Opener<'a> {
     pub(super) dirs: &'a [Arc<Flusher>],
     /// None of the log directories has failed since before the start.
     pub(super) are_whole: bool,
+    /// The former life of this broker is not fenced: a leader may still have it join, for records that are not here.
+    pub(super) may_join_as_before: bool,
     pub(super) topic: &'a TopicImage,
     pub(super) config: &'a Arc<TopicConfig>,
     pub(super) found: &'a mut FoundLogs,
@@ -62,7 +64,7 @@ impl Opener<'_> {
 
     /// Whether others have everything, and do not count on this broker: where a disk was replaced, they fill the new one.
     fn is_held_by_others(&self, index: usize) -> bool {
-        self.are_whole && is_held_without(self.node_id, &self.topic.partitions[index])
+        self.are_whole && !self.may_join_as_before && is_held_without(self.node_id, &self.topic.partitions[index])
     }
 
     /// Keeps an open partition, with the settings and the role of now.
@@ -216,7 +218,9 @@ impl FoundLogs {
             let hosted = topic.and_then(|topic| topic.partitions.get(partition as usize));
             let ours = hosted.is_some_and(|partition| partition.replicas.contains(&node_id));
             let is_its = |log: &Arc<Log>| ours && topic.is_some_and(|topic| is_of(log, topic));
-            let is_held_by_others = hosted.is_some_and(|partition| is_held_without(node_id, partition));
+            // Until it is fenced, the former life of this broker may join, for records that only the damaged log has.
+            let is_held_by_others =
+                !image.is_active(node_id) && hosted.is_some_and(|partition| is_held_without(node_id, partition));
             let of_it = logs.iter().filter(|found| !found.is_settled && is_its(&found.log));
             let kept =
                 of_it.max_by(|one, other| by_reach(one, other, is_held_by_others)).map(|found| found.log.clone());

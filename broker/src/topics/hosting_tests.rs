@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use arc_swap::ArcSwap;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, LogConfig, LogDirOptions, Origin};
 
@@ -12,7 +13,8 @@ use crate::clock::Clock;
 use crate::config::{Config, ConfigSources};
 use crate::controller::testing::{far_epoch, registered, registration};
 use crate::metadata::catalog::{AddPartitions, Catalog};
-use crate::metadata::record::PartitionState;
+use crate::metadata::record::{PartitionState, Registration};
+use crate::topics::MetadataQuorum;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_whose_log_could_not_be_made_is_made_as_soon_as_that_can_be() {
@@ -113,6 +115,38 @@ async fn what_was_on_a_disk_that_was_replaced_comes_back_from_those_who_have_it_
     running.stop().await;
 }
 
+#[test]
+fn no_empty_log_replaces_a_missing_one_while_the_former_life_of_the_broker_may_still_join() {
+    let (root, clock) = (tempfile::tempdir().unwrap(), Arc::new(Clock::new()));
+    let dir = LogDir::open(root.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {}).unwrap();
+    let quorum = Arc::new(MetadataQuorum::alone(1, &root.path().join("quorum"), dir.cluster_id()).unwrap());
+    let flusher = Flusher::start(Arc::new(dir), clock.clone()).unwrap();
+    let config = Arc::new(ArcSwap::from_pointee(with_dirs(root.path())));
+    let topics = Topics::open(quorum, vec![flusher.clone()], Vec::new(), config, clock).unwrap();
+    topics.quorum().wait_alone().unwrap();
+    let commit = |records: &[Record]| topics.change(|_| (records.to_vec(), ())).unwrap();
+    let led_by = |leader, id, epoch| {
+        let (replicas, isr, leader_epoch, partition_epoch) = (vec![2, 1], vec![leader], epoch, epoch);
+        let state = PartitionState { replicas, isr, leader, leader_epoch, partition_epoch, ..Default::default() };
+        Record::PartitionChanged { id, partition: 0, state }
+    };
+    (1..=2).for_each(|broker| commit(&registered(broker, registration(broker, broker.into()))));
+    commit(&[Record::LogDirsChanged { broker: 1, dirs: [("id".to_owned(), "/replaced".to_owned())].into() }]);
+    let ids = [Uuid::from_u128(1001), Uuid::from_u128(1002)];
+    for (id, name) in ids.into_iter().zip(["joined", "behind"]) {
+        let (name, assignments) = (name.to_owned(), vec![vec![2, 1]]);
+        commit(&[Record::TopicCreated { name, id, assignments, configs: BTreeMap::new() }, led_by(2, id, 1)]);
+    }
+    topics.host(None).unwrap();
+    // Before this life registers, a leader's request from before the start arrives, and the leader fails.
+    commit(&[led_by(1, ids[0], 3)]);
+    commit(&registered(1, Registration { incarnation: topics.view().incarnation(), ..registration(1, 20) }));
+    assert!(topics.partition("joined", 0).is_none(), "it leads with an empty log");
+    assert!(topics.partition("behind", 0).is_some(), "broker 2 has everything");
+    topics.stop();
+    flusher.stop();
+}
+
 fn append(log: &Log, leader_epoch: i32) {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(1, None, Some(b"x"), &[]);
@@ -144,7 +178,7 @@ fn of_two_logs_of_a_partition_the_one_of_the_later_leader_epoch_is_kept_though_t
 
 #[test]
 fn a_damaged_log_of_a_partition_gives_way_to_one_that_lacks_records_only_where_others_have_them() {
-    for (in_sync, kept) in [(1, [1, 0]), (2, [0, 1])] {
+    for (in_sync, is_fenced, kept) in [(1, true, [1, 0]), (2, true, [0, 1]), (2, false, [1, 0])] {
         let (root, id) = (tempfile::tempdir().unwrap(), Uuid::from_u128(1001));
         let open = |name: &str| {
             let (path, options) = (root.path().join(name), LogDirOptions::new(1));
@@ -164,6 +198,11 @@ fn a_damaged_log_of_a_partition_gives_way_to_one_that_lacks_records_only_where_o
         let dirs = ["here", "away"].map(|name| Flusher::start(Arc::new(open(name)), Arc::new(Clock::new())).unwrap());
         assert!(dirs[0].dir().logs()[0].quarantine().is_some());
         let mut catalog = Catalog::default();
+        let [registered, unfenced] = registered(1, registration(1, 1));
+        catalog.apply(&registered).unwrap();
+        if !is_fenced {
+            catalog.apply(&unfenced).unwrap();
+        }
         let (name, assignments) = ("t".to_owned(), vec![vec![1, 2]]);
         catalog.apply(&Record::TopicCreated { name, id, assignments, configs: Default::default() }).unwrap();
         let (replicas, isr) = (vec![1, 2], vec![in_sync]);

@@ -133,6 +133,9 @@ impl Topics {
             touched = image.topics().map(|topic| topic.id).collect();
         } else {
             touched.extend(before.unmade());
+            if self.may_miss_logs() && self.may_join_as_before(&before.image) && !self.may_join_as_before(&image) {
+                touched.extend(image.topics().map(|topic| topic.id));
+            }
         }
         let grown = self.reconcile(&image, &touched, found);
         let registry = self.registry.load_full();
@@ -140,6 +143,11 @@ impl Topics {
         listeners.iter().for_each(|listener| listener(&registry));
         // Last: who waited for a change finds that everybody here knows of it.
         self.published.tell(&image, grown);
+    }
+
+    /// Whether the controller would still take this broker for in sync by what it fetched in its former life.
+    fn may_join_as_before(&self, image: &Image) -> bool {
+        self.view.is_of_former_life(image) && image.is_active(self.node_id)
     }
 
     /// Puts settings made at run time into effect; the topics to look at, which are all where their defaults changed.
@@ -185,9 +193,20 @@ impl Topics {
             let (node_id, dirs, moves) = (self.node_id, &self.dirs[..], &self.moves);
             let view = &self.view;
             let (left, load) = (&mut left, &mut load);
-            let are_whole = self.failed_dirs.is_empty();
-            let mut opener =
-                Opener { node_id, dirs, are_whole, moves, topic, config: &config, found, load, left, view };
+            let (are_whole, may_join_as_before) = (self.failed_dirs.is_empty(), self.may_join_as_before(image));
+            let mut opener = Opener {
+                node_id,
+                dirs,
+                are_whole,
+                may_join_as_before,
+                moves,
+                topic,
+                config: &config,
+                found,
+                load,
+                left,
+                view,
+            };
             let known = before.as_ref().map_or(0, |before| before.image.partitions.len());
             if known < topic.partitions.len() {
                 grown.insert(id, None);

@@ -113,7 +113,7 @@ impl World {
         self.lives += 1;
         let incarnation = self.lives;
         let node_state = &mut self.nodes[index];
-        (node_state.up, node_state.incarnation) = (true, incarnation);
+        (node_state.up, node_state.incarnation, node_state.catches_up_to) = (true, incarnation, self.committed.len());
         for log in &mut node_state.logs {
             // A start syncs what it found before anything is appended.
             log.synced = log.entries.len();
