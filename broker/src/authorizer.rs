@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
+use jackdaw_broker_core::config::{Config, authorization};
 use jackdaw_protocol::messages::ApiKey;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, CLUSTER, Index, Operation, Permission, ResourceType};
 use uuid::Uuid;
 
-use crate::config::{Config, authorization};
 use crate::topics::Topics;
 
 /// The tracing target of the audit log.

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::config::alter::{Kind, stored_alike};
+use jackdaw_broker_core::controller::{election_defaults, leaders};
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
-use crate::config::alter::{Kind, stored_alike};
-use crate::controller::{election_defaults, leaders};
-use crate::metadata::image::{Image, TopicImage};
-use crate::metadata::record::{ElectionDefaults, Record};
 use crate::topics::ChangeError;
 
 /// Runs until its task is dropped.
@@ -87,9 +87,10 @@ mod tests {
 
     use std::convert::Infallible;
 
+    use jackdaw_broker_core::config::alter::Settings;
+
     use super::*;
     use crate::api::testing::TestBroker;
-    use crate::config::alter::Settings;
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_boolean_that_was_stored_as_it_was_written_is_stored_as_one() {

@@ -7,24 +7,24 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::fetch::session::Sessions;
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::quota::Quotas;
 use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::authentication::Authentication;
 use crate::authorizer::Authorizer;
 use crate::cleaner::Cleaner;
-use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds};
-use crate::config::Config;
 use crate::coordinator::{Groups, Transactions};
-use crate::fetch::session::Sessions;
-use crate::limits;
 use crate::metrics::Metrics;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
 use crate::partition::Flusher;
-use crate::quota::Quotas;
 use crate::topics::Topics;
 use crate::verification::state::Verification;
 

@@ -10,12 +10,12 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::limits;
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
 
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::limits;
 use crate::partition::Flusher;
 
 /// The longest sleep of the throttle before it looks around again.
@@ -323,14 +323,14 @@ mod tests {
     use std::path::Path;
     use std::sync::atomic::AtomicUsize;
 
+    use jackdaw_broker_core::config::TopicConfig;
+    use jackdaw_broker_core::config::testing::config;
     use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
     use jackdaw_storage::{Append, FileSystem, LogConfig, LogDirOptions, Operation, Origin};
     use rustix::io::Errno;
     use uuid::Uuid;
 
     use super::*;
-    use crate::config::TopicConfig;
-    use crate::config::testing::config;
 
     /// Appends a record for each of these keys.
     fn append(log: &Log, keys: std::ops::Range<u32>, value: &[u8]) {

@@ -4,6 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::limits;
 use jackdaw_quorum::DirectoryId;
 use jackdaw_storage::{
     LoadedLog, LogDir, LogDirOptions, OpenError, RecoveryProgress, cluster_id_of, map_budget, same_directory,
@@ -11,9 +14,6 @@ use jackdaw_storage::{
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::limits;
 use crate::partition::Flusher;
 
 /// A log directory that could not be opened. The others serve without it.
@@ -208,10 +208,10 @@ fn seconds_left(elapsed: Duration, done: u64, total: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use jackdaw_broker_core::config::testing::config;
     use jackdaw_storage::LogConfig;
 
     use super::*;
-    use crate::config::testing::config;
 
     #[test]
     fn so_many_logs_of_a_directory_are_opened_at_once_as_is_set() {

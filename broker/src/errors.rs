@@ -2,23 +2,23 @@
 
 use std::borrow::Cow;
 
+use jackdaw_broker_core::controller::leaders::ElectError;
+use jackdaw_broker_core::controller::reassign::ReassignError;
+use jackdaw_broker_core::controller::registration::{BrokerEpochError, RegistrationError};
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::metadata::catalog::{AddPartitionsError, CreateTopicError};
+use jackdaw_broker_core::metadata::{NotChanged, NotChangedCause};
+use jackdaw_broker_core::txn::TxnError;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::BatchError;
 use jackdaw_quorum::MembershipError;
 use jackdaw_security::acl::ResourceType;
 use jackdaw_storage::{AppendError, DeleteRecordsError, ReadError, StorageError};
 
-use crate::controller::leaders::ElectError;
-use crate::controller::reassign::ReassignError;
-use crate::controller::registration::{BrokerEpochError, RegistrationError};
 use crate::coordinator::NotAdded;
-use crate::group::GroupError;
-use crate::metadata::catalog::{AddPartitionsError, CreateTopicError};
-use crate::metadata::{NotChanged, NotChangedCause};
 use crate::partition::intake::IntakeError;
 use crate::partition::{NotDurable, NotServed};
 use crate::topics::{ChangeError, DeleteTopicError, FindError, MoveError};
-use crate::txn::TxnError;
 
 /// A wire error, and where the API has room for it what the client should know.
 #[derive(Debug, Clone)]
@@ -364,10 +364,10 @@ pub fn not_added(error: &NotAdded) -> ResponseError {
 mod tests {
     use std::time::Duration;
 
+    use jackdaw_broker_core::metadata::reads::Unread;
     use jackdaw_quorum::ProposeError;
 
     use super::*;
-    use crate::metadata::reads::Unread;
     use crate::topics::MetadataError;
 
     /// On KAFKA_STORAGE_ERROR, Java's admin client and Kafka Streams give up.

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
 use jackdaw_storage::{LogDir, StorageError};
 
 use crate::broker::Broker;
-use crate::limits;
 use crate::partition::Flusher;
 
 /// Runs until its task is dropped.

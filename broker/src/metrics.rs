@@ -6,6 +6,7 @@ pub mod text;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use jackdaw_broker_core::limits;
 use jackdaw_storage::Reason;
 use parking_lot::Mutex;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
@@ -13,8 +14,6 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
-
-use crate::limits;
 
 /// What a group loses, or may lose, in one partition.
 #[derive(Clone, Debug)]

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
+
 use crate::broker::Broker;
-use crate::limits;
 
 /// Ends the work on its thread when the task that waits for it is dropped.
 struct StopOnDrop(Arc<AtomicBool>);

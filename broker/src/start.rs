@@ -5,6 +5,12 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use futures_util::future::join_all;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::table::METRICS_LISTENER;
+use jackdaw_broker_core::config::{Config, Listener};
+use jackdaw_broker_core::fetch::session::Sessions;
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::quota::Quotas;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
@@ -14,26 +20,21 @@ use crate::authentication::{Authentication, key_refresh, upkeep};
 use crate::authorizer::Authorizer;
 use crate::broker::{Broker, Running};
 use crate::cleaner::{self, Cleaner};
-use crate::clock::Clock;
 use crate::cluster::channel::Channel;
 use crate::cluster::fit::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::cluster::{Cluster, lifecycle, members, node};
-use crate::config::table::METRICS_LISTENER;
-use crate::config::{Config, Listener};
 use crate::coordinator::{Groups, Transactions};
 use crate::dirs::{DirsError, Opened};
-use crate::fetch::session::Sessions;
 use crate::metrics::Metrics;
 use crate::net::early::{Early, serve_early};
 use crate::net::listener::{Bound, ListenError, bind, serve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls, metrics as metrics_listener};
-use crate::quota::Quotas;
 use crate::topics::Topics;
 use crate::topics::quorum::Threads;
 use crate::topics::store::{MetadataError, Place, Store};
 use crate::verification::state::Verification;
-use crate::{balance, dirs, housekeeping, limits, producer_expiry, replication, retention, sketches};
+use crate::{balance, dirs, housekeeping, producer_expiry, replication, retention, sketches};
 
 /// Why a broker does not start. Each message says what to do about it.
 #[derive(Debug, thiserror::Error)]

@@ -9,6 +9,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
+use jackdaw_broker_core::txn::TxnVersion;
 use jackdaw_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -20,12 +24,8 @@ use jackdaw_protocol::messages::{
 use tokio::sync::oneshot;
 
 use crate::broker::Broker;
-use crate::config::Config;
 use crate::coordinator::partition_for;
 use crate::errors;
-use crate::metadata::image::{Image, PartitionImage};
-use crate::metadata::names::TRANSACTION_STATE;
-use crate::txn::TxnVersion;
 use state::{Question, Verdicts, Waiting};
 
 /// The version of AddPartitionsToTxn between brokers: it knows all error codes.

@@ -1,11 +1,11 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_broker_core::config::testing::config;
 use jackdaw_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
 
 use super::*;
-use crate::config::testing::config;
 
 fn question(id: &str, partitions: &[(&str, i32)]) -> Question {
     Question {

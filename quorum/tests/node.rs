@@ -1,8 +1,4 @@
 //! One node on real files, and what comes to it from outside.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "tests measure, and look at the files")]
-
-mod support;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +12,8 @@ use jackdaw_quorum::{
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use support::Words;
+
+use crate::support::Words;
 use tempfile::TempDir;
 
 const WAIT: Duration = Duration::from_secs(20);

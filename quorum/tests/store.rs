@@ -1,8 +1,4 @@
 //! The log store against openraft's own suite, and against crashes.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "tests cut the files they look at")]
-
-mod support;
 
 use std::path::Path;
 
@@ -10,7 +6,8 @@ use jackdaw_quorum::{Command, Reply, StateMachine, Store, TypeConfig};
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::{StoreBuilder, Suite, blank_ent, log_id};
 use openraft::{RaftLogReader, RaftSnapshotBuilder, StorageError, Vote};
-use support::Words;
+
+use crate::support::Words;
 use tempfile::TempDir;
 
 struct Builder;

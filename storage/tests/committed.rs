@@ -3,10 +3,6 @@
 //! compaction, kills and changes of leader.
 //!
 //! `COMMITTED_SEED=17` runs one history again and tells its steps, `COMMITTED_SEEDS=10000` runs so many.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -16,7 +12,8 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 use jackdaw_storage::{Append, CleanerMemory, CompactionHooks, Hold, Log, LogConfig, LogDir, Origin, Pace, TxnCheck};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use support::*;
+
+use crate::support::*;
 
 struct Free;
 

@@ -1,11 +1,7 @@
 //! Random damage to any file of a directory: a start never panics, refuses only what it must, says which file it was, and
 //! serves what is sound.
 //!
-//! `SEED=17 cargo test -p jackdaw-storage --test corruption` damages the same again.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
+//! `SEED=17 cargo test --workspace --test storage corruption::` damages the same again.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +9,8 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 use jackdaw_storage::{Append, CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, LogDirOptions, Origin, Pace};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use support::*;
+
+use crate::support::*;
 use uuid::Uuid;
 
 const OTHER: &str = "sound";

@@ -1,8 +1,4 @@
 //! What crashes left that a start once took for something else. The model test found each of these.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +6,8 @@ use std::sync::Arc;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, Operation, Origin, Pace};
 use parking_lot::Mutex;
-use support::*;
+
+use crate::support::*;
 
 struct Free;
 

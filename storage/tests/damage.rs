@@ -1,8 +1,4 @@
 //! What disks, copies and people do to files, one test each: the log is what it was, or it says which file is damaged.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::fs::File;
 use std::io;
@@ -16,7 +12,8 @@ use jackdaw_storage::{
 };
 use parking_lot::Mutex;
 use rustix::io::Errno;
-use support::*;
+
+use crate::support::*;
 use uuid::Uuid;
 
 /// Forty records of a producer in several segments, with two leader epochs, closed in order or not.

@@ -1,12 +1,9 @@
 //! A log that follows another: what it takes, what it refuses, and what truncation leaves.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "what it shares looks at the files and damages them")]
-
-mod support;
 
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Log};
-use support::*;
+
+use crate::support::*;
 
 /// What a follower is sent from `offset` on.
 fn sent(leader: &Log, offset: i64) -> Vec<Batch> {

@@ -1,9 +1,5 @@
 //! A disk without room is no broken disk: an append that did not fit leaves no trace, reads go on, and so do appends
 //! once there is room again.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -14,7 +10,8 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{Append, AppendError, FileSystem, Hold, Log, LogConfig, LogDir, OpenMode, Operation, Origin};
 use rustix::io::Errno;
-use support::*;
+
+use crate::support::*;
 use uuid::Uuid;
 
 /// A disk on which so many bytes fit. A write that reaches the end is cut short there; then nothing fits, not even a

@@ -1,8 +1,4 @@
 //! The journal: what it has taken outlasts a power cut, and no start writes it into a file that it was not copied from.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,8 +11,9 @@ use jackdaw_storage::{
 };
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use support::faulty::Faulty;
-use support::*;
+
+use crate::support::faulty::Faulty;
+use crate::support::*;
 use uuid::Uuid;
 
 /// A directory with a journal, on a disk whose power can be cut.

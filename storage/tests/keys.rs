@@ -1,12 +1,9 @@
 //! The estimate of distinct keys: sketches beside segments, made in the background, merged for the partition.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "the test looks at the files")]
-
-mod support;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker};
 use jackdaw_storage::{Append, Log, LogConfig, LogDir, Origin};
-use support::*;
+
+use crate::support::*;
 
 /// A batch of records with the keys given.
 fn keyed(codec: Codec, keys: impl IntoIterator<Item = u32>) -> Batch {

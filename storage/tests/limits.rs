@@ -1,14 +1,11 @@
 //! Many readers, many segments, many partitions.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::LogConfig;
-use support::*;
+
+use crate::support::*;
 use uuid::Uuid;
 
 #[test]

@@ -1,20 +1,16 @@
 //! The public door: append, read, roll, reopen, delete, cut.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use crate::support::*;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, Header};
 use jackdaw_storage::{
     Append, AppendError, DeleteRecordsError, LogConfig, LogDir, LogDirOptions, OpenError, Operation, Origin, ReadError,
     StorageError, TimestampType,
 };
-use support::*;
 use uuid::Uuid;
 
 #[test]

@@ -1,9 +1,5 @@
 //! Lookups by time, held to a plain list of offsets and timestamps: out of order, across segments and codecs, after
 //! cuts at both ends and restarts.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::path::Path;
 
@@ -11,7 +7,8 @@ use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::{Log, LogConfig, LogDir, TimestampType};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use support::*;
+
+use crate::support::*;
 
 /// Later than any timestamp.
 const END_OF_TIME: i64 = 130;

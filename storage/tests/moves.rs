@@ -1,8 +1,4 @@
 //! A log that moves to another directory: through power cuts at any step, beside retention, after compaction.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test makes directories of its own")]
-
-mod support;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,8 +8,9 @@ use jackdaw_storage::{Append, AppendError, FutureLog, Hold, Log, LogConfig, LogD
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use rustix::io::Errno;
-use support::faulty::Faulty;
-use support::*;
+
+use crate::support::faulty::Faulty;
+use crate::support::*;
 
 /// What a test moves into `to`, in one directory `root` with where it is moved from.
 struct Two {

@@ -1,14 +1,11 @@
 //! Damage below the recovery point: sound records are served, the others are reported, and nothing is cut.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::path::Path;
 use std::sync::{Arc, Barrier};
 
 use jackdaw_storage::{AppendError, Log, LogConfig, Operation, ReadError, StorageError};
-use support::*;
+
+use crate::support::*;
 
 /// Ten batches of two records each, all below the recovery point on the disk. Then a crash. Their values, and the size
 /// of one batch.

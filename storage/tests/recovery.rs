@@ -1,8 +1,4 @@
 //! What a crash may leave of a log, and what becomes of it.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
-
-mod support;
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -14,7 +10,8 @@ use jackdaw_storage::{
     AppendError, FileSystem, LogConfig, LogDir, LogDirOptions, Operation, ReadError, RecoveryProgress, StorageError,
 };
 use parking_lot::{Condvar, Mutex};
-use support::*;
+
+use crate::support::*;
 use uuid::Uuid;
 
 /// Ten batches, of which the first `flushed` are below the recovery point on the disk. Then a crash.

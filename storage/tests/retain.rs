@@ -1,8 +1,4 @@
 //! Retention on real files: what is dropped, what becomes of readers, files and the start after the next opening.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files")]
-
-mod support;
 
 use std::fs::File;
 use std::io;
@@ -13,7 +9,8 @@ use std::time::Duration;
 
 use jackdaw_protocol::records::{Codec, Header};
 use jackdaw_storage::{FileSystem, Hold, Log, LogConfig, LogDir, OpenMode, Reason, StorageError};
-use support::*;
+
+use crate::support::*;
 
 const DELAY_MS: i64 = 60_000;
 
@@ -387,7 +384,7 @@ impl FileSystem for Closing {
             }
             (0..1000).for_each(|_| std::thread::yield_now());
         }
-        support::faulty::System.open(path, mode)
+        crate::support::faulty::System.open(path, mode)
     }
 }
 

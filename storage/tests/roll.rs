@@ -1,8 +1,4 @@
 //! Rolling: what is made beforehand, what is left for later, and that neither is missed when it was not done.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files")]
-
-mod support;
 
 use std::fs::File;
 use std::path::Path;
@@ -11,7 +7,8 @@ use std::sync::Arc;
 use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::{FileSystem, Hold, Log, LogConfig, LogDir};
 use parking_lot::Mutex;
-use support::*;
+
+use crate::support::*;
 use uuid::Uuid;
 
 /// The smallest segments that are prepared.

@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use jackdaw_broker::txn;
+use jackdaw_broker_core::txn;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::Broker;
 use jackdaw_test_support::batch::{self, Batch};

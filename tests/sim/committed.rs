@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use jackdaw_broker::txn::{
+use jackdaw_broker_core::txn::{
     Effects, EndTxn, Ending, InitProducer, Partitions, Shard, Step, TransactionalId, TxnConfig, TxnVersion,
 };
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker, records};

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use jackdaw_broker::controller::registration::{Application, Beat, Extras};
-use jackdaw_broker::metadata::catalog::Catalog;
-use jackdaw_broker::metadata::election::rules;
-use jackdaw_broker::metadata::image::{Image, PartitionImage};
-use jackdaw_broker::metadata::record::{ElectionDefaults, Endpoint};
 use jackdaw_broker::replication::follower::{self, EndOfLog, NextStep, Refusal};
 use jackdaw_broker::replication::leader::{Answer, Leader, Proposal, Surroundings};
+use jackdaw_broker_core::controller::registration::{Application, Beat, Extras};
+use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::election::rules;
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::record::{ElectionDefaults, Endpoint};
 use uuid::Uuid;
 
 use crate::disk::{Entry, Log};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jackdaw_broker::txn::{
+use jackdaw_broker_core::txn::{
     Effects, EndTxn, Ending, InitProducer, Partitions, Record, Shard, State, Step, TransactionalId, TxnConfig,
     TxnError, TxnVersion,
 };

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jackdaw_broker::controller::liveness::Liveness;
-use jackdaw_broker::controller::registration::{Application, Beat};
-use jackdaw_broker::metadata::catalog::Catalog;
-use jackdaw_broker::metadata::image::PartitionImage;
-use jackdaw_broker::metadata::record::{ElectionDefaults, Record};
 use jackdaw_broker::replication::leader::{Answer, Proposal};
+use jackdaw_broker_core::controller::liveness::Liveness;
+use jackdaw_broker_core::controller::registration::{Application, Beat};
+use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use uuid::Uuid;

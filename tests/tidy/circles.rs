@@ -15,6 +15,7 @@ const CRATES: &[(&str, usize)] = &[
     ("storage", 10),
     ("quorum", 10),
     ("broker", 10),
+    ("broker/core", 10),
     ("tools", 10),
     ("tools/checker", 10),
 ];

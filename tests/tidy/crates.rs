@@ -7,8 +7,13 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ("protocol", &[], &["tokio", "mio", "socket2", "rustix", "memmap2", "tracing"]),
     ("storage", &["jackdaw-protocol"], &["tokio", "mio", "socket2", "kafka-protocol"]),
     (
-        "broker",
+        "broker/core",
         &["jackdaw-protocol", "jackdaw-storage", "jackdaw-quorum", "jackdaw-security"],
+        &["tokio", "mio", "socket2", "clap", "memmap2", "kafka-protocol"],
+    ),
+    (
+        "broker",
+        &["jackdaw-protocol", "jackdaw-storage", "jackdaw-quorum", "jackdaw-security", "jackdaw-broker-core"],
         &["clap", "memmap2", "kafka-protocol"],
     ),
     (
@@ -17,6 +22,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
             "jackdaw-protocol",
             "jackdaw-storage",
             "jackdaw-broker",
+            "jackdaw-broker-core",
             "jackdaw-checker",
             "jackdaw-quorum",
             "jackdaw-security",

@@ -7,8 +7,6 @@ use crate::tree::sources;
 
 /// Files and folders of `broker/src`, layer by layer; the longest name that fits a file counts. `broker/src/lib.rs` says what they are.
 const LAYERS: &[&[&str]] = &[
-    &["clock", "config", "fetch", "group", "limits", "metadata", "quota", "txn"],
-    &["controller"],
     &["dirs", "partition", "topics"],
     &[
         "authentication",
@@ -65,6 +63,17 @@ fn the_broker_imports_one_way() {
     for name in LAYERS.iter().flat_map(|names| names.iter()) {
         assert!(files.iter().any(|(path, _)| path.starts_with(name)), "{name} is in the list, but gone");
     }
+}
+
+#[test]
+fn nothing_else_in_the_core_imports_the_controller() {
+    let sources = sources();
+    let files = product_files(&sources, "broker/core");
+    let files: Vec<_> = files.iter().map(|(path, text)| (*path, text.as_str())).collect();
+    let graph = imports(&files);
+    let edges = graph.edge_references().map(|edge| (graph[edge.source()], graph[edge.target()]));
+    let upward = edges.filter(|(from, to)| !from.starts_with("controller/") && to.starts_with("controller/"));
+    crate::assert_tidy(upward.map(|(from, to)| format!("broker/core/src/{from} imports {to}")).collect());
 }
 
 #[test]

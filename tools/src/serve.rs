@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use clap::Args;
 use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
-use jackdaw_broker::config::{Config, ConfigSources};
+use jackdaw_broker_core::config::{Config, ConfigSources};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 

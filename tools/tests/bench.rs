@@ -1,6 +1,4 @@
 //! `jackdaw bench` against a cluster.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 
 use std::process::Command;
 

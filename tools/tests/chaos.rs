@@ -1,6 +1,4 @@
 //! `jackdaw chaos check`, run as a user runs it: a history in, a verdict and an exit code out; and the schedules of `chaos run`.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "tests write the histories they judge")]
 
 use std::io::Write;
 use std::process::{Command, Output, Stdio};

@@ -1,7 +1,5 @@
 //! The commands that talk to a cluster, run as a user runs them: arguments and standard input in, text and exit code out.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-#[path = "cli/admin.rs"]
 mod admin;
 
 use std::io::{BufRead, BufReader, Write};

@@ -1,7 +1,5 @@
 //! `produce` and `consume` while brokers fall silent, leaders and coordinators move, and topics change: fakes in front of a real
 //! broker do what seldom happens by itself.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::SocketAddr;

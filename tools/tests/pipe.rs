@@ -3,8 +3,6 @@
 //! codes are 0.
 //!
 //! One round of all this, or as many as fit into `JACKDAW_PIPE_SECONDS`.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 
 use std::collections::BTreeMap;
 use std::fs::File;

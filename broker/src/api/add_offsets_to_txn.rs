@@ -1,6 +1,8 @@
 //! AddOffsetsToTxn, 0 to 4: the transaction will commit offsets of a group, so it writes to the group's partition of
 //! `__consumer_offsets`. Version 2 knows PRODUCER_FENCED.
 
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::txn::TxnVersion;
 use jackdaw_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use jackdaw_security::acl::{Operation, ResourceType};
 
@@ -8,8 +10,6 @@ use super::group_words::{ensure_open, reply};
 use super::txn_words::{owned, refusal};
 use super::{Context, Handler, Reply, errors};
 use crate::coordinator::partition_for;
-use crate::metadata::names::CONSUMER_OFFSETS;
-use crate::txn::TxnVersion;
 
 const FENCED_SINCE: i16 = 2;
 

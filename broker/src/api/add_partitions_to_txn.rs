@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::txn::TxnVersion;
 use jackdaw_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -18,7 +19,6 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::txn_words::{owned, refusal};
 use super::{Context, Handler, Reply, errors};
 use crate::coordinator::{NotAdded, Outcome, missing};
-use crate::txn::TxnVersion;
 
 const MANY_SINCE: i16 = 4;
 const EPOCH_RISES_SINCE: i16 = 5;

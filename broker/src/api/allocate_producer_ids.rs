@@ -1,10 +1,10 @@
 //! AllocateProducerIds, 0: a block of producer ids for a broker (KIP-730). Only the controller serves it.
 
+use jackdaw_broker_core::metadata::catalog::PRODUCER_ID_BLOCK;
 use jackdaw_protocol::messages::{AllocateProducerIdsRequest, AllocateProducerIdsResponse, ProducerId, ResponseError};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::metadata::catalog::PRODUCER_ID_BLOCK;
 
 impl Handler for AllocateProducerIdsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AllocateProducerIdsResponse> {

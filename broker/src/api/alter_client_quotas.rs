@@ -3,6 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_broker_core::metadata::access::{AccessChange, Limit, QuotaEntity, Quotas};
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::quota::Kind;
+use jackdaw_broker_core::quota::rules::{CLIENT_ID, CONNECTION_RATE, IP, USER};
 use jackdaw_protocol::messages::alter_client_quotas_request::{EntryData as Entry, OpData as Op};
 use jackdaw_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use jackdaw_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse, ResponseError, StrBytes};
@@ -10,11 +14,7 @@ use jackdaw_security::acl::Operation;
 
 use super::errors::{self, Failure};
 use super::{Context, Forwarded, Handler, Reply};
-use crate::metadata::access::{AccessChange, Limit, QuotaEntity, Quotas};
-use crate::metadata::record::Record;
 use crate::net::is_known;
-use crate::quota::Kind;
-use crate::quota::rules::{CLIENT_ID, CONNECTION_RATE, IP, USER};
 
 /// What became of the entries, each entity once.
 type Results = Vec<(QuotaEntity, Option<Failure>)>;

@@ -4,6 +4,7 @@
 //! Version notes: 2 is flexible. It differs from IncrementalAlterConfigs in the types of the wire, and is served in the types
 //! of that.
 
+use jackdaw_broker_core::config::alter::Operation;
 use jackdaw_protocol::messages::alter_configs_request::AlterConfigsResource;
 use jackdaw_protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 use jackdaw_protocol::messages::{
@@ -14,7 +15,6 @@ use jackdaw_protocol::messages::{
 use super::errors::Failure;
 use super::incremental_alter_configs::{Mode, alter_resources, objection};
 use super::{Context, Forwarded, Handler, Reply};
-use crate::config::alter::Operation;
 
 fn as_incremental(request: AlterConfigsRequest) -> IncrementalAlterConfigsRequest {
     let resource = |resource: AlterConfigsResource| {

@@ -3,6 +3,10 @@
 
 use std::collections::HashSet;
 
+use jackdaw_broker_core::controller::election_defaults;
+use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use jackdaw_protocol::extensions::MIN_ISR_TAG;
 use jackdaw_protocol::messages::alter_partition_request::PartitionData as Asked;
 use jackdaw_protocol::messages::alter_partition_response::{PartitionData, TopicData};
@@ -11,10 +15,6 @@ use jackdaw_security::acl::Operation;
 use uuid::Uuid;
 
 use super::{Context, Handler, Reply, errors};
-use crate::controller::election_defaults;
-use crate::controller::isr::{self, IsrChange, IsrError};
-use crate::metadata::image::{Image, PartitionImage};
-use crate::metadata::record::{ElectionDefaults, Record};
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
 const UNKNOWN_EPOCH: i64 = -1;

@@ -2,6 +2,11 @@
 //!
 //! Version 1 lets the caller insist on the number of replicas (KIP-860).
 
+use jackdaw_broker_core::controller::election_defaults;
+use jackdaw_broker_core::controller::reassign::{Reassign, reassign};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::placement;
+use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use jackdaw_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
@@ -13,11 +18,6 @@ use jackdaw_security::acl::Operation;
 use super::errors::{self, Failure};
 use super::room::Room;
 use super::{Context, Forwarded, Handler, Reply};
-use crate::controller::election_defaults;
-use crate::controller::reassign::{Reassign, reassign};
-use crate::metadata::image::Image;
-use crate::metadata::placement;
-use crate::metadata::record::{ElectionDefaults, Record};
 
 impl Handler for AlterPartitionReassignmentsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterPartitionReassignmentsResponse> {

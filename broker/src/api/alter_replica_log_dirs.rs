@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
@@ -12,7 +13,6 @@ use jackdaw_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirs
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::metadata::names;
 use crate::topics::MoveError;
 
 impl Handler for AlterReplicaLogDirsRequest {

@@ -3,6 +3,7 @@
 //! The answer's header is always v0. Version 3 adds the client's software name and version and the features; version 4
 //! may name supported features whose lowest level is 0.
 
+use jackdaw_broker_core::metadata::features;
 use jackdaw_protocol::extensions::QUORUM_KEY;
 use jackdaw_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use jackdaw_protocol::messages::{
@@ -10,7 +11,6 @@ use jackdaw_protocol::messages::{
 };
 
 use super::{Context, Handler, Reply, Serving, TABLE};
-use crate::metadata::features;
 use crate::net::Outgoing;
 
 /// API key.

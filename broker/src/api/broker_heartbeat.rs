@@ -6,6 +6,7 @@
 //! Kafka's brokers tell by id. One names brokers that do not answer, and one says where the controller in the same
 //! process is.
 
+use jackdaw_broker_core::controller::registration::Beat;
 use jackdaw_protocol::extensions::{
     CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, MISSED_TAG, OFFLINE_TAG, SURE_TAG, read_brokers, read_partitions,
 };
@@ -14,7 +15,6 @@ use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
 use crate::cluster::members;
-use crate::controller::registration::Beat;
 
 impl Handler for BrokerHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerHeartbeatResponse> {

@@ -5,15 +5,15 @@
 //! answer says why a registration was refused.
 
 use bytes::Bytes;
+use jackdaw_broker_core::controller::registration::{Application, Extras};
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
+use jackdaw_broker_core::metadata::record::Endpoint;
 use jackdaw_protocol::extensions::REGISTRATION_TAG;
 use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
 use crate::cluster::members;
-use crate::controller::registration::{Application, Extras};
-use crate::metadata::image::{Image, PartitionImage, TopicImage};
-use crate::metadata::record::Endpoint;
 
 /// What our own field of a request may have.
 const EXTRAS_MAX: usize = 1 << 20;
@@ -92,9 +92,10 @@ fn application(request: &BrokerRegistrationRequest) -> Application {
 
 #[cfg(test)]
 mod tests {
+    use jackdaw_broker_core::controller::testing::{Cluster, registered, registration};
+    use jackdaw_broker_core::metadata::record::Registration;
+
     use super::*;
-    use crate::controller::testing::{Cluster, registered, registration};
-    use crate::metadata::record::Registration;
 
     #[test]
     fn the_log_tells_of_partitions_whose_last_replica_in_sync_comes_back_without_its_disk() {

@@ -10,7 +10,7 @@ pub use crate::authentication::Authenticated;
 use crate::authentication::Login;
 use crate::broker::Broker;
 pub use crate::broker::Serving;
-use crate::quota::Worked;
+use jackdaw_broker_core::quota::Worked;
 
 /// One client connection, as handlers see it.
 pub struct ConnectionInfo {

@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use jackdaw_broker_core::metadata::access::AccessChange;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::create_acls_response::AclCreationResult;
 use jackdaw_protocol::messages::{CreateAclsRequest, CreateAclsResponse, ResponseError, StrBytes};
@@ -14,8 +16,6 @@ use uuid::Uuid;
 use super::errors::{self, Failure};
 use super::{Context, Forwarded, Handler, Reply};
 use crate::authorizer;
-use crate::metadata::access::AccessChange;
-use crate::metadata::record::Record;
 
 /// In Kafka's words.
 pub(super) const NO_AUTHORIZER: &str = "No Authorizer is configured.";

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use jackdaw_broker_core::metadata::catalog::AddPartitions;
 use jackdaw_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use jackdaw_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use jackdaw_protocol::messages::{
@@ -12,7 +13,6 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::errors::{self, Failure};
 use super::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
-use crate::metadata::catalog::AddPartitions;
 
 /// Clients know that a quota may refuse a change (KIP-599).
 const REFUSED_SINCE: i16 = 3;

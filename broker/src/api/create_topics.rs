@@ -5,6 +5,8 @@
 
 use std::collections::HashMap;
 
+use jackdaw_broker_core::config::{Config, describe};
+use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
 use jackdaw_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use jackdaw_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, ResponseError, StrBytes, TopicName};
@@ -14,8 +16,6 @@ use super::errors::{self, Failure};
 use super::room::Room;
 use super::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
-use crate::config::{Config, describe};
-use crate::metadata::catalog::CreateTopic;
 use crate::topics::CreatedTopic;
 
 const DESCRIBED_SINCE: i16 = 5;

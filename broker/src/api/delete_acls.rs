@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jackdaw_broker_core::metadata::access::AccessChange;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use jackdaw_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use jackdaw_protocol::messages::{DeleteAclsRequest, DeleteAclsResponse, ResponseError, StrBytes};
@@ -13,8 +15,6 @@ use super::errors::{self, Failure};
 use super::group_words::wire;
 use super::{Context, Forwarded, Handler, Reply, describe_acls};
 use crate::authorizer;
-use crate::metadata::access::AccessChange;
-use crate::metadata::record::Record;
 
 /// What a filter found, or why it finds nothing.
 type Found = Result<Vec<Acl>, Failure>;

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::delete_records_request::DeleteRecordsPartition;
 use jackdaw_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use jackdaw_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, ResponseError};
@@ -14,7 +15,6 @@ use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
 use super::{Context, Handler, Reply};
-use crate::metadata::names;
 use crate::partition::Partition;
 use crate::partition::View;
 

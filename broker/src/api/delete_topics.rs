@@ -153,12 +153,12 @@ fn result(topic: Named, failure: Option<Failure>) -> DeletableTopicResult {
 
 #[cfg(test)]
 mod tests {
+    use jackdaw_broker_core::group::shard::FetchedOffset;
     use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     use jackdaw_protocol::messages::{GroupId, OffsetCommitRequest};
 
     use super::*;
     use crate::api::testing::{TestBroker, topic};
-    use crate::group::shard::FetchedOffset;
 
     #[tokio::test(flavor = "multi_thread")]
     async fn groups_have_forgotten_a_topic_when_its_deletion_is_answered() {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_broker_core::metadata::access::{Limit, QuotaEntity};
+use jackdaw_broker_core::quota::rules::{CLIENT_ID, IP, USER};
 use jackdaw_protocol::messages::describe_client_quotas_request::ComponentData;
 use jackdaw_protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use jackdaw_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse, ResponseError, StrBytes};
@@ -9,8 +11,6 @@ use jackdaw_security::acl::Operation;
 
 use super::errors::Failure;
 use super::{Context, Handler, Reply};
-use crate::metadata::access::{Limit, QuotaEntity};
-use crate::quota::rules::{CLIENT_ID, IP, USER};
 
 const EXACT: i8 = 0;
 const DEFAULT: i8 = 1;

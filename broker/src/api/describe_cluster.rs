@@ -3,6 +3,7 @@
 //! Version 1 adds the kind of endpoint asked for (KIP-919): on a controller's listener the controllers answer for
 //! themselves. Version 2 adds brokers that are fenced (KIP-1073).
 
+use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use jackdaw_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::Operation;
@@ -11,7 +12,6 @@ use super::errors::Failure;
 use super::topology::{Brokers, Node, OPERATIONS_NOT_ASKED};
 use super::{Context, Handler, Reply, Serving};
 use crate::cluster::channel::CONTROLLER_ENDPOINTS;
-use crate::config::quorum::host_and_port;
 
 const BROKERS: i8 = 1;
 

@@ -3,6 +3,10 @@
 //! Version notes: 1 adds sources and synonyms (KIP-226), 3 adds types and documentation (KIP-569), 4 is flexible.
 //! Version 0, of before Kafka 1.1, is gone from Kafka 4 too (KIP-896).
 
+use jackdaw_broker_core::config::describe::{self, Entry};
+use jackdaw_broker_core::controller::size_rule;
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -15,10 +19,6 @@ use super::incremental_alter_configs::{self, Resource};
 use super::room::{self, Room};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::config::describe::{self, Entry};
-use crate::controller::size_rule;
-use crate::limits;
-use crate::metadata::names;
 
 impl Handler for DescribeConfigsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeConfigsResponse> {
@@ -154,10 +154,11 @@ mod tests {
 
     use std::convert::Infallible;
 
+    use jackdaw_broker_core::config::Config;
+    use jackdaw_broker_core::metadata::image::Configs;
+
     use super::*;
     use crate::api::testing::TestBroker;
-    use crate::config::Config;
-    use crate::metadata::image::Configs;
 
     fn timeout(synonyms: bool, documentation: bool) -> DescribeConfigsResourceResult {
         let entries = describe::broker(&Config::default(), 0);

@@ -1,6 +1,8 @@
 //! DescribeGroups, 0 to 6: state and members of groups. Version 3 adds authorized operations, 4 instance ids, 6 an error
 //! for unknown groups with a message; before, they are in state Dead.
 
+use jackdaw_broker_core::group::classic::{DescribedMember, StateName};
+use jackdaw_broker_core::group::{GroupError, shard};
 use jackdaw_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use jackdaw_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -11,8 +13,6 @@ use super::room::once;
 use super::topology::OPERATIONS_NOT_ASKED;
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
-use crate::group::classic::{DescribedMember, StateName};
-use crate::group::{GroupError, shard};
 
 const INSTANCE_ID_SINCE: i16 = 4;
 const UNKNOWN_GROUP_SINCE: i16 = 6;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::log_facts::{self, LogFacts};
 use jackdaw_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -16,7 +17,6 @@ use jackdaw_security::acl::Operation;
 
 use super::topology;
 use super::{Context, Handler, Reply};
-use crate::limits;
 use crate::partition::Partition;
 use crate::topics::absolute;
 

@@ -1,5 +1,6 @@
 //! DescribeProducers, 0: the producers that a partition remembers, for finding hanging transactions (KIP-664).
 
+use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::describe_producers_request::TopicRequest;
 use jackdaw_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use jackdaw_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId, ResponseError};
@@ -8,7 +9,6 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::errors::{self, Failure};
 use super::room::{Room, once};
 use super::{Context, Handler, Reply};
-use crate::metadata::names;
 use crate::topics::FindError;
 
 impl Handler for DescribeProducersRequest {

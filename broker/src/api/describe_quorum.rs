@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::names::CLUSTER_METADATA;
 use jackdaw_protocol::messages::describe_quorum_request::TopicData as AskedTopic;
 use jackdaw_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use jackdaw_protocol::messages::{
@@ -16,8 +18,6 @@ use jackdaw_security::acl::Operation;
 use super::forward::Forwarded;
 use super::{Context, Handler, Reply};
 use crate::cluster::state::Observer;
-use crate::metadata::image::Image;
-use crate::metadata::names::CLUSTER_METADATA;
 
 /// An offset or a time that is not known.
 const UNKNOWN: i64 = -1;

@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::describe_topic_partitions_request::Cursor as Start;
 use jackdaw_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
@@ -17,8 +19,6 @@ use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::topology::{self, Brokers};
 use super::{Context, Handler, Reply};
-use crate::metadata::image::PartitionImage;
-use crate::metadata::names;
 use crate::topics::{Registry, Topic};
 
 impl Handler for DescribeTopicPartitionsRequest {

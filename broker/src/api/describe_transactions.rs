@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::txn::{Described, TxnError};
 use jackdaw_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use jackdaw_protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ProducerId, ResponseError, StrBytes, TopicName,
@@ -14,7 +15,6 @@ use super::rights::Viewer;
 use super::room::once;
 use super::{Context, Handler, Reply, errors};
 use crate::coordinator::Outcome;
-use crate::txn::{Described, TxnError};
 
 impl Handler for DescribeTransactionsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeTransactionsResponse> {

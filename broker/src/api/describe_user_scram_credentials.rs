@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_broker_core::metadata::access::ScramCredential;
 use jackdaw_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
@@ -12,7 +13,6 @@ use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply};
 use crate::authentication::scram_users::{NOBODY, mechanism};
-use crate::metadata::access::ScramCredential;
 
 /// Kafka's numbers of the mechanisms.
 const MECHANISMS: [i8; 2] = [1, 2];

@@ -3,6 +3,11 @@
 //! Version 1 adds the kind of election; before, it is that of the preferred leader. Where all partitions are asked for, those
 //! that have their leader already are not in the answer.
 
+use jackdaw_broker_core::controller::disks::Offline;
+use jackdaw_broker_core::controller::election_defaults;
+use jackdaw_broker_core::controller::leaders::{ElectError, Wanted, elect};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use jackdaw_protocol::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use jackdaw_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, ResponseError, StrBytes, TopicName};
@@ -11,11 +16,6 @@ use jackdaw_security::acl::Operation;
 use super::errors::{self, Failure};
 use super::room::Room;
 use super::{Context, Forwarded, Handler, Reply};
-use crate::controller::disks::Offline;
-use crate::controller::election_defaults;
-use crate::controller::leaders::{ElectError, Wanted, elect};
-use crate::metadata::image::Image;
-use crate::metadata::record::{ElectionDefaults, Record};
 
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
@@ -89,7 +89,7 @@ fn elections(
             asked.iter().map(&mut answer).collect()
         }
         None => {
-            let mut answer = |topic: &std::sync::Arc<crate::metadata::image::TopicImage>| {
+            let mut answer = |topic: &std::sync::Arc<jackdaw_broker_core::metadata::image::TopicImage>| {
                 let outcomes = (0..topic.partitions.len() as i32).map(|index| (index, one(&topic.name, index)));
                 let told = outcomes.filter(|(_, error)| *error != Some(ElectError::NotNeeded));
                 let results = told.map(|(index, error)| result(index, error.as_ref())).collect();

@@ -2,13 +2,13 @@
 //!
 //! Version 2 knows PRODUCER_FENCED. From 5 on the producer's epoch rises with every end, and the answer names it (KIP-890).
 
+use jackdaw_broker_core::txn::{EndTxn, TxnVersion};
 use jackdaw_protocol::messages::{EndTxnRequest, EndTxnResponse, ProducerId};
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::txn_words::{owned, refusal};
 use super::{Context, Handler, Reply};
 use crate::cluster::producer_ids;
-use crate::txn::{EndTxn, TxnVersion};
 
 const FENCED_SINCE: i16 = 2;
 const EPOCH_RISES_SINCE: i16 = 5;

@@ -8,13 +8,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::frame;
 use jackdaw_protocol::messages::{Decodable, DefaultPrincipalData, EnvelopeRequest, EnvelopeResponse, ResponseError};
 use jackdaw_security::Principal;
 use jackdaw_security::acl::Operation;
 
 use super::{Authenticated, ConnectionInfo, Context, Handler, Reply, Serving, here};
-use crate::quota::Worked;
 
 impl Handler for EnvelopeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<EnvelopeResponse> {

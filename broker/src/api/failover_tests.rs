@@ -10,6 +10,13 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::classic::Committer;
+use jackdaw_broker_core::group::shard::{Commit, CommitOffset, FetchedOffset};
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::txn::EndTxn;
 use jackdaw_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use jackdaw_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -19,16 +26,9 @@ use jackdaw_protocol::messages::*;
 use uuid::Uuid;
 
 use super::testing::{TestBroker, topic};
-use crate::config::Config;
 use crate::coordinator::{Groups, Outcome, Transactions, offsets_topic, partition_for};
 use crate::errors;
-use crate::group::GroupError;
-use crate::group::classic::Committer;
-use crate::group::shard::{Commit, CommitOffset, FetchedOffset};
-use crate::metadata::names::CONSUMER_OFFSETS;
-use crate::metadata::record::Record;
 use crate::topics::Registry;
-use crate::txn::EndTxn;
 
 const GROUP: &str = "billing";
 const ELSEWHERE: i32 = 999;

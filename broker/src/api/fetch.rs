@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::fetch::session::{self, Params, ReadSummary, SessionError, TopicKey, Wanted};
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, PartitionData,
 };
@@ -28,8 +30,6 @@ use super::leader_hints::LeaderHints;
 use super::throttle::FetchQuota;
 use super::{ConnectionInfo, Context, Handler, Reply, fetch_replica, rights};
 use crate::broker::Broker;
-use crate::fetch::session::{self, Params, ReadSummary, SessionError, TopicKey, Wanted};
-use crate::limits;
 use crate::net::Outgoing;
 use crate::partition::{Divergence, FetchWaiter, Partition, Reader, Watch};
 

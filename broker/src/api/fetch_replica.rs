@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::fetch::session::{self, Params};
 use jackdaw_protocol::messages::{FetchRequest, ResponseError};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, errors};
-use crate::fetch::session::{self, Params};
 use crate::partition::leader::FetchRefused;
 use crate::partition::{Divergence, Partition, ReplicaRefused};
 

@@ -4,6 +4,9 @@
 
 use std::time::Duration;
 
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
@@ -12,9 +15,6 @@ use jackdaw_storage::StorageError;
 use uuid::Uuid;
 
 use super::testing::{TestBroker, damage, topic};
-use crate::controller::testing::{far_epoch, registered, registration};
-use crate::metadata::image::Configs;
-use crate::metadata::record::{PartitionState, Record};
 use crate::partition::NotDurable;
 
 const TOPIC: Uuid = Uuid::from_u128(7_000);

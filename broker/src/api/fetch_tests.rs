@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
+use jackdaw_broker_core::metadata::access::{AccessChange, Limit};
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 
 use super::*;
 use crate::api::testing::{TestBroker, topic};
-use crate::metadata::access::{AccessChange, Limit};
-use crate::metadata::image::Configs;
-use crate::metadata::record::Record;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn consumers_that_know_no_code_for_a_failed_disk_are_sent_to_look_for_another_leader() {

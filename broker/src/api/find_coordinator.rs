@@ -4,6 +4,8 @@
 //! only add error codes and the share key type. Share groups are not served yet, and their keys are answered with
 //! `UNSUPPORTED_VERSION`, so that their clients say so instead of trying again for ever.
 
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use jackdaw_protocol::messages::find_coordinator_response::Coordinator;
 use jackdaw_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -13,8 +15,6 @@ use super::group_words::ensure_topic;
 use super::topology::{Brokers, Node};
 use super::{Context, Handler, Reply, txn_words};
 use crate::coordinator::partition_for;
-use crate::metadata::image::PartitionImage;
-use crate::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 
 const MANY_KEYS_SINCE: i16 = 4;
 const ERROR_MESSAGE_SINCE: i16 = 1;

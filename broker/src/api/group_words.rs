@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::messages::StrBytes;
 
 use super::{Context, Reply};
 use crate::cluster::creation;
 use crate::coordinator::Outcome;
-use crate::group::GroupError;
-use crate::metadata::names::CONSUMER_OFFSETS;
 
 /// Text that outlives the request: a slice would keep the whole frame in memory.
 pub(super) fn owned(text: &StrBytes) -> Arc<str> {

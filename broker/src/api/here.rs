@@ -4,12 +4,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 
 use bytes::{Buf, Bytes};
+use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::messages;
 
 use super::{ConnectionInfo, Context, Served, Serving, find};
 use crate::broker::{AnswerHere, Broker};
 use crate::net::Outgoing;
-use crate::quota::Worked;
 
 /// Handles a request of this node itself, as the active controller would one that came on its listener. Gives the body of the
 /// answer.

@@ -4,6 +4,12 @@
 
 use std::collections::HashSet;
 
+use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Settings};
+use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, group, topic};
+use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::names;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use jackdaw_protocol::messages::{
@@ -15,12 +21,6 @@ use uuid::Uuid;
 use super::errors::{self, Failure};
 use super::{Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
-use crate::config::alter::{self, AlterError, Change, Kind, Settings};
-use crate::config::{ConfigError, ConfigErrors, client_metrics, group, topic};
-use crate::controller::size_rule::{self, SizeConflict};
-use crate::metadata::image::Image;
-use crate::metadata::names;
-use crate::metadata::record::Record;
 use crate::topics::{AlterBrokerConfigsError, AlterConfigsError};
 
 /// The settings of topics that are altered together may take so much, and those of one topic more: a change of the metadata is bounded.

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::txn::{InitProducer, TransactionalId};
 use jackdaw_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId, ResponseError};
 use jackdaw_security::acl::{Operation, ResourceType};
 
@@ -12,7 +13,6 @@ use super::txn_words::{owned, refusal};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::cluster::producer_ids;
-use crate::txn::{InitProducer, TransactionalId};
 
 const NO_ID: i64 = -1;
 const NO_EPOCH: i16 = -1;

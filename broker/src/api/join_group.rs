@@ -4,6 +4,8 @@
 //! one and must come back with it (KIP-394). Version 5 adds static members (KIP-345), 7 the protocol type and a nullable
 //! protocol name in the answer, 8 the reason, 9 `skip_assignment` (KIP-814).
 
+use jackdaw_broker_core::group::Joined;
+use jackdaw_broker_core::group::classic::Join;
 use jackdaw_protocol::messages::join_group_response::JoinGroupResponseMember;
 use jackdaw_protocol::messages::{JoinGroupRequest, JoinGroupResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -12,8 +14,6 @@ use uuid::Uuid;
 use super::errors;
 use super::group_words::{ensure_open, owned, owned_bytes, owned_or_none, reply, wire, wire_or_null};
 use super::{Context, Handler, Reply};
-use crate::group::Joined;
-use crate::group::classic::Join;
 
 const REBALANCE_TIMEOUT_SINCE: i16 = 1;
 const KNOWN_MEMBER_ID_SINCE: i16 = 4;
@@ -53,7 +53,7 @@ impl Handler for JoinGroupRequest {
 }
 
 fn response(joined: Joined, version: i16) -> JoinGroupResponse {
-    let member = |member: crate::group::JoinedMember| {
+    let member = |member: jackdaw_broker_core::group::JoinedMember| {
         JoinGroupResponseMember::default()
             .with_member_id(wire(&member.member_id))
             .with_group_instance_id(wire_or_null(member.instance_id.as_ref()))

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::messages::BrokerId;
 use jackdaw_protocol::messages::fetch_response::NodeEndpoint;
 use jackdaw_protocol::produce::Node as ProduceNode;
@@ -10,7 +11,6 @@ use uuid::Uuid;
 use super::ConnectionInfo;
 use super::topology::{Brokers, Node};
 use crate::broker::Broker;
-use crate::metadata::image::PartitionImage;
 use crate::topics::registry::{Registry, Topic};
 
 /// Collects who leads what one answer refuses, and where these leaders are reached.

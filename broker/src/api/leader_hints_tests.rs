@@ -5,6 +5,9 @@
 
 use std::time::Duration;
 
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::record::{Endpoint, Record, Registration};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::*;
@@ -12,9 +15,6 @@ use jackdaw_protocol::records::{BatchBuilder, Codec};
 use uuid::Uuid;
 
 use super::testing::{TestBroker, topic};
-use crate::controller::testing::{far_epoch, registered, registration};
-use crate::metadata::image::Configs;
-use crate::metadata::record::{Endpoint, Record, Registration};
 use crate::net::{Peer, PeerConfig};
 
 const ELSEWHERE: Uuid = Uuid::from_u128(7_000);

@@ -1,6 +1,8 @@
 //! LeaveGroup, 0 to 5: members go. Up to version 2 one member, whose verdict is the answer's error; from version 3 many,
 //! each with its own, also static members by instance id alone (an administrator removes them). Version 5 adds a reason.
 
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::classic::Leaving;
 use jackdaw_protocol::messages::leave_group_request::MemberIdentity;
 use jackdaw_protocol::messages::leave_group_response::MemberResponse;
 use jackdaw_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse, ResponseError};
@@ -9,8 +11,6 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::errors;
 use super::group_words::{owned, owned_or_none, reply};
 use super::{Context, Handler, Reply};
-use crate::group::GroupError;
-use crate::group::classic::Leaving;
 
 const MANY_MEMBERS_SINCE: i16 = 3;
 

@@ -2,13 +2,13 @@
 //!
 //! Version 0 was for client metrics alone (KIP-714); 1 is asked for kinds, all of them if none is named.
 
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::list_config_resources_response::ConfigResource;
 use jackdaw_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::Operation;
 
 use super::incremental_alter_configs::Resource;
 use super::{Context, Handler, Reply};
-use crate::metadata::image::Image;
 
 /// The version from which on kinds are named.
 const NAMES_KINDS: i16 = 1;

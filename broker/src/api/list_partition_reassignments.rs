@@ -2,6 +2,8 @@
 //!
 //! A named partition that does not move, or does not exist, is not in the answer.
 
+use jackdaw_broker_core::controller::reassign::in_progress;
+use jackdaw_broker_core::metadata::image::{PartitionImage, TopicImage};
 use jackdaw_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
@@ -11,8 +13,6 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Forwarded, Handler, Reply};
-use crate::controller::reassign::in_progress;
-use crate::metadata::image::{PartitionImage, TopicImage};
 
 impl Handler for ListPartitionReassignmentsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ListPartitionReassignmentsResponse> {

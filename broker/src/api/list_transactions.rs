@@ -3,6 +3,7 @@
 //!
 //! An id without a transaction began none, which counts as very long ago. A name must match as a whole.
 
+use jackdaw_broker_core::txn::{Listed, State};
 use jackdaw_protocol::messages::list_transactions_response::TransactionState;
 use jackdaw_protocol::messages::{
     ListTransactionsRequest, ListTransactionsResponse, ProducerId, ResponseError, StrBytes, TransactionalId,
@@ -12,7 +13,6 @@ use regex_lite::{Regex, RegexBuilder};
 
 use super::group_words::wire;
 use super::{Context, Handler, Reply, errors};
-use crate::txn::{Listed, State};
 
 /// Kafka's states that no transaction is ever seen in here.
 const PASSING: [&str; 2] = ["PrepareEpochFence", "Dead"];

@@ -9,6 +9,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -21,7 +22,6 @@ use super::group_words::ensure_topic;
 use super::topology::{self, Brokers, OPERATIONS_NOT_ASKED};
 use super::{Context, Handler, Reply};
 use crate::cluster::creation;
-use crate::metadata::names;
 use crate::topics::{Registry, Topic};
 
 const TOPICS_BY_ID_SINCE: i16 = 12;

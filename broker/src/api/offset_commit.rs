@@ -5,6 +5,9 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::classic::Committer;
+use jackdaw_broker_core::group::shard::{Commit, CommitOffset};
 use jackdaw_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use jackdaw_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, ResponseError};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -12,9 +15,6 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::errors;
 use super::group_words::{ensure_open, owned, owned_or_none, reply};
 use super::{Context, Handler, Reply};
-use crate::group::GroupError;
-use crate::group::classic::Committer;
-use crate::group::shard::{Commit, CommitOffset};
 use crate::topics::FindError;
 
 const UNKNOWN_GROUP_SINCE: i16 = 9;

@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::shard::FetchedOffset;
 use jackdaw_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
@@ -23,8 +25,6 @@ use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::cluster::confirm;
 use crate::coordinator::Outcome;
-use crate::group::GroupError;
-use crate::group::shard::FetchedOffset;
 
 const TOP_LEVEL_ERROR_SINCE: i16 = 2;
 const LEADER_EPOCH_SINCE: i16 = 5;

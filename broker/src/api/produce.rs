@@ -13,6 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_protocol::messages::{
     HeaderVersion, Message, ProduceRequest, ProduceResponse, Request as _, ResponseError, StrBytes, VersionRange,
 };
@@ -25,8 +27,6 @@ use super::errors::{self, Failure};
 use super::leader_hints::LeaderHints;
 use super::{ConnectionInfo, Context, decode as decode_request, throttle};
 use crate::broker::Broker;
-use crate::limits;
-use crate::metadata::names::is_internal;
 use crate::net::{Answers, Outgoing};
 use crate::partition::{NotDurable, Partition, intake};
 

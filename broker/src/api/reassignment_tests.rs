@@ -2,6 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::election::{Election, Goal, settle};
+use jackdaw_broker_core::metadata::image::{Configs, PartitionImage};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use jackdaw_protocol::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -10,10 +14,6 @@ use jackdaw_protocol::messages::*;
 use uuid::Uuid;
 
 use super::testing::{TestBroker, topic};
-use crate::controller::testing::{DEFAULTS, far_epoch, registered, registration};
-use crate::metadata::election::{Election, Goal, settle};
-use crate::metadata::image::{Configs, PartitionImage};
-use crate::metadata::record::Record;
 
 type Code = ResponseError;
 

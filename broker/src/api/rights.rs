@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::fetch::session::{TopicKey, Wanted};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 use uuid::Uuid;
@@ -12,7 +13,6 @@ use super::errors::{self, Failure};
 use super::{ConnectionInfo, Context};
 use crate::authorizer::{self, Action, Asker, Authorizer};
 use crate::broker::Broker;
-use crate::fetch::session::{TopicKey, Wanted};
 use crate::partition::Partition;
 
 impl Context<'_> {

@@ -6,6 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::access::AccessChange;
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::messages::*;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
@@ -15,11 +19,7 @@ use super::produce::ProduceRun;
 use super::rights_requests::{Thing, request};
 use super::testing::{TestBroker, topic};
 use super::{Authenticated, ConnectionInfo, Context, Row, Serving, TABLE, errors, forward, here, throttle};
-use crate::controller::testing::{far_epoch, registered, registration};
-use crate::metadata::access::AccessChange;
-use crate::metadata::record::Record;
 use crate::net::Answers;
-use crate::quota::Worked;
 
 const STANDARD: (&str, &str) = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
 const ADMIN: (&str, &str) = ("super.users", "User:ANONYMOUS;User:admin");

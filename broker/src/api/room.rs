@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::messages::{Encodable, StrBytes};
 
 use super::errors::Failure;
-use crate::limits;
 
 /// Each thing once, by its key, in the order asked. `add` adds a repeated one to the first.
 pub(super) fn once<T, K: Hash + Eq>(asked: Vec<T>, key: impl Fn(&T) -> K, add: impl Fn(&mut T, T)) -> Vec<T> {

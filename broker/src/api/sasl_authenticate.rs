@@ -4,12 +4,12 @@
 use std::sync::OnceLock;
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_protocol::messages::{ResponseError, SaslAuthenticateRequest, SaslAuthenticateResponse, StrBytes};
 
 use super::{Authenticated, Context, Handler, Reply};
 use crate::authentication::login::{Answer, NotTaken};
 use crate::authentication::{Authentication, Login};
-use crate::metadata::access::Access;
 
 const SESSION_SINCE: i16 = 1;
 

@@ -2,14 +2,14 @@
 //!
 //! Version 3 adds static members, 5 the protocol type and name, which must then be there and be the group's.
 
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::classic::Sync;
 use jackdaw_protocol::messages::{ResponseError, SyncGroupRequest, SyncGroupResponse};
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
 use super::group_words::{owned, owned_bytes, owned_or_none, reply, wire_or_null};
 use super::{Context, Handler, Reply};
-use crate::group::GroupError;
-use crate::group::classic::Sync;
 
 const PROTOCOL_SINCE: i16 = 5;
 

@@ -7,6 +7,9 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::messages::{Decodable, StrBytes, TopicName};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, Operation, Origin};
@@ -14,11 +17,8 @@ use uuid::Uuid;
 
 use super::{ConnectionInfo, Context, Handler, Reply, Serving};
 use crate::broker::{Broker, Running};
-use crate::clock::Clock;
-use crate::config::{Config, ConfigSources};
 use crate::net::Outgoing;
 use crate::partition::{Flusher, Partition};
-use crate::quota::Worked;
 
 /// A broker on a directory of its own.
 pub(crate) struct TestBroker {
@@ -115,10 +115,10 @@ impl TestBroker {
 
     /// Makes a topic with the broker's defaults for replicas.
     pub(crate) fn create(&self, name: &str, partitions: i32, configs: &[(&str, &str)]) {
-        let command = crate::metadata::catalog::CreateTopic {
+        let command = jackdaw_broker_core::metadata::catalog::CreateTopic {
             partitions,
             configs: configs.iter().map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned()))).collect(),
-            ..crate::metadata::catalog::CreateTopic::with_defaults(name)
+            ..jackdaw_broker_core::metadata::catalog::CreateTopic::with_defaults(name)
         };
         self.broker().topics.create(&[command], false).remove(0).unwrap();
     }

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::quota::Who;
 use jackdaw_protocol::messages::*;
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
 use super::errors::Failure;
 use super::{ConnectionInfo, Context, Serving};
 use crate::broker::Broker;
-use crate::quota::Who;
 
 /// Bytes of a request's header beside the client id.
 const HEADER_BYTES: usize = 10;

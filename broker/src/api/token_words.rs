@@ -1,11 +1,11 @@
 //! What the four APIs of delegation tokens share.
 
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::{ResponseError, StrBytes};
 use jackdaw_security::Principal;
 
 use super::{Context, errors};
 use crate::authentication::tokens::{Known, Refused, Tokens};
-use crate::metadata::record::Record;
 
 /// Kafka's time of what never was.
 pub(super) const NEVER: i64 = -1;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_protocol::messages::{BrokerId, ResponseError, StrBytes, TopicName};
 
 use super::{ConnectionInfo, Context};
 use crate::broker::Broker;
-use crate::metadata::image::{Image, PartitionImage};
 use crate::topics::{FindError, Topic};
 
 /// "Not asked for" in the field of allowed operations.
@@ -172,10 +172,11 @@ mod tests {
 
     use std::collections::BTreeMap;
 
+    use jackdaw_broker_core::controller::testing::registration;
+    use jackdaw_broker_core::metadata::image::BrokerImage;
+    use jackdaw_broker_core::metadata::record::{Endpoint, Registration};
+
     use super::*;
-    use crate::controller::testing::registration;
-    use crate::metadata::image::BrokerImage;
-    use crate::metadata::record::{Endpoint, Registration};
 
     fn registered(id: i32, listeners: &[&str], fenced: bool) -> (i32, BrokerImage) {
         let endpoint = |name: &&str| Endpoint {

@@ -5,6 +5,9 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::classic::Committer;
+use jackdaw_broker_core::group::shard::{Commit, CommitOffset};
 use jackdaw_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestTopic;
 use jackdaw_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
@@ -17,9 +20,6 @@ use super::group_words::{ensure_open, owned, owned_or_none};
 use super::{Context, Handler, Reply, errors, txn_words};
 use crate::broker::Broker;
 use crate::coordinator::{TransactionalError, TransactionalProducer, Verdicts};
-use crate::group::GroupError;
-use crate::group::classic::Committer;
-use crate::group::shard::{Commit, CommitOffset};
 use crate::topics::FindError;
 use crate::verification;
 

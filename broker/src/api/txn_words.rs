@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
+use jackdaw_broker_core::txn::{TransactionalId, TxnError};
 use jackdaw_protocol::messages::ResponseError;
 
 use super::{Context, errors};
 use crate::cluster::creation;
-use crate::metadata::names::TRANSACTION_STATE;
-use crate::txn::{TransactionalId, TxnError};
 
 /// The code of a refusal. Clients of versions before `fenced_since` know PRODUCER_FENCED by the name INVALID_PRODUCER_EPOCH.
 pub(super) fn refusal(error: &TxnError, version: i16, fenced_since: i16) -> ResponseError {

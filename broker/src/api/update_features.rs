@@ -3,15 +3,15 @@
 //!
 //! Version 1 names the kind of a downgrade and may only check; version 2 answers without the single features.
 
+use jackdaw_broker_core::metadata::features;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::update_features_request::FeatureUpdateKey;
 use jackdaw_protocol::messages::update_features_response::UpdatableFeatureResult;
 use jackdaw_protocol::messages::{ResponseError, StrBytes, UpdateFeaturesRequest, UpdateFeaturesResponse};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Forwarded, Handler, Reply, errors};
-use crate::metadata::features;
-use crate::metadata::image::Image;
-use crate::metadata::record::Record;
 
 const NAMES_KINDS_SINCE: i16 = 1;
 /// Kafka's numbers of a downgrade that loses nothing, and of any other.

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
+use jackdaw_broker_core::txn::{EndTxn, InitProducer, TxnVersion};
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use jackdaw_protocol::messages::{FindCoordinatorRequest, ResponseError as Code, WriteTxnMarkersRequest};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
@@ -10,9 +13,6 @@ use jackdaw_storage::Origin;
 
 use super::Marker;
 use crate::api::testing::{TestBroker, topic};
-use crate::metadata::image::PartitionImage;
-use crate::metadata::names::TRANSACTION_STATE;
-use crate::txn::{EndTxn, InitProducer, TxnVersion};
 
 const PRODUCER: i64 = 7;
 

@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::config::sasl::KeySource;
 use jackdaw_security::sasl::jwt::Keys;
 use jackdaw_security::tls::Settings;
 use tokio::task::JoinSet;
@@ -11,8 +13,6 @@ use tokio::task::JoinSet;
 use super::Authentication;
 use super::keys::KeySet;
 use crate::broker::Broker;
-use crate::config::Config;
-use crate::config::sasl::KeySource;
 use crate::net;
 
 /// A client that makes up names of keys must not keep the broker, or the server of the keys, busy.
@@ -22,9 +22,10 @@ const FIRST: Duration = Duration::from_secs(10);
 
 async fn read(set: &KeySet) -> Result<(), String> {
     let json = match &set.source {
-        KeySource::File(path) => crate::config::read_file(path).map_err(|error| error.to_string())?,
+        KeySource::File(path) => jackdaw_broker_core::config::read_file(path).map_err(|error| error.to_string())?,
         KeySource::Url { url, tls } => {
-            let read = |path: &str| crate::config::read_file(path.as_ref()).map_err(|error| error.to_string());
+            let read =
+                |path: &str| jackdaw_broker_core::config::read_file(path.as_ref()).map_err(|error| error.to_string());
             let tls = Settings::new(tls.iter().map(|(name, value)| (&**name, value.reveal())), read);
             net::fetch(url, &tls).await?
         }
@@ -117,8 +118,9 @@ async fn keep(set: Arc<KeySet>, pace: Pace) {
 
 #[cfg(test)]
 mod tests {
+    use jackdaw_broker_core::config::testing::config;
+
     use super::*;
-    use crate::config::testing::config;
 
     #[test]
     fn keys_that_do_not_come_are_asked_for_after_ever_longer_pauses_up_to_the_longest() {

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
+use jackdaw_broker_core::config::sasl::KeySource;
 use jackdaw_security::sasl::jwt::Keys;
 use tokio::sync::Notify;
-
-use crate::config::sasl::KeySource;
 
 /// One set of keys.
 pub struct KeySet {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::access::{Access, ScramCredential};
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::scram::server::{Hello, Looks, made_up};
@@ -10,7 +11,6 @@ use jackdaw_security::sasl::scram::{Credential, Hash, MIN_ITERATIONS};
 
 use super::Authentication;
 use super::scram_users::{self, NOBODY};
-use crate::metadata::access::{Access, ScramCredential};
 
 /// Users with their credentials by mechanism, as the metadata has them.
 type Users = BTreeMap<String, BTreeMap<String, ScramCredential>>;

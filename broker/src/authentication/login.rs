@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use jackdaw_broker_core::config::sasl::TokenRules;
+use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::jwt::{self, Invalid};
 use jackdaw_security::sasl::scram::server::{Challenged, Hello};
@@ -12,8 +14,6 @@ use parking_lot::Mutex;
 
 use super::known::Claim;
 use super::{Authentication, Door, Way};
-use crate::config::sasl::TokenRules;
-use crate::metadata::access::Access;
 
 /// A login that follows another one sooner is refused: it could only keep the broker busy.
 const MIN_PAUSE_MS: u64 = 1000;

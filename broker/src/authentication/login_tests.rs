@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::sasl::client::{Credentials, Next};
 use jackdaw_security::sasl::scram::users;
 
 use super::super::scram_users::{self, ScramChange};
 use super::*;
-use crate::clock::Clock;
-use crate::config::{Config, ConfigSources};
-use crate::metadata::record::Record;
 
 struct Scene {
     authentication: Authentication,
@@ -209,10 +209,11 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
         assert_eq!(who.get(), Some(&Authenticated { principal: owner.clone(), by_token: true }));
     }
     assert!(scene.enter(&scene.login(), &OnceLock::new(), &credentials("other", Mechanism::ScramSha256)).is_err());
-    let expired = crate::metadata::access::DelegationToken { expiry_ms: now_ms - 1, ..told.token };
-    scene
-        .access
-        .apply(&crate::metadata::access::AccessChange::DelegationToken { id: told.id.clone(), token: Some(expired) });
+    let expired = jackdaw_broker_core::metadata::access::DelegationToken { expiry_ms: now_ms - 1, ..told.token };
+    scene.access.apply(&jackdaw_broker_core::metadata::access::AccessChange::DelegationToken {
+        id: told.id.clone(),
+        token: Some(expired),
+    });
     let late = scene.enter(&scene.login(), &OnceLock::new(), &credentials(&told.id, Mechanism::ScramSha256));
     assert!(late.is_err());
 }

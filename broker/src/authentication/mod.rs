@@ -18,17 +18,17 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::config::sasl::{Accepted, TokenRules};
+use jackdaw_broker_core::metadata::access::Access;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::plain::Passwords;
 use jackdaw_security::sasl::scram::users::ScramUser;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::config::sasl::{Accepted, TokenRules};
-use crate::metadata::access::Access;
-use crate::metadata::record::Record;
 use keys::KeySet;
 use known::Seen;
 pub use login::{Authenticated, Barred, Login};

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use jackdaw_broker_core::metadata::access::{Access, AccessChange, ScramCredential};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::scram::users::ScramUser;
 use jackdaw_security::sasl::scram::{Credential, MAX_ITERATIONS, MIN_ITERATIONS, random_bytes};
-
-use crate::metadata::access::{Access, AccessChange, ScramCredential};
-use crate::metadata::record::Record;
 
 /// No user has this name. Its credentials are what those of users who do not exist are made from, the same on all brokers.
 pub const NOBODY: &str = "";

@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use jackdaw_broker_core::config::sasl::DelegationTokens;
+use jackdaw_broker_core::metadata::access::{Access, AccessChange, DelegationToken};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::scram::server::made_up;
 use jackdaw_security::sasl::scram::{Credential, Hash, MIN_ITERATIONS};
 use jackdaw_security::sasl::token::{TokenKey, fresh_id};
 use parking_lot::Mutex;
-
-use crate::config::sasl::DelegationTokens;
-use crate::metadata::access::{Access, AccessChange, DelegationToken};
-use crate::metadata::record::Record;
 
 /// All tokens, by their ids.
 pub type Known = BTreeMap<String, DelegationToken>;
@@ -202,8 +201,9 @@ impl Tokens {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+    use jackdaw_broker_core::config::testing::config;
+
     use super::*;
-    use crate::config::testing::config;
 
     const DAY: i64 = 86_400_000;
 

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::metadata::access::Access;
+use jackdaw_broker_core::metadata::record::Record;
+
 use super::{scram_users, tokens};
 use crate::broker::Broker;
-use crate::metadata::access::Access;
-use crate::metadata::record::Record;
 
 /// The pause after a change that failed.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -46,11 +47,11 @@ fn keep_up(broker: &Broker) -> bool {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+    use jackdaw_broker_core::metadata::access::{AccessChange, DelegationToken};
     use jackdaw_security::Principal;
 
     use super::*;
     use crate::api::testing::{TestBroker, until};
-    use crate::metadata::access::{AccessChange, DelegationToken};
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_token_that_has_expired_is_removed_at_the_next_look() {

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::config::quorum::host_and_port;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::DescribeClusterRequest;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::config::Config;
-use crate::config::quorum::host_and_port;
-use crate::metadata::image::Image;
 use crate::net::{Peer, PeerConfig, Tls};
 
 /// What the client ids of brokers begin with; their `node.id` follows.

@@ -6,6 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::metadata::catalog::CreateTopic;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::CreateTopicsRequest;
 use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
 use jackdaw_storage::OpenError;
@@ -13,9 +16,6 @@ use jackdaw_storage::OpenError;
 use super::channel::Active;
 use crate::api::testing::topic;
 use crate::broker::{Broker, Running};
-use crate::config::{Config, ConfigSources};
-use crate::metadata::catalog::CreateTopic;
-use crate::metadata::image::Image;
 use crate::start::StartError;
 
 const PATIENCE: Duration = Duration::from_secs(30);

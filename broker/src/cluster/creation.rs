@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use jackdaw_protocol::messages::{CreateTopicsRequest, ResponseError, StrBytes, TopicName};
 
@@ -13,7 +14,6 @@ use super::call::call_controller;
 use super::lifecycle::reason;
 use crate::broker::Broker;
 use crate::coordinator;
-use crate::metadata::catalog::CreateTopic;
 
 /// Topics that are asked for at the same time.
 const IN_FLIGHT: usize = 10_000;

@@ -9,6 +9,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::controller::disks::{Full, NAMED_AT_ONCE, go_on_without_full};
+use jackdaw_broker_core::controller::election_defaults;
+use jackdaw_broker_core::controller::registration::Extras;
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::election::least;
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::metadata::reads;
 use jackdaw_protocol::extensions::{
     CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG, VERSION_TAG,
     write_brokers, write_partitions,
@@ -23,13 +30,6 @@ use uuid::Uuid;
 use super::call::{ChannelError, call_controller};
 use super::state::Refused;
 use crate::broker::Broker;
-use crate::controller::disks::{Full, NAMED_AT_ONCE, go_on_without_full};
-use crate::controller::election_defaults;
-use crate::controller::registration::Extras;
-use crate::limits;
-use crate::metadata::election::least;
-use crate::metadata::image::PartitionImage;
-use crate::metadata::reads;
 use crate::partition::Partition;
 
 /// What one attempt to reach a controller may take.
@@ -100,7 +100,7 @@ fn is_final(code: i16) -> bool {
 
 fn registration(broker: &Broker) -> BrokerRegistrationRequest {
     let config = broker.config();
-    let listener = |own: &crate::config::Listener| {
+    let listener = |own: &jackdaw_broker_core::config::Listener| {
         let (host, port) = broker.advertised(&own.name)?;
         let listener = Listener::default().with_name(text(&own.name)).with_host(text(&host)).with_port(port);
         Some(listener.with_security_protocol(own.protocol.code()))

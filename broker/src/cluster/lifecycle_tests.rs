@@ -2,14 +2,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_broker_core::controller::registration::{Application, Beat, BrokerEpochError};
+use jackdaw_broker_core::controller::testing;
+use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record};
 use jackdaw_protocol::messages::ElectLeadersRequest;
 
 use super::*;
 use crate::api::testing::{TestBroker, damage, on_full_disk, until};
 use crate::cluster::members;
-use crate::controller::registration::{Application, Beat, BrokerEpochError};
-use crate::controller::testing;
-use crate::metadata::record::{Endpoint, PartitionState, Record};
 
 /// As another node would register, whose listener is at that port.
 fn other(broker: &TestBroker, id: i32, port: u16) -> Application {
@@ -25,7 +25,7 @@ fn other(broker: &TestBroker, id: i32, port: u16) -> Application {
     }
 }
 
-fn own(broker: &TestBroker) -> crate::metadata::image::BrokerImage {
+fn own(broker: &TestBroker) -> jackdaw_broker_core::metadata::image::BrokerImage {
     broker.broker().topics.image().brokers[&broker.broker().node_id()].clone()
 }
 
@@ -85,7 +85,8 @@ async fn a_broker_whose_process_is_gone_is_fenced_when_its_connection_closes() {
     let free = crate::net::listener::bind("L", "127.0.0.1", 0).await.unwrap().address.port();
     let wish = other(&broker, 7, free);
     let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
-    let said = crate::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    let said =
+        jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
     let reply = here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
     assert!(!reply.fenced && here.topics.image().is_active(7));
     here.members.connection_closed(here.clock.monotonic(), 70);
@@ -101,7 +102,8 @@ async fn a_broker_that_only_lost_its_connection_stays_and_one_that_is_silent_doe
     let listening = u16::try_from(broker.port()).unwrap();
     let wish = other(&broker, 7, listening);
     let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
-    let said = crate::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    let said =
+        jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
     here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
     let began = here.clock.monotonic();
     here.members.connection_closed(began, 70);
@@ -116,7 +118,8 @@ async fn a_cordoned_broker_gets_no_new_partition_whoever_is_the_controller() {
     let here = broker.broker();
     let wish = other(&broker, 7, u16::try_from(broker.port()).unwrap());
     let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
-    let said = crate::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    let said =
+        jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
     here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
     let holders = |topic: &str| {
         broker.create(topic, 6, &[]);
@@ -125,7 +128,7 @@ async fn a_cordoned_broker_gets_no_new_partition_whoever_is_the_controller() {
         partitions.iter().flat_map(|partition| partition.replicas.to_vec()).collect::<std::collections::BTreeSet<_>>()
     };
     assert_eq!(holders("before"), [1, 7].into());
-    let said = crate::controller::registration::Beat { cordoned: Some(true), ..said };
+    let said = jackdaw_broker_core::controller::registration::Beat { cordoned: Some(true), ..said };
     here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
     assert_eq!(holders("after"), [1].into());
 }

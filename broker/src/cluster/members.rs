@@ -6,20 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select_ok;
+use jackdaw_broker_core::controller::disks::{Full, Offline};
+use jackdaw_broker_core::controller::election_defaults;
+use jackdaw_broker_core::controller::liveness::{Dialed, Due};
+use jackdaw_broker_core::controller::registration::{
+    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError,
+};
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::election::least;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
 
 use super::state::Observer;
 use crate::broker::Broker;
-use crate::controller::disks::{Full, Offline};
-use crate::controller::election_defaults;
-use crate::controller::liveness::{Dialed, Due};
-use crate::controller::registration::{
-    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError,
-};
-use crate::limits;
-use crate::metadata::election::least;
-use crate::metadata::record::Record;
 use crate::net::{Peer, PeerConfig, PeerError};
 use crate::topics::ChangeError;
 
@@ -382,10 +382,11 @@ mod tests {
 
     use std::sync::mpsc;
 
+    use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+    use jackdaw_broker_core::metadata::machine::command;
+
     use super::*;
     use crate::api::testing::TestBroker;
-    use crate::controller::testing::{far_epoch, registered, registration};
-    use crate::metadata::machine::command;
 
     /// A slow disk of the controller's own may hold a command up, and heartbeats wait for their turn behind it.
     #[tokio::test(flavor = "multi_thread")]

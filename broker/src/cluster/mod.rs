@@ -14,10 +14,10 @@ pub mod state;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::{Config, Roles};
 use jackdaw_quorum::Leadership;
 use tokio::sync::watch;
 
-use crate::config::{Config, Roles};
 use crate::topics::MetadataQuorum;
 
 /// A controller, and where it is reached.

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_protocol::extensions::{CONTROLLER_TAG, QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerId};
 use jackdaw_quorum::{Call, CallError, DirectoryId, Options, Target, Transport, Voters};
@@ -15,8 +17,6 @@ use parking_lot::Mutex;
 use super::call::call_controller;
 use super::fit::{self, Misfit, Who};
 use crate::broker::Broker;
-use crate::config::Config;
-use crate::config::quorum::host_and_port;
 use crate::net::{Peer, PeerConfig, PeerError, Tls};
 use crate::topics::MetadataQuorum;
 use crate::topics::quorum::{Threads, VoterOptions};
@@ -427,10 +427,10 @@ async fn ask_to_learn(broker: &Arc<Broker>) {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+    use jackdaw_broker_core::config::testing::config;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
-    use crate::config::testing::config;
 
     #[test]
     fn the_quorum_elects_and_makes_snapshots_as_is_set() {

@@ -5,11 +5,10 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use jackdaw_broker_core::controller::disks::{Full, Offline};
+use jackdaw_broker_core::controller::liveness::Liveness;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-
-use crate::controller::disks::{Full, Offline};
-use crate::controller::liveness::Liveness;
 
 /// Why the broker cannot be part of the cluster. It must end.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,10 +3,11 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use jackdaw_broker_core::group::shard::FetchedOffset;
+use jackdaw_broker_core::group::{GroupError, GroupId};
+
 use super::groups::Groups;
 use super::outcome::Outcome;
-use crate::group::shard::FetchedOffset;
-use crate::group::{GroupError, GroupId};
 
 /// How far one group has come in one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::clock::Clock;
+use jackdaw_broker_core::clock::Clock;
 
 const EVERY_MS: u64 = 60_000;
 

@@ -1,4 +1,4 @@
-//! Consumer groups: the verbs of [`group::Shard`](crate::group::shard::Shard) over the partitions of `__consumer_offsets`.
+//! Consumer groups: the verbs of [`group::Shard`](jackdaw_broker_core::group::shard::Shard) over the partitions of `__consumer_offsets`.
 
 mod machine;
 mod transactional;
@@ -7,6 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::group::classic::{Join, Leaving, Sync as SyncRequest};
+use jackdaw_broker_core::group::shard::{Commit, DescribedGroup, ListedGroup, Shard, Successors};
+use jackdaw_broker_core::group::{Answer, GroupError, GroupId, JoinRefused, Joined, Step, Synced, Token};
+use jackdaw_broker_core::metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use uuid::Uuid;
@@ -14,12 +20,6 @@ use uuid::Uuid;
 use super::full::Full;
 use super::outcome::Outcome;
 use super::shards::{Cell, Shards};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::group::classic::{Join, Leaving, Sync as SyncRequest};
-use crate::group::shard::{Commit, DescribedGroup, ListedGroup, Shard, Successors};
-use crate::group::{Answer, GroupError, GroupId, JoinRefused, Joined, Step, Synced, Token};
-use crate::metadata::image::Image;
 use crate::topics::Registry;
 use machine::Released;
 pub use transactional::{TransactionalError, TransactionalProducer};

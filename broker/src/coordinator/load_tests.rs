@@ -1,13 +1,13 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 use bytes::Bytes;
+use jackdaw_broker_core::group::shard::{FetchedOffset, Shard};
 
 use super::*;
-use crate::group::shard::{FetchedOffset, Shard};
 
 #[test]
 fn a_partition_that_apache_kafka_wrote_loads() {
-    let log = include_bytes!("../../tests/fixtures/consumer-offsets-kafka-4.3.1.log");
+    let log = include_bytes!("../../core/tests/fixtures/consumer-offsets-kafka-4.3.1.log");
     let mut shard = Shard::default();
     for batch in Batch::split_all(Bytes::from_static(log)) {
         Machine::apply(&mut shard, &batch.unwrap()).unwrap();

@@ -4,10 +4,10 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::Config;
 use jackdaw_protocol::records::{Batch, BatchError, Codec};
 
 use super::shards::Cell;
-use crate::config::Config;
 use crate::partition::Partition;
 
 /// A pure machine whose memory is the records of one partition: groups, or transactions.

@@ -1,4 +1,4 @@
-//! The coordinators: where pure machines ([`group`](crate::group), [`txn`](crate::txn)) meet the log and the clock.
+//! The coordinators: where pure machines ([`group`](jackdaw_broker_core::group), [`txn`](jackdaw_broker_core::txn)) meet the log and the clock.
 //!
 //! Reading order: `machine` (what the runtime asks of a machine), `shards` (its partitions, their locks, the timer task),
 //! `load` (a machine from its partition), `batches` (records to batches), `timers` (deadlines); then `groups` with

@@ -4,6 +4,13 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::config::testing::config;
+use jackdaw_broker_core::config::topic::validate_all;
+use jackdaw_broker_core::group::classic::Committer;
+use jackdaw_broker_core::group::shard::{Commit, CommitOffset, Shard};
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use jackdaw_broker_core::txn::{InitProducer, TxnError};
 use jackdaw_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use jackdaw_protocol::messages::{JoinGroupRequest, ResponseError, StrBytes};
 use uuid::Uuid;
@@ -12,13 +19,6 @@ use super::coordinators_topic;
 use super::full::Full;
 use super::machine::Machine;
 use crate::api::testing::{TestBroker, until};
-use crate::config::TopicConfig;
-use crate::config::testing::config;
-use crate::config::topic::validate_all;
-use crate::group::classic::Committer;
-use crate::group::shard::{Commit, CommitOffset, Shard};
-use crate::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
-use crate::txn::{InitProducer, TxnError};
 
 #[test]
 fn the_topics_of_coordinators_have_segments_of_the_size_that_is_set_as_far_as_a_topic_may() {

@@ -18,6 +18,8 @@ use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Origin, TxnCheck};
 use parking_lot::{Mutex, MutexGuard};
@@ -29,8 +31,6 @@ use super::machine::{Machine, Place, Unserved};
 use super::outcome::Outcome;
 use super::placement::partition_for;
 use super::timers::Timers;
-use crate::clock::Clock;
-use crate::config::Config;
 use crate::partition::Partition;
 
 /// Keys whose expiry is looked at under one hold of the lock.

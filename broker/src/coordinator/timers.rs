@@ -83,8 +83,9 @@ impl<K: Clone + Eq + Hash + Ord> Timers<K> {
 
 #[cfg(test)]
 mod tests {
+    use jackdaw_broker_core::group::{TimerKey, TimerKind};
+
     use super::*;
-    use crate::group::{TimerKey, TimerKind};
 
     fn key(name: &str) -> TimerKey {
         TimerKey { group: "g".into(), kind: TimerKind::Session(name.into()) }

@@ -1,12 +1,13 @@
 //! How `__consumer_offsets` and `__transaction_state` come to be, and their partitions to the coordinators.
 
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::metadata::catalog::{CreateTopic, CreateTopicError};
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+
 use super::groups::Groups;
 use super::machine::{Machine, Unserved};
 use super::shards::Shards;
-use crate::config::Config;
-use crate::group::GroupError;
-use crate::metadata::catalog::{CreateTopic, CreateTopicError};
-use crate::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::topics::Topics;
 
 /// No topic may have smaller segments.

@@ -1,4 +1,4 @@
-//! Transactions: the verbs of [`txn::Shard`](crate::txn::Shard) over the partitions of `__transaction_state`.
+//! Transactions: the verbs of [`txn::Shard`](jackdaw_broker_core::txn::Shard) over the partitions of `__transaction_state`.
 
 mod machine;
 pub mod marker;
@@ -11,6 +11,12 @@ use std::sync::atomic::{AtomicI16, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::features::TRANSACTION_VERSION;
+use jackdaw_broker_core::txn::{
+    Described, EndTxn, InitProducer, Listed, Shard, Step, TransactionalId, TxnError, TxnVersion,
+};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use uuid::Uuid;
@@ -18,11 +24,7 @@ use uuid::Uuid;
 use super::full::Full;
 use super::outcome::Outcome;
 use super::shards::Shards;
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::metadata::features::TRANSACTION_VERSION;
 use crate::topics::{Registry, Topics};
-use crate::txn::{Described, EndTxn, InitProducer, Listed, Shard, Step, TransactionalId, TxnError, TxnVersion};
 use machine::{Decided, Outside};
 pub use partitions::{NotAdded, missing};
 

@@ -5,9 +5,8 @@
 //! a worker (appends that wait for the disk make more of them) would keep its share.
 
 use bytes::BytesMut;
+use jackdaw_broker_core::limits;
 use parking_lot::Mutex;
-
-use crate::limits;
 
 static POOL: Mutex<Pool> = Mutex::new(Pool { buffers: Vec::new(), bytes: 0 });
 

@@ -13,6 +13,7 @@ use std::task::{Context as TaskContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
@@ -26,7 +27,6 @@ use crate::api::produce::ProduceRun;
 use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::{Barred, Login};
 use crate::broker::Broker;
-use crate::limits;
 
 /// Why a connection ends.
 #[derive(Debug, thiserror::Error)]

@@ -2,6 +2,9 @@
 
 use std::sync::OnceLock;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::quota::Worked;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
@@ -10,9 +13,6 @@ use super::*;
 use crate::api::Serving;
 use crate::api::testing::TestBroker;
 use crate::authentication::Authentication;
-use crate::clock::Clock;
-use crate::config::{Config, ConfigSources};
-use crate::quota::Worked;
 
 /// ApiVersions 0, and SaslHandshake 1 for a mechanism that is not to be had.
 const API_VERSIONS: &[u8] = b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff";

@@ -5,6 +5,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_protocol::frame::{self, Frame, Next, Splitter};
 use jackdaw_protocol::messages::{self, Request, SaslAuthenticateRequest, SaslHandshakeRequest};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -15,8 +17,6 @@ use super::stream::Stream;
 use super::tls::Tls;
 use crate::api::{self, Authenticated, Handler, sasl_authenticate, sasl_handshake};
 use crate::authentication::{Authentication, Login};
-use crate::limits;
-use crate::metadata::access::Access;
 
 /// How long one connection may take.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -4,12 +4,12 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::messages::{ApiVersionsRequest, Request, SaslAuthenticateRequest, SaslHandshakeRequest};
 use tokio::time::{Instant, Sleep};
 
 use crate::api::Row;
 use crate::authentication::{Barred, Login};
-use crate::limits;
 
 /// A connection on which nobody has logged in yet.
 pub(super) struct Entry {

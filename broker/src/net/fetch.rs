@@ -6,13 +6,12 @@ use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, HOST};
 use hyper::{Request, Uri};
 use hyper_util::rt::TokioIo;
+use jackdaw_broker_core::limits;
 use jackdaw_security::tls::Settings;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-
-use crate::limits;
 
 /// The body of what stands at an `http` or `https` URL.
 pub async fn fetch(url: &str, tls: &Settings) -> Result<Vec<u8>, String> {

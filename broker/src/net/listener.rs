@@ -5,6 +5,8 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::quota::{Door, Rates, Worked};
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
@@ -13,8 +15,6 @@ use super::registry::{Comers, Most, Origin};
 use super::{connection, is_at};
 use crate::api::{Authenticated, ConnectionInfo};
 use crate::broker::Broker;
-use crate::limits;
-use crate::quota::{Door, Rates, Worked};
 
 /// A listener that is bound but not yet served.
 pub struct Bound {

@@ -4,13 +4,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use jackdaw_broker_core::config::sasl::NodeLogin;
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::login::{self, Ask, Login, Step};
 use jackdaw_security::sasl::client::Next;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::link::Link;
-use crate::config::sasl::NodeLogin;
-use crate::limits;
 
 /// Of the time that a login holds, this part may pass before the next.
 const RENEW_AT: f64 = 0.8;

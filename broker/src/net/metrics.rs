@@ -10,12 +10,12 @@ use hyper::header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use jackdaw_broker_core::limits;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 
 use super::listener::Bound;
 use crate::broker::Broker;
-use crate::limits;
 use crate::metrics::text::{older_text, text};
 
 const OPEN_METRICS: HeaderValue =

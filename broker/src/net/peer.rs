@@ -11,6 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use jackdaw_broker_core::config::sasl::NodeLogin;
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{Decodable, Request};
 use socket2::{SockRef, TcpKeepalive};
@@ -23,8 +25,6 @@ use super::link::Link;
 use super::login;
 use super::stream::Stream;
 use super::tls::{Dial, Failure};
-use crate::config::sasl::NodeLogin;
-use crate::limits;
 
 /// How a node calls another one.
 #[derive(Clone, Debug)]

@@ -10,11 +10,10 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::limits;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-
-use crate::clock::Clock;
-use crate::limits;
 
 /// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
 pub(super) const HELD_UP: u64 = u64::MAX;

@@ -3,7 +3,7 @@
 //! Rustls reserves up to twice what it has of a record, and keeps the parts of a handshake message for as long as more of them come. So
 //! it gets whole records only, and no more bytes than a handshake or a login needs: what a peer has sent bounds what it holds.
 
-use crate::limits;
+use jackdaw_broker_core::limits;
 
 /// Kind, version and length of a record.
 const HEADER_BYTES: usize = 5;

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
+use jackdaw_broker_core::limits;
 use jackdaw_storage::send_from_file;
 use rustix::net::{SendAncillaryBuffer, SendFlags, sendmsg};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Interest, ReadBuf};
@@ -14,7 +15,6 @@ use tokio_rustls::{TlsStream, server};
 use super::buffers;
 use super::outgoing::Outgoing;
 use super::stranger::{Next, Stranger};
-use crate::limits;
 
 /// What is read of the socket at a time, once both sides know each other: some records of TLS.
 const AHEAD_BYTES: usize = 64 * 1024;

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::pin::pin;
 
 use bytes::Bytes;
+use jackdaw_broker_core::limits::SENT_FROM_FILE;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, LogConfig, LogDir, LogDirOptions, Origin};
 use proptest::collection::vec;
@@ -17,7 +18,6 @@ use tokio::net::TcpListener;
 use uuid::Uuid;
 
 use super::*;
-use crate::limits::SENT_FROM_FILE;
 
 const CUT_AT: usize = 2 << 20;
 

@@ -9,6 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::limits;
 use jackdaw_security::Principal;
 use jackdaw_security::tls::{Dialer, Server, Settings, TlsError, explain};
 use parking_lot::Mutex;
@@ -22,9 +25,6 @@ use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream, rustls, server};
 
 use super::stranger::TooMuch;
 use super::stream::{ReadAhead, Stream};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::limits;
 
 /// A certificate that ends within this time is warned of, once an hour.
 const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3600);

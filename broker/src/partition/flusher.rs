@@ -10,14 +10,14 @@ use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::limits;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Condvar, Mutex};
 
 use super::location::LogLocation;
 use super::turns::{Turn, Turns};
 use super::{NotDurable, Partition};
-use crate::clock::Clock;
-use crate::limits;
 
 /// Where a partition stands with its directory's sync threads.
 #[derive(Default)]
@@ -292,12 +292,12 @@ fn synced((partition, _): &Wanted, result: Result<i64, StorageError>) {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+    use jackdaw_broker_core::config::{Config, ConfigSources, TopicConfig};
     use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
     use jackdaw_storage::{Append, LogDirOptions, Origin};
     use uuid::Uuid;
 
     use super::*;
-    use crate::config::{Config, ConfigSources, TopicConfig};
 
     fn append(partition: &Partition) {
         let mut builder = BatchBuilder::new(Codec::None);

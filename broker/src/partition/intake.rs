@@ -7,14 +7,13 @@
 
 use std::ops::ControlFlow;
 
+use jackdaw_broker_core::config::{CompressionType, TopicConfig};
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::{
     Batch, Codec, CompressionError, DecodeError, RecordMark, records, repack, visit_records,
 };
 use jackdaw_storage::TimestampType;
 use parking_lot::Mutex;
-
-use crate::config::{CompressionType, TopicConfig};
-use crate::limits;
 
 /// Why the records of a batch are not taken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -215,10 +214,10 @@ mod tests {
 
     use std::collections::BTreeMap;
 
+    use jackdaw_broker_core::config::Config;
     use jackdaw_protocol::records::BatchBuilder;
 
     use super::*;
-    use crate::config::Config;
 
     const NOW: i64 = 1_700_000_000_000;
 
@@ -280,7 +279,7 @@ mod tests {
 
     #[test]
     fn compressed_records_pass_unseen_where_the_broker_says_so_and_nothing_else_asks_for_them() {
-        let broker = crate::config::testing::config(&[("log.check.compressed.records", "false")]);
+        let broker = jackdaw_broker_core::config::testing::config(&[("log.check.compressed.records", "false")]);
         let trusting = |settings: &[(&str, &str)]| config_at(&broker, settings);
         let foreign = changed(&plain(Codec::None), |bytes| bytes[22] |= Codec::Gzip as u8);
         assert_eq!(take_in(&foreign, &trusting(&[]), NOW), Ok(foreign.clone()));

@@ -32,6 +32,7 @@ use uuid::Uuid;
 
 pub use flusher::Flusher;
 pub use former_names::{Duty, Wish};
+use jackdaw_broker_core::config::TopicConfig;
 use location::LogLocation;
 pub use location::LogRef;
 use role::Role;
@@ -41,8 +42,6 @@ pub use view::{BrokerView, Brokers, IsrRequest, View};
 use waiters::FetchWaiters;
 pub use waiters::{FetchWaiter, Reader, Watch};
 use waits::Waits;
-
-use crate::config::TopicConfig;
 
 /// Why a wait for the disk ended without it.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Log, StorageError};
 use parking_lot::Mutex;
@@ -13,7 +14,6 @@ use parking_lot::Mutex;
 use super::leader::{Answer, FetchRefused, Follower, Leader, Proposal, Surroundings};
 use super::location::LogLocation;
 use super::{Followed, NotDurable, Partition, View, follower};
-use crate::metadata::image::PartitionImage;
 
 /// Why a request is not for this replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

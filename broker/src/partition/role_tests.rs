@@ -1,14 +1,14 @@
 #![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
 use std::time::Duration;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::testing::config;
+use jackdaw_broker_core::config::{Config, TopicConfig};
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_storage::{Appended, LogConfig, LogDir, LogDirOptions, Origin, Ticket, TxnCheck};
 use uuid::Uuid;
 
 use super::*;
-use crate::clock::Clock;
-use crate::config::testing::config;
-use crate::config::{Config, TopicConfig};
 use crate::partition::Flusher;
 use crate::partition::{BrokerView, Brokers};
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::limits::{SYNC_THREADS, SYNC_TOGETHER};
+use jackdaw_broker_core::limits::{SYNC_THREADS, SYNC_TOGETHER};
 
 /// The work of one thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,18 +6,18 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::controller::liveness::SURE_FOR;
+use jackdaw_broker_core::controller::size_rule;
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
 use super::leader::Proposal;
 use super::throttle::Throttle;
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::controller::liveness::SURE_FOR;
-use crate::controller::size_rule;
-use crate::limits;
-use crate::metadata::image::Image;
 use crate::partition::{Partition, RoleTask};
 
 /// A controller that does not answer a heartbeat for so long is silent.
@@ -236,7 +236,7 @@ impl View {
 
     /// Takes in what the metadata say of brokers. To be called before partitions get the same image.
     pub fn learn(&self, image: &Image) {
-        let view = |broker: &crate::metadata::image::BrokerImage| BrokerView {
+        let view = |broker: &jackdaw_broker_core::metadata::image::BrokerImage| BrokerView {
             epoch: broker.registration.epoch,
             is_active: broker.is_active(),
             rack: broker.registration.rack.clone(),

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
 use jackdaw_storage::StorageError;
 use tokio::sync::oneshot;
 
 use super::location::LogLocation;
 use super::role::{Kind, Leading, Role};
 use super::{NotDurable, Partition, RoleTask, View};
-use crate::limits;
 
 /// So many may have given up before somebody looks for them.
 const PURGE_FROM: usize = 64;

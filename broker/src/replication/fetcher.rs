@@ -10,6 +10,8 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::fetch::session::Params;
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use jackdaw_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ResponseError};
 use parking_lot::Mutex;
@@ -21,8 +23,6 @@ use super::round::{self, Followed, Key, RoundResult};
 use super::session::{Ask, FetchSession};
 use crate::broker::Broker;
 use crate::cluster::lifecycle::reason;
-use crate::fetch::session::Params;
-use crate::limits;
 use crate::net::{Peer, PeerError};
 use crate::partition::Partition;
 use crate::partition::throttle::Throttle;

@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record, Registration};
 use jackdaw_protocol::messages::Encodable;
 use jackdaw_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use jackdaw_protocol::records::{BatchBuilder, Codec};
@@ -9,8 +11,6 @@ use tokio::net::TcpListener;
 use super::super::round::{Told, Turn};
 use super::*;
 use crate::api::testing::{TestBroker, damage, on_full_disk};
-use crate::controller::testing::{far_epoch, registered, registration};
-use crate::metadata::record::{Endpoint, PartitionState, Record, Registration};
 
 async fn broker_with(configs: &[(&str, &str)]) -> (TestBroker, Key, Followed) {
     broker_and_topic(&[("follower.replication.throttled.rate", "1")], configs).await

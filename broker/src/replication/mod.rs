@@ -81,9 +81,10 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
     #![allow(clippy::disallowed_methods, reason = "a test puts a file in the way")]
 
+    use jackdaw_broker_core::metadata::catalog::AddPartitions;
+
     use super::*;
     use crate::api::testing::TestBroker;
-    use crate::metadata::catalog::AddPartitions;
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_log_that_could_not_be_made_is_tried_again_though_the_metadata_stay_as_they_are() {

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::records::Batch;
@@ -12,7 +13,6 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::cluster::lifecycle::reason;
-use crate::fetch::session::Params;
 use crate::partition::Partition;
 use crate::partition::follower::{Answer, NextStep, Refusal, judge};
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-use crate::fetch::session::{INITIAL_EPOCH, NO_SESSION, Params};
+use jackdaw_broker_core::fetch::session::{INITIAL_EPOCH, NO_SESSION, Params};
 
 /// What goes into one request.
 #[derive(Debug, PartialEq, Eq)]

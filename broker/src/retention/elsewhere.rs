@@ -74,13 +74,13 @@ fn note(found: &mut CommittedOffsets, fetched: &OffsetFetchResponseGroup, is_act
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+    use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+    use jackdaw_broker_core::metadata::record::{Endpoint, Registration};
     use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     use jackdaw_protocol::messages::{FindCoordinatorRequest, OffsetCommitRequest, StrBytes};
 
     use super::*;
     use crate::api::testing::{TestBroker, topic};
-    use crate::controller::testing::{far_epoch, registered, registration};
-    use crate::metadata::record::{Endpoint, Registration};
 
     /// Another broker as this one knows it.
     fn register(test: &TestBroker, broker: i32, port: i32) {

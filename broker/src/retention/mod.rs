@@ -13,12 +13,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::limits;
 use jackdaw_storage::{Dropped, Hold, Outlook, Reason};
 
 use crate::broker::Broker;
-use crate::config::TopicConfig;
 use crate::coordinator::{CommittedOffset, CommittedOffsets};
-use crate::limits;
 use crate::metrics::AtRisk;
 use crate::partition::Partition;
 use tells::{Loss, Warned, losses};
@@ -242,13 +242,13 @@ fn hold(config: &TopicConfig, committed: &[CommittedOffset], log_start: i64) -> 
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+    use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+    use jackdaw_broker_core::metadata::record::{PartitionState, Record};
     use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     use jackdaw_protocol::messages::{OffsetCommitRequest, StrBytes};
 
     use super::*;
     use crate::api::testing::{TestBroker, topic};
-    use crate::controller::testing::{far_epoch, registered, registration};
-    use crate::metadata::record::{PartitionState, Record};
     use crate::metrics::text::text;
 
     #[tokio::test(flavor = "multi_thread")]

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::dynamic;
+use jackdaw_broker_core::config::{ConfigError, ConfigErrors, TopicConfig, size_rule};
+use jackdaw_broker_core::metadata::NotChanged;
+use jackdaw_broker_core::metadata::image::{Configs, Image, PartitionImage, TopicImage};
+use jackdaw_broker_core::metadata::record::{PartitionState, Record};
+
 use super::{AlterConfigsError, Topics};
-use crate::config::dynamic;
-use crate::config::{ConfigError, ConfigErrors, TopicConfig, size_rule};
-use crate::metadata::NotChanged;
-use crate::metadata::image::{Configs, Image, PartitionImage, TopicImage};
-use crate::metadata::record::{PartitionState, Record};
 
 const MIN_ISR: &str = "min.insync.replicas";
 
@@ -229,14 +230,14 @@ mod tests {
     use std::path::Path;
 
     use arc_swap::ArcSwap;
+    use jackdaw_broker_core::clock::Clock;
+    use jackdaw_broker_core::config::{Config, ConfigSources};
+    use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
+    use jackdaw_broker_core::metadata::catalog::CreateTopic;
+    use jackdaw_broker_core::metadata::record::Registration;
     use jackdaw_storage::{LogDir, LogDirOptions};
 
     use super::*;
-    use crate::clock::Clock;
-    use crate::config::{Config, ConfigSources};
-    use crate::controller::testing::{DEFAULTS, far_epoch, registered, registration};
-    use crate::metadata::catalog::CreateTopic;
-    use crate::metadata::record::Registration;
     use crate::partition::Flusher;
     use crate::topics::{MetadataQuorum, OpenError};
 

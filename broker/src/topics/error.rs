@@ -1,10 +1,10 @@
 //! Why topics, and the metadata at large, were not changed.
 
+use jackdaw_broker_core::metadata::reads::Unread;
+use jackdaw_broker_core::metadata::{NotChanged, NotChangedCause};
 use jackdaw_quorum::ProposeError;
 
 use super::store::MetadataError;
-use crate::metadata::reads::Unread;
-use crate::metadata::{NotChanged, NotChangedCause};
 
 /// Why a topic was not deleted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -4,16 +4,16 @@ use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
+use jackdaw_broker_core::metadata::names;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_storage::{Log, LogDir, StorageError};
 use uuid::Uuid;
 
 use super::moves::Moves;
 use super::placement::{Candidate, choose};
 use super::{Topic, Topics, store};
-use crate::config::TopicConfig;
-use crate::metadata::image::{Image, PartitionImage, TopicImage};
-use crate::metadata::names;
-use crate::metadata::record::Record;
 use crate::partition::{Flusher, Partition, View};
 
 /// Opens the partitions of one topic.

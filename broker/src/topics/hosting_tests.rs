@@ -4,16 +4,16 @@
 use std::path::Path;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::catalog::{AddPartitions, Catalog};
+use jackdaw_broker_core::metadata::record::{PartitionState, Registration};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, LogConfig, LogDirOptions, Origin};
 
 use super::*;
 use crate::api::testing::TestBroker;
-use crate::clock::Clock;
-use crate::config::{Config, ConfigSources};
-use crate::controller::testing::{far_epoch, registered, registration};
-use crate::metadata::catalog::{AddPartitions, Catalog};
-use crate::metadata::record::{PartitionState, Registration};
 use crate::topics::MetadataQuorum;
 
 #[tokio::test(flavor = "multi_thread")]

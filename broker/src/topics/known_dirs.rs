@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use jackdaw_broker_core::metadata::image::Image;
+
 use super::hosting::FoundLogs;
 use super::{Topics, absolute};
-use crate::metadata::image::Image;
 use crate::partition::Flusher;
 
 /// Ids with paths.

@@ -2,7 +2,7 @@
 //!
 //! Reading order: `quorum` (this node's part in what is agreed on), `publish` (what was agreed on takes effect here),
 //! `registry` (what is open here), `hosting` (how it is opened), `dynamic` (settings of brokers and groups), `store` (the
-//! metadata log of earlier releases), and this file, which ties them: a command becomes records ([`crate::metadata`]), the
+//! metadata log of earlier releases), and this file, which ties them: a command becomes records ([`jackdaw_broker_core::metadata`]), the
 //! quorum agrees on them and every node applies them, and then logs are made or deleted until they match.
 
 mod dynamic;
@@ -19,7 +19,9 @@ pub mod store;
 mod turns;
 
 // Programs of earlier releases find them here.
-pub use crate::metadata::{NotChanged, NotChangedCause, catalog, features, image, names, record, snapshot};
+pub use jackdaw_broker_core::metadata::{
+    NotChanged, NotChangedCause, catalog, features, image, names, record, snapshot,
+};
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
@@ -29,23 +31,22 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, TopicConfig};
+use jackdaw_broker_core::controller::size_rule;
+use jackdaw_broker_core::metadata::catalog::{
+    AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
+};
+use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
+use jackdaw_broker_core::metadata::placement::{Broker, State};
+use jackdaw_broker_core::metadata::reads;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::acl::Acl;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::clock::Clock;
-use crate::config::{Config, TopicConfig};
-use crate::controller::size_rule;
 use crate::dirs::FailedDir;
-use crate::metadata::placement::{Broker, State};
 use crate::partition::{Flusher, Partition, View};
-
-use crate::metadata::catalog::{
-    AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
-};
-use crate::metadata::image::{Configs, Image, TopicImage};
-use crate::metadata::reads;
-use crate::metadata::record::Record;
 pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
 use hosting::FoundLogs;
@@ -465,7 +466,7 @@ impl Topics {
     }
 
     fn rules<'a>(&'a self, image: &'a Image, config: &Config, check_configs: &'a CheckConfigs<'a>) -> Rules<'a> {
-        let mut brokers = crate::metadata::placement::brokers(image);
+        let mut brokers = jackdaw_broker_core::metadata::placement::brokers(image);
         if brokers.is_empty() {
             brokers.push(Broker { id: self.node_id, rack: None, state: State::Active });
         }
@@ -506,7 +507,7 @@ impl Topics {
         let records: Vec<Record> = format.filter(|_| !has_format).into_iter().chain(records.iter().cloned()).collect();
         // Whoever keeps the state makes the change copy all of it.
         writer.catalog = Arc::default();
-        let proposed = crate::metadata::machine::by_command(&records)
+        let proposed = jackdaw_broker_core::metadata::machine::by_command(&records)
             .try_fold(base, |base, records| self.quorum.propose(base, records));
         // Of a node that stops meanwhile nobody reads any more what it would publish: the change stands all the same.
         let outcome = proposed.map(|version| self.published.wait_for(version));
@@ -574,7 +575,7 @@ fn fail_all<T, E: Clone>(results: &mut [Result<T, E>], error: E) {
 /// Checks the settings of a topic about to be made.
 fn check_with<'a>(config: &'a Config, catalog: &'a Catalog) -> impl Fn(&str, &Configs) -> Result<(), String> + 'a {
     move |topic, configs| {
-        crate::config::topic::validate_all(topic, configs, config).map_err(|error| error.to_string())?;
+        jackdaw_broker_core::config::topic::validate_all(topic, configs, config).map_err(|error| error.to_string())?;
         size_rule::check_topic(catalog.image(), topic, configs).map_err(|conflict| conflict.to_string())
     }
 }

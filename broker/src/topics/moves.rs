@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
 use jackdaw_storage::{FutureLog, Log, StorageError};
 use parking_lot::{Condvar, Mutex};
 
 use super::{FindError, Topics};
-use crate::limits;
 use crate::partition::{Flusher, Partition};
 
 /// Why a partition is not moved.

@@ -3,14 +3,14 @@
 use std::sync::mpsc;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{LogDir, LogDirOptions, Operation, Origin};
 
 use super::*;
 use crate::broker::Broker;
-use crate::clock::Clock;
-use crate::config::{Config, ConfigSources};
-use crate::metadata::catalog::CreateTopic;
 use crate::topics::MetadataQuorum;
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";

@@ -6,6 +6,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_broker_core::metadata::machine::{News, Touched};
 use jackdaw_storage::StorageError;
 use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
@@ -14,9 +17,6 @@ use super::dynamic::layers;
 use super::hosting::{FoundLogs, Opener};
 use super::placement::Candidate;
 use super::{Registry, Topic, Topics};
-use crate::config::TopicConfig;
-use crate::metadata::image::{Image, TopicImage};
-use crate::metadata::machine::{News, Touched};
 use crate::partition::{Flusher, Partition};
 
 /// How often somebody who waits for another broker looks whether that is still the one to ask.

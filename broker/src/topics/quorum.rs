@@ -1,7 +1,7 @@
 //! This node's part in the metadata quorum: a voter, or one that follows it without a vote.
 //!
 //! It runs on threads of its own, which nothing else blocks: a leader that is late with its heartbeats is given up.
-//! So it is not in `crate::metadata`, which is pure.
+//! So it is not in `jackdaw_broker_core::metadata`, which is pure.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,6 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine, News};
+use jackdaw_broker_core::metadata::reads::READS;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_quorum::{Leadership, NoTransport, Observer, Options, ProposeError, Quorum, Transport, Voters};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, Runtime};
@@ -16,10 +20,6 @@ use tokio::sync::watch;
 
 use super::ChangeError;
 use super::store::MetadataError;
-use crate::metadata::catalog::Catalog;
-use crate::metadata::machine::{self, CommandResult, MetadataMachine, News};
-use crate::metadata::reads::READS;
-use crate::metadata::record::Record;
 
 /// How long a node alone may take until it leads itself: it has only its own files to read.
 const ALONE_PATIENCE: Duration = Duration::from_secs(60);

@@ -5,11 +5,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::{Arc, OnceLock};
 
+use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_security::acl::Index;
 use uuid::Uuid;
 
-use crate::config::TopicConfig;
-use crate::metadata::image::{Image, TopicImage};
 use crate::partition::Partition;
 
 /// One topic as hosted here.

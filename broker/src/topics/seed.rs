@@ -1,17 +1,17 @@
 //! Topics put into the metadata of a directory while no broker runs: how an import makes its copies known.
-//! It works on log directories, so it is not in `crate::metadata`, which is pure.
+//! It works on log directories, so it is not in `jackdaw_broker_core::metadata`, which is pure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::{Config, ConfigSources, TopicConfig, topic};
+use jackdaw_broker_core::metadata::catalog::{ApplyError, Catalog};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_storage::LogDir;
 use uuid::Uuid;
 
 use super::quorum::{self, MetadataQuorum};
 use super::store::{MetadataError, Store};
-use crate::config::{Config, ConfigSources, TopicConfig, topic};
-use crate::metadata::catalog::{ApplyError, Catalog};
-use crate::metadata::record::Record;
 
 /// A topic whose partitions lie in the directory.
 #[derive(Clone, Debug)]

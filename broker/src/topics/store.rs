@@ -1,21 +1,21 @@
 //! Where the quorum keeps its files, and the metadata log that stood in its place in earlier releases: `__cluster_metadata-0`
 //! in one of the log directories. An import still writes it, for a start to take over; after that it is only kept.
-//! It works on log directories, so it is not in `crate::metadata`, which is pure.
+//! It works on log directories, so it is not in `jackdaw_broker_core::metadata`, which is pure.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::ConfigError;
+use jackdaw_broker_core::metadata::catalog::{ApplyError, Catalog};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::names::CLUSTER_METADATA;
+use jackdaw_broker_core::metadata::record::{DecodeError, Record};
 use jackdaw_protocol::records::{self, Batch, BatchBuilder, BatchError, Codec};
 use jackdaw_storage::{Append, AppendError, Log, LogConfig, LogDir, Origin, ReadError, StorageError};
 use uuid::Uuid;
 
 use super::quorum;
-use crate::config::ConfigError;
 use crate::dirs::FailedDir;
-use crate::metadata::catalog::{ApplyError, Catalog};
-use crate::metadata::image::Image;
-use crate::metadata::names::CLUSTER_METADATA;
-use crate::metadata::record::{DecodeError, Record};
 
 /// Kafka's id of the metadata topic.
 const METADATA_TOPIC_ID: Uuid = Uuid::from_u128(1);

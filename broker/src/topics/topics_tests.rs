@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::mpsc;
 
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_storage::{LogDir, LogDirOptions, Operation};
 
 use super::*;
 use crate::api::testing::TestBroker;
-use crate::controller::testing::{far_epoch, registered, registration};
 
 /// Everything that the metadata says but the leader epochs, which grow with each start.
 fn summary(broker: &TestBroker) -> String {
@@ -265,10 +265,10 @@ async fn the_metadata_is_kept_where_metadata_log_dir_says() {
 }
 
 fn config_with_dirs(dirs: &str) -> Config {
-    let sources = crate::config::ConfigSources {
+    let sources = jackdaw_broker_core::config::ConfigSources {
         overrides: vec![("log.dirs".to_owned(), dirs.to_owned())],
         listen: vec!["127.0.0.1:0".to_owned()],
-        ..crate::config::ConfigSources::default()
+        ..jackdaw_broker_core::config::ConfigSources::default()
     };
     Config::load(&sources).unwrap().config
 }
@@ -330,7 +330,7 @@ fn while_the_controllers_own_disk_is_full_topics_are_made_that_others_have() {
         Operation::Create if full.load(Ordering::Relaxed) => Err(std::io::Error::from(std::io::ErrorKind::StorageFull)),
         _ => Ok(()),
     }));
-    let config = Config::load(&crate::config::ConfigSources::default()).unwrap().config;
+    let config = Config::load(&jackdaw_broker_core::config::ConfigSources::default()).unwrap().config;
     let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
     let logs = LogDir::open(temp.path(), options, &|_| log.clone(), &|_| {}).unwrap();
     let flusher = Flusher::start(Arc::new(logs), clock.clone()).unwrap();

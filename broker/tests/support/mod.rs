@@ -7,8 +7,8 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
-use jackdaw_broker::config::{Config, ConfigSources};
-use jackdaw_broker::metadata::catalog::CreateTopic;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::messages::{
     Decodable, Encodable, HeaderVersion, Request, RequestHeader, ResponseHeader, StrBytes,
 };

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use jackdaw_quorum::{ObserveError, Observer, ProposeError};
 
-use crate::network::Weather;
-use crate::oracle::{Ledger, command};
-use crate::world::{CLUSTER, World};
+use crate::simulation::network::Weather;
+use crate::simulation::oracle::{Ledger, command};
+use crate::simulation::world::{CLUSTER, World};
 
 #[tokio::test(start_paused = true)]
 async fn three_nodes_elect_a_leader_and_agree() {
@@ -315,12 +315,12 @@ async fn a_quorum_whose_disks_are_all_full_comes_back_by_itself_and_can_be_stopp
     let mut world = World::of(3, 8).await;
     world.leader().await;
     world.say().await;
-    world.platters.values().for_each(crate::disk::Platter::fill);
+    world.platters.values().for_each(crate::simulation::disk::Platter::fill);
     world.say().await;
     world.pass(Duration::from_secs(30)).await;
-    world.platters.values().for_each(crate::disk::Platter::make_room);
+    world.platters.values().for_each(crate::simulation::disk::Platter::make_room);
     world.verify(&[1, 2, 3]).await;
-    world.platters.values().for_each(crate::disk::Platter::fill);
+    world.platters.values().for_each(crate::simulation::disk::Platter::fill);
     world.say().await;
     world.pass(Duration::from_secs(3)).await;
     for id in [1, 2, 3] {

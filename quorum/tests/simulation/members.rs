@@ -7,9 +7,9 @@ use std::time::Duration;
 use jackdaw_quorum::{MembershipError, ObserveError, Observer, Options, Quorum, StartError, Voters};
 use rand::Rng;
 
-use crate::network::{Weather, Wire};
-use crate::oracle::Ledger;
-use crate::world::{CLUSTER, World, address, founding};
+use crate::simulation::network::{Weather, Wire};
+use crate::simulation::oracle::Ledger;
+use crate::simulation::world::{CLUSTER, World, address, founding};
 
 impl World {
     async fn join(&mut self, id: u64) -> Result<(), MembershipError> {

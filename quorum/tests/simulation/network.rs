@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use crate::oracle::Ledger;
+use crate::simulation::oracle::Ledger;
 
 /// What the network does to messages.
 #[derive(Clone, Copy, Default, Debug)]

@@ -6,10 +6,10 @@ use std::time::Duration;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 
-use crate::disk::Platter;
-use crate::network::Weather;
-use crate::oracle::Ledger;
-use crate::world::World;
+use crate::simulation::disk::Platter;
+use crate::simulation::network::Weather;
+use crate::simulation::oracle::Ledger;
+use crate::simulation::world::World;
 
 /// Seeds of one run of the tests.
 const SEEDS: u64 = 8;

@@ -11,9 +11,9 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
-use crate::disk::Platter;
-use crate::network::{Net, Weather, Wire};
-use crate::oracle::{Ledger, Oracle, Shared, command};
+use crate::simulation::disk::Platter;
+use crate::simulation::network::{Net, Weather, Wire};
+use crate::simulation::oracle::{Ledger, Oracle, Shared, command};
 
 pub const CLUSTER: &str = "simulated";
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 use jackdaw_storage::{FileSystem, LogDir};
 use parking_lot::{Condvar, Mutex};
 
-use super::support::faulty::System;
 use super::*;
+use crate::support::faulty::System;
 
 const MIB: u64 = 1 << 20;
 /// Long enough for a compaction that does not wait for a held call to show that.

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use jackdaw_storage::{Hold, LogDir, LogDirOptions};
 use rand::Rng;
 
+use crate::model::{Model, open_on};
 use crate::support::faulty::Faulty;
 use crate::support::*;
-use crate::{Model, open_on};
 
 impl Model {
     /// A stop of the process alone: nothing of what the system was given is lost.

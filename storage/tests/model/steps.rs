@@ -6,8 +6,8 @@ use jackdaw_storage::{
 };
 use rand::Rng;
 
-use crate::Model;
-use crate::history::{Appended, Record, read_log, records_of};
+use crate::model::Model;
+use crate::model::history::{Appended, Record, read_log, records_of};
 
 /// Nobody is throttled.
 struct Free;

@@ -2,8 +2,8 @@
 
 use rand::Rng;
 
-use crate::Model;
-use crate::history::{read_log, records_of};
+use crate::model::Model;
+use crate::model::history::{read_log, records_of};
 
 impl Model {
     pub(crate) fn verify(&mut self) {
@@ -19,7 +19,7 @@ impl Model {
             panic!("found {:?}, expected {:?}", found[at], expected[at]);
         }
         let offsets =
-            |records: &[(&i64, &crate::history::Record)]| records.iter().map(|(o, _)| **o).collect::<Vec<_>>();
+            |records: &[(&i64, &crate::model::history::Record)]| records.iter().map(|(o, _)| **o).collect::<Vec<_>>();
         assert_eq!(offsets(&found), offsets(&expected));
         self.verify_epochs();
         self.verify_producers();

@@ -1,5 +1,4 @@
 //! What the tests of this crate share: batches, directories, reading a whole log back.
-#![allow(dead_code, reason = "every test crate uses its own part")]
 
 pub(crate) mod faulty;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use jackdaw_broker::api::{Row, TABLE};
-use jackdaw_broker::config::table;
+use jackdaw_broker_core::config::table;
 use jackdaw_test_support::broker;
 
 use super::{code, pages, repository};

@@ -1,10 +1,10 @@
 //! The active controller: the product's own functions decide, and here are the connections and the time that they need.
 
-use jackdaw_broker::controller::isr::{self, IsrChange, IsrError};
-use jackdaw_broker::controller::liveness::{Dialed, Due};
-use jackdaw_broker::controller::registration::{self, Application, Beat};
-use jackdaw_broker::metadata::record::Record;
 use jackdaw_broker::replication::leader::{Answer, Proposal};
+use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
+use jackdaw_broker_core::controller::liveness::{Dialed, Due};
+use jackdaw_broker_core::controller::registration::{self, Application, Beat};
+use jackdaw_broker_core::metadata::record::Record;
 
 use super::{CONTROLLER, DEFAULTS, Event, Message, Mistake, NODES, PARTITIONS, TOPIC_ID, World, trouble};
 use crate::node::{CLUSTER, partition_of};

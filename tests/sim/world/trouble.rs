@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use jackdaw_broker::metadata::image::Image;
-use jackdaw_broker::metadata::record::{PartitionState, Record};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use rand::Rng;
 
 use super::{CONTROLLER, Event, Mistake, NODES, PARTITIONS, TOPIC_ID, TROUBLE, World};

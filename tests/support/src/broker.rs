@@ -31,8 +31,16 @@ pub fn binary() -> &'static Path {
             Some(other) => other,
         };
         let target_dir = profile_dir.parent().expect("PROFILE lies in TARGET");
-        let built = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
-            .args(["build", "--quiet", "-p", "jackdaw", "--profile", profile, "--manifest-path"])
+        let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+        // Cargo describes the test's package in the environment. Some build scripts watch those variables and would run again.
+        let describes_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes_package)) {
+            cargo.env_remove(name);
+        }
+        // `--examples` enables the features of the dev-dependencies, so the libraries built for the test are reused.
+        let built = cargo
+            .args(["build", "--quiet", "-p", "jackdaw", "-p", "jackdaw-tests", "--bin", "jackdaw", "--examples"])
+            .args(["--profile", profile, "--manifest-path"])
             .arg(repository().join("Cargo.toml"))
             .arg("--target-dir")
             .arg(target_dir)

@@ -13,7 +13,7 @@ use jackdaw_test_support::requests::{
 use jackdaw_test_support::{Broker, Cluster, Options, transactions};
 use tempfile::TempDir;
 
-use crate::{Lines as _, broker_with, contents, dump, log, verify};
+use crate::log::{Lines as _, broker_with, contents, dump, log, verify};
 
 fn import(from: &Path, to: &Path, more: &[&str]) -> Ended {
     let mut arguments = vec!["import", "--from", from.to_str().unwrap(), "--data-dir", to.to_str().unwrap()];
@@ -168,7 +168,7 @@ fn a_source_that_runs_or_was_not_stopped_in_order_is_refused() {
     assert!(import(broker.data_dir(), target.path(), &[]).expect(2).err.contains("a broker is running on"));
     broker.kill();
     assert!(import(broker.data_dir(), target.path(), &[]).expect(2).err.contains("--unclean"));
-    let segment = crate::segment(&broker, "busy");
+    let segment = crate::log::segment(&broker, "busy");
     let torn = [std::fs::read(&segment).unwrap(), vec![7; 33]].concat();
     std::fs::write(&segment, &torn).unwrap();
     let told = import(broker.data_dir(), target.path(), &["--unclean"]).expect(0);

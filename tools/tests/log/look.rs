@@ -8,7 +8,7 @@ use jackdaw_test_support::kafka::files;
 use jackdaw_test_support::requests::{coordinator, create_topic, create_topic_with, produce, producer_id};
 use serde_json::Value;
 
-use crate::{Lines as _, broker_with, contents, dump, flip, log, segment, verify};
+use crate::log::{Lines as _, broker_with, contents, dump, flip, log, segment, verify};
 
 #[test]
 fn dump_shows_the_batches_and_records_of_a_running_broker_and_changes_nothing() {

@@ -9,7 +9,7 @@ use jackdaw_test_support::messages::alter_user_scram_credentials_request::ScramC
 use jackdaw_test_support::requests::text;
 use serde_json::Value;
 
-use crate::{Lines as _, broker_with, dump, flip, log, verify};
+use crate::log::{Lines as _, broker_with, dump, flip, log, verify};
 
 #[test]
 fn what_the_quorum_decided_is_shown_and_checked() {

@@ -2,18 +2,18 @@
 
 use std::collections::HashMap;
 
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::group::records::Record;
+use jackdaw_broker_core::group::shard::Shard;
+use jackdaw_broker_core::group::{Answer, Effects, GroupConfig, GroupError, GroupId, Step, TimerKey, Token, limits};
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use tokio::sync::oneshot;
 
-use crate::config::Config;
 use crate::coordinator::batches;
 use crate::coordinator::full::Full;
 use crate::coordinator::load::{self, Entry};
 use crate::coordinator::machine::{Machine, Place, Unserved};
-use crate::group::records::Record;
-use crate::group::shard::Shard;
-use crate::group::{Answer, Effects, GroupConfig, GroupError, GroupId, Step, TimerKey, Token, limits};
-use crate::metadata::names::CONSUMER_OFFSETS;
 use crate::partition::Partition;
 
 /// The least that a new group waits for its first members, whatever `group.initial.rebalance.delay.ms` says: those that

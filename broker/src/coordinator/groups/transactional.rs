@@ -4,6 +4,10 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::records::Record;
+use jackdaw_broker_core::group::shard::{Commit, Shard};
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker};
 use jackdaw_storage::{AppendError, Ticket, TxnCheck};
@@ -13,10 +17,6 @@ use crate::coordinator::batches;
 use crate::coordinator::machine::Unserved;
 use crate::coordinator::outcome::Outcome;
 use crate::coordinator::shards::Cell;
-use crate::group::GroupError;
-use crate::group::records::Record;
-use crate::group::shard::{Commit, Shard};
-use crate::metadata::names::CONSUMER_OFFSETS;
 use crate::verification::state::Question;
 
 /// Why something transactional was not written.

@@ -1,14 +1,14 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_broker_core::group::classic::Committer;
+use jackdaw_broker_core::group::limits;
+use jackdaw_broker_core::group::records::OffsetValue;
+use jackdaw_broker_core::group::shard::CommitOffset;
 use uuid::Uuid;
 
 use super::*;
 use crate::api::testing::TestBroker;
 use crate::coordinator::machine::Machine;
-use crate::group::classic::Committer;
-use crate::group::limits;
-use crate::group::records::OffsetValue;
-use crate::group::shard::CommitOffset;
 
 fn commit(group: &str) -> Commit {
     let offset = CommitOffset {

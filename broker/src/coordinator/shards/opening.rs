@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use jackdaw_broker_core::metadata::image::PartitionImage;
 use uuid::Uuid;
 
 use super::{Cell, Cells, Inner, RESUME_EVERY_MS, Shards, Status};
 use crate::coordinator::load::{self, LoadError};
 use crate::coordinator::machine::{Machine, Unserved};
-use crate::metadata::image::PartitionImage;
 use crate::partition::Partition;
 use crate::topics::{Registry, Topic};
 

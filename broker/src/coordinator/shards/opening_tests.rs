@@ -4,15 +4,15 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Wake, Waker};
 
 use bytes::Bytes;
+use jackdaw_broker_core::group::classic::Join;
+use jackdaw_broker_core::group::shard::Shard;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
 use crate::api::testing::TestBroker;
 use crate::coordinator::shards::Cell;
 use crate::coordinator::{Groups, Outcome};
-use crate::group::classic::Join;
-use crate::group::shard::Shard;
-use crate::metadata::names::CONSUMER_OFFSETS;
-use crate::metadata::record::Record;
 
 /// Looks who serves the group at the moment when the machine lets its requests go.
 struct LetGo {

@@ -4,18 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
+use jackdaw_broker_core::group::classic::Committer;
+use jackdaw_broker_core::group::shard::{Commit, CommitOffset, FetchedOffset};
+use jackdaw_broker_core::group::{GroupError, GroupId};
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
 use crate::api::testing::TestBroker;
-use crate::config::Config;
-use crate::controller::testing::{DEFAULTS, far_epoch, registered, registration};
 use crate::coordinator::Groups;
-use crate::group::classic::Committer;
-use crate::group::shard::{Commit, CommitOffset, FetchedOffset};
-use crate::group::{GroupError, GroupId};
-use crate::metadata::image::Configs;
-use crate::metadata::names::CONSUMER_OFFSETS;
-use crate::metadata::record::Record;
 
 /// In sync by the metadata, and asks for no records by itself.
 const SILENT: i32 = 11;

@@ -3,18 +3,20 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, Ordering};
 
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
+use jackdaw_broker_core::txn::{
+    Effects, Ending, Record, Shard, Step, TransactionalId, TxnConfig, TxnError, TxnVersion,
+};
 use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use tokio::sync::mpsc;
 
-use crate::config::Config;
 use crate::coordinator::batches;
 use crate::coordinator::full::Full;
 use crate::coordinator::load::{self, Entry};
 use crate::coordinator::machine::{Machine, Place, Unserved};
 use crate::coordinator::shards::Cell;
-use crate::metadata::names::TRANSACTION_STATE;
 use crate::partition::Partition;
-use crate::txn::{Effects, Ending, Record, Shard, Step, TransactionalId, TxnConfig, TxnError, TxnVersion};
 
 /// What the partitions of `__transaction_state` share.
 pub(in crate::coordinator) struct Outside {

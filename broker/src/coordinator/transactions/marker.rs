@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::extensions::TRANSACTION_VERSION_TAG;
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use jackdaw_protocol::messages::{ProducerId, ResponseError};
@@ -14,7 +15,6 @@ use crate::broker::Broker;
 use crate::coordinator::groups::TransactionalError;
 use crate::coordinator::outcome::Outcome;
 use crate::errors;
-use crate::metadata::names::CONSUMER_OFFSETS;
 
 /// From this `transaction.version` on, the producer's epoch rises with every end.
 const EPOCH_RISES_SINCE: i8 = 2;

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::txn::{Partitions, Shard};
 use jackdaw_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use jackdaw_protocol::messages::{ResponseError, StrBytes, TopicName, WriteTxnMarkersRequest};
 
@@ -16,8 +18,6 @@ use super::marker::{Marker, write};
 use crate::broker::Broker;
 use crate::coordinator::machine::Unserved;
 use crate::coordinator::shards::Shards;
-use crate::metadata::image::Image;
-use crate::txn::{Partitions, Shard};
 
 /// Between two attempts, at first and at most.
 const PAUSE: Duration = Duration::from_millis(10);

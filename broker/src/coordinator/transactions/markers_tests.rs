@@ -2,6 +2,11 @@
 
 use std::pin::pin;
 
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
+use jackdaw_broker_core::metadata::record::{Endpoint, Record, Registration};
+use jackdaw_broker_core::txn::{Ending, InitProducer, TransactionalId, TxnVersion};
 use jackdaw_protocol::messages::FindCoordinatorRequest;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::Origin;
@@ -9,11 +14,6 @@ use uuid::Uuid;
 
 use super::*;
 use crate::api::testing::TestBroker;
-use crate::controller::testing::{far_epoch, registered, registration};
-use crate::metadata::image::Configs;
-use crate::metadata::names::TRANSACTION_STATE;
-use crate::metadata::record::{Endpoint, Record, Registration};
-use crate::txn::{Ending, InitProducer, TransactionalId, TxnVersion};
 use crate::verification;
 use crate::verification::state::Question;
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::names::is_internal;
+use jackdaw_broker_core::txn::{TransactionalId, TxnError, TxnVersion};
 use jackdaw_protocol::messages::ResponseError;
 
 use super::Transactions;
 use crate::coordinator::outcome::Outcome;
-use crate::metadata::image::Image;
-use crate::metadata::names::is_internal;
-use crate::txn::{TransactionalId, TxnError, TxnVersion};
 
 /// Why a partition is not part of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]

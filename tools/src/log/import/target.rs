@@ -10,8 +10,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use jackdaw_broker::metadata::catalog::PRODUCER_ID_BLOCK;
 use jackdaw_broker::topics::seed::{self, SeedTopic};
+use jackdaw_broker_core::metadata::catalog::PRODUCER_ID_BLOCK;
 use jackdaw_storage::inspect::{
     checkpoint_entries, directory_meta, encode_checkpoint, encode_topic_id_file, id_to_text, partition_dir,
 };

@@ -1,6 +1,4 @@
 //! Compaction by its rules, one test for each; `random` holds them all against a plain model, `crash` at every step.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
 
 mod beside;
 mod cleaned;
@@ -11,13 +9,12 @@ mod lookups;
 mod random;
 mod rules;
 mod superseded;
-#[path = "../support/mod.rs"]
-mod support;
 mod transactions;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Log, LogConfig, Pace};
-use support::*;
+
+use crate::support::*;
 
 /// Nobody is throttled.
 struct Free;

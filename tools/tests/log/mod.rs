@@ -1,6 +1,4 @@
 //! `jackdaw log`, run as a user runs it, on files that a broker wrote.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at files, and damages them")]
 
 mod exchange;
 mod look;

@@ -3,14 +3,12 @@
 //! any moment, which lose what was not synced and tear pages of 512 and 4096 bytes. After the steps the log must hold what
 //! the vectors hold; after a power cut, what was flushed, and of the rest a beginning.
 //!
-//! `SEED=17 cargo test -p jackdaw-storage --test model` runs one history again and tells its steps; `MODEL_SEEDS=10000`
+//! `SEED=17 cargo test --workspace --test storage model::` runs one history again and tells its steps; `MODEL_SEEDS=10000`
 //! runs so many, as `tests/run` does; `MODEL_FIRST` tells from where on.
 //!
 //! Planted by hand, each found within 300 histories: a flush that does not sync names, one that does not sync records,
 //! an append without room that leaves its producers behind, a compaction that drops some last values, a start that checks
 //! no checksums. The bugs that it found in earnest have their tests in `crashes` and `damage`.
-#![allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
 
 /// Notes a step for whoever reads a history that failed.
 macro_rules! tell {
@@ -25,8 +23,6 @@ macro_rules! tell {
 mod crashes;
 mod history;
 mod steps;
-#[path = "../support/mod.rs"]
-mod support;
 mod verify;
 
 use std::path::PathBuf;
@@ -37,8 +33,9 @@ use history::History;
 use jackdaw_storage::{Log, LogConfig, LogDir};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use support::faulty::Faulty;
-use support::*;
+
+use crate::support::faulty::Faulty;
+use crate::support::*;
 
 /// Where a history starts to be too long for its time.
 const STEPS: usize = 30;

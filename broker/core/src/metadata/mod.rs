@@ -12,7 +12,7 @@ pub mod catalog;
 pub mod election;
 pub mod features;
 pub mod image;
-pub(crate) mod machine;
+pub mod machine;
 pub mod names;
 mod not_changed;
 pub mod placement;

@@ -34,7 +34,7 @@ struct Envelope<'a> {
 /// What became of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum CommandResult {
+pub enum CommandResult {
     /// It was carried out, and this is the version now.
     Applied(u64),
     /// It was decided on another state than this.
@@ -44,7 +44,7 @@ pub(crate) enum CommandResult {
 }
 
 /// The command of a change that was decided on version `base`.
-pub(crate) fn command(base: u64, records: &[Record]) -> Command {
+pub fn command(base: u64, records: &[Record]) -> Command {
     let mut text = format!("{{\"v\":{VERSION},\"base\":{base},\"records\":[");
     for (at, record) in records.iter().enumerate() {
         if at > 0 {
@@ -60,7 +60,7 @@ pub(crate) fn command(base: u64, records: &[Record]) -> Command {
 /// each stands for itself: all in one command, they would keep the quorum from its heartbeats, and might not fit into its
 /// log. All else is carried out whole: also where one partition changes twice, since both changes were decided on one state, and
 /// may name two leaders for one epoch.
-pub(crate) fn by_command(records: &[Record]) -> impl Iterator<Item = &[Record]> {
+pub fn by_command(records: &[Record]) -> impl Iterator<Item = &[Record]> {
     let mut changed = HashSet::new();
     let stand_alone = records.iter().all(|record| match record {
         Record::PartitionChanged { id, partition, .. } => changed.insert((*id, *partition)),
@@ -70,7 +70,7 @@ pub(crate) fn by_command(records: &[Record]) -> impl Iterator<Item = &[Record]> 
 }
 
 /// Reads an answer of the machine.
-pub(crate) fn result_of(reply: &Reply) -> CommandResult {
+pub fn result_of(reply: &Reply) -> CommandResult {
     serde_json::from_str(&reply.0)
         .unwrap_or_else(|error| CommandResult::Refused(format!("{:?} is no result: {error}", reply.0)))
 }
@@ -85,12 +85,12 @@ pub struct MetadataMachine {
 
 impl MetadataMachine {
     /// A machine that knows nothing yet, and tells `news` of what it learns.
-    pub(crate) fn new(news: Arc<News>) -> MetadataMachine {
+    pub fn new(news: Arc<News>) -> MetadataMachine {
         MetadataMachine { catalog: Arc::default(), news, stuck: None }
     }
 
     /// The state. A caller that keeps it makes the next change copy all of it.
-    pub(crate) fn catalog(&self) -> Arc<Catalog> {
+    pub fn catalog(&self) -> Arc<Catalog> {
         self.catalog.clone()
     }
 
@@ -167,10 +167,10 @@ impl Machine for MetadataMachine {
 
 /// What may be different.
 #[derive(Default)]
-pub(crate) struct Touched {
-    pub(crate) topics: HashSet<Uuid>,
+pub struct Touched {
+    pub topics: HashSet<Uuid>,
     /// Any topic.
-    pub(crate) everything: bool,
+    pub everything: bool,
 }
 
 impl Touched {
@@ -209,7 +209,7 @@ impl Touched {
 
 /// What was applied and not published yet.
 #[derive(Default)]
-pub(crate) struct News {
+pub struct News {
     state: Mutex<Unpublished>,
     changed: Condvar,
 }
@@ -231,7 +231,7 @@ impl News {
     }
 
     /// Waits until there is something beyond `version`; false when there will be nothing any more.
-    pub(crate) fn wait_beyond(&self, version: u64) -> bool {
+    pub fn wait_beyond(&self, version: u64) -> bool {
         let mut state = self.state.lock();
         while state.version <= version && !state.closed {
             self.changed.wait(&mut state);
@@ -240,12 +240,12 @@ impl News {
     }
 
     /// Takes what may be different since the last time.
-    pub(crate) fn take(&self) -> Touched {
+    pub fn take(&self) -> Touched {
         std::mem::take(&mut self.state.lock().touched)
     }
 
     /// Nobody publishes any more.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.state.lock().closed = true;
         self.changed.notify_all();
     }

@@ -22,8 +22,8 @@ pub mod sasl;
 pub mod size_rule;
 mod sources;
 pub mod table;
-#[cfg(test)]
-pub(crate) mod testing;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 mod throttled;
 mod tls;
 pub mod topic;
@@ -37,8 +37,7 @@ pub use error::{ConfigError, ConfigErrors};
 pub use listener::{Listener, SecurityProtocol};
 pub use load::Loaded;
 pub use quorum::Voter;
-pub use sources::ConfigSources;
-pub(crate) use sources::read_file;
+pub use sources::{ConfigSources, read_file};
 pub use topic::{CompressionType, TopicConfig};
 pub use transactions::TransactionSettings;
 pub use values::{Given, Origin, Values};

@@ -136,7 +136,7 @@ pub(super) fn full_records(
 
 /// The partition without the replica of a broker whose disk is full, if enough others are in sync: with another leader,
 /// or with one follower less. The broker keeps the records that it has.
-pub(crate) fn go_on_without_full(
+pub fn go_on_without_full(
     image: &Image,
     full: &Full,
     id: Uuid,

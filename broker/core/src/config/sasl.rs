@@ -98,7 +98,7 @@ pub enum NodeLogin {
 
 impl NodeLogin {
     /// What to log in with now.
-    pub(crate) fn credentials(&self) -> Result<Credentials, String> {
+    pub fn credentials(&self) -> Result<Credentials, String> {
         match self {
             Self::With(credentials) => Ok(credentials.clone()),
             Self::TokenFile(path) => {

@@ -35,7 +35,7 @@ pub fn of(image: &Image) -> u16 {
 
 /// Whether all nodes can read the records. Brokers have said it when they registered, `voters` when they answered node `own`,
 /// which decides.
-pub(crate) fn check(
+pub fn check(
     image: &Image,
     records: &[Record],
     own: i32,

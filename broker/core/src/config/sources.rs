@@ -40,7 +40,7 @@ const NAMED_FILE_BYTES: u64 = 16 << 20;
 
 /// Reads a file that a setting names.
 #[expect(clippy::disallowed_methods, reason = "files that the configuration names are read here")]
-pub(crate) fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
+pub fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     std::fs::File::open(path)?.take(NAMED_FILE_BYTES).read_to_end(&mut bytes)?;
     Ok(bytes)

@@ -79,12 +79,12 @@ pub(super) fn is_alone(values: &Values, controllers: &[Listener]) -> bool {
 
 impl Config {
     /// The ids in `controller.quorum.voters`.
-    pub(crate) fn listed_voters(&self) -> BTreeSet<i32> {
+    pub fn listed_voters(&self) -> BTreeSet<i32> {
         self.controller_quorum_voters.iter().map(|voter| voter.id).collect()
     }
 
     /// Where the quorum reaches this node: as `controller.quorum.voters` says, or else as the node itself does.
-    pub(crate) fn quorum_address(&self) -> Option<String> {
+    pub fn quorum_address(&self) -> Option<String> {
         let listed = self.controller_quorum_voters.iter().find(|voter| voter.id == self.node_id);
         listed.map(|voter| voter.address.clone()).or_else(|| self.controller_address())
     }

@@ -378,7 +378,7 @@ pub fn beat(image: &Image, beat: &Beat, defaults: ElectionDefaults) -> Result<He
 ///
 /// # Errors
 /// As [`beat`].
-pub(crate) fn beat_among(
+pub fn beat_among(
     image: &Image,
     offline: &Offline,
     full: &Full,

@@ -1,5 +1,5 @@
 //! What the active controller decides: pure functions of the metadata. Their records go through
-//! [`Topics::change`](crate::topics::Topics::change).
+//! the broker's `Topics::change`.
 //!
 //! - `isr`: changes of in-sync replicas that leaders ask for.
 //! - `registration`: who may be a broker, what its heartbeats lead to, how it leaves.
@@ -29,5 +29,5 @@ pub fn election_defaults(config: &Config) -> ElectionDefaults {
     ElectionDefaults { min_insync_replicas: topics.min_insync_replicas, unclean: topics.unclean_leader_election_enable }
 }
 
-#[cfg(test)]
-pub(crate) mod testing;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;

@@ -66,7 +66,7 @@ pub enum Record {
     /// A finalized feature.
     FeatureLevelChanged { name: String, level: i16 },
     /// A broker came up: it leads its partitions in a new epoch. Not written any more, but in every metadata log that a
-    /// node alone takes over ([`Store`](crate::topics::store::Store)).
+    /// node alone takes over (the broker's `topics::store::Store`).
     BrokerStarted { broker: i32 },
     /// A broker came, or came back. It is fenced, and leads nothing, until [`Record::BrokerUnfenced`].
     BrokerRegistered {

@@ -5,7 +5,7 @@
 use super::{Config, ConfigSources};
 
 /// A broker's configuration with these settings.
-pub(crate) fn config(settings: &[(&str, &str)]) -> Config {
+pub fn config(settings: &[(&str, &str)]) -> Config {
     let overrides = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     Config::load(&ConfigSources { overrides, ..ConfigSources::default() }).unwrap().config
 }

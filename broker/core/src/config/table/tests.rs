@@ -146,7 +146,7 @@ fn sources(folders: &[&str]) -> Vec<(String, String)> {
 fn program() -> Vec<String> {
     let is_read =
         |path: &str| !path.contains("/config/") && !path.ends_with("tests.rs") && !path.ends_with("/testing.rs");
-    let sources = sources(&["src", "../security/src"]).into_iter().filter(|(path, _)| is_read(path));
+    let sources = sources(&["src", "../src", "../../security/src"]).into_iter().filter(|(path, _)| is_read(path));
     sources.map(|(_, text)| text.split(TESTS).next().unwrap().to_owned()).collect()
 }
 
@@ -157,8 +157,8 @@ const OF_NAMES: &[&str] = &["src/config/table/tests.rs", "src/config/describe/te
 fn words_of_tests() -> BTreeSet<String> {
     let is_of_word = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let mut words = BTreeSet::new();
-    for (path, text) in sources(&["src", "../security/src", "../tests"]) {
-        let is_test = path.starts_with("../tests/") || path.ends_with("tests.rs");
+    for (path, text) in sources(&["src", "../src", "../../security/src", "../../tests"]) {
+        let is_test = path.starts_with("../../tests/") || path.ends_with("tests.rs");
         let tests = if is_test { Some(&*text) } else { text.split_once(TESTS).map(|(_, tests)| tests) };
         let tests = tests.filter(|_| !OF_NAMES.contains(&&*path)).unwrap_or_default();
         words.extend(tests.split(|c: char| !is_of_word(c)).map(|word| word.trim_matches('.').to_owned()));

@@ -1,0 +1,23 @@
+//! The storage crate through its public API, on real files. Each module is one subject.
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+#![allow(clippy::disallowed_methods, reason = "tests read the clock, and inspect and corrupt files")]
+
+mod committed;
+mod compaction;
+mod corruption;
+mod crashes;
+mod damage;
+mod follow;
+mod full_disk;
+mod journal;
+mod keys;
+mod limits;
+mod log;
+mod lookup;
+mod model;
+mod moves;
+mod quarantine;
+mod recovery;
+mod retain;
+mod roll;
+mod support;
