@@ -337,7 +337,7 @@ fn readers_see_what_was_committed_and_nothing_else() {
     if let Some(seed) = number("COMMITTED_SEED") {
         return run(seed, true);
     }
-    for seed in 0..number("COMMITTED_SEEDS").unwrap_or(150) {
+    for seed in jackdaw_test_seeds::seeds(number("COMMITTED_SEEDS").unwrap_or(150)) {
         if std::panic::catch_unwind(|| run(seed, false)).is_err() {
             panic!("failed with COMMITTED_SEED={seed}");
         }

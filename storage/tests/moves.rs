@@ -137,13 +137,14 @@ fn a_power_cut_in_a_move(seed: u64) -> bool {
 #[test]
 fn a_power_cut_at_any_moment_of_a_move_loses_nothing_that_was_promised() {
     let seeds = |name: &str| std::env::var(name).ok().map(|seed| seed.parse::<u64>().unwrap());
-    let range = seeds("SEED").map_or(0..seeds("SEEDS").unwrap_or(200), |seed| seed..seed + 1);
+    let all = || jackdaw_test_seeds::seeds(seeds("SEEDS").unwrap_or(200)).collect();
+    let chosen: Vec<u64> = seeds("SEED").map_or_else(all, |seed| vec![seed]);
     let mut moved = 0;
-    for seed in range.clone() {
+    for &seed in &chosen {
         let run = std::panic::catch_unwind(|| a_power_cut_in_a_move(seed));
         moved += u64::from(run.unwrap_or_else(|_| panic!("failed: run it again with SEED={seed}")));
     }
-    let seeds = range.end - range.start;
+    let seeds = chosen.len() as u64;
     assert!(seeds == 1 || moved > seeds / 10 && moved < seeds * 9 / 10, "{moved} of {seeds} moves were done");
 }
 

@@ -295,7 +295,7 @@ fn outcome(seed: u64, mistake: Mistake) -> Result<usize, String> {
 #[test]
 fn a_reader_has_what_was_committed_and_nothing_else_whoever_writes_late() {
     let committed = |seed| outcome(seed, Mistake::None).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
-    let all: usize = (0..SEEDS).map(committed).sum();
+    let all: usize = jackdaw_test_seeds::seeds(SEEDS).map(committed).sum();
     assert!(all > SEEDS as usize, "{all} committed records prove little");
 }
 

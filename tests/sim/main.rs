@@ -41,10 +41,10 @@ fn outcome(seed: u64, mistake: Mistake) -> Result<world::Summary, String> {
     world.run()
 }
 
-/// All seeds below `count`, and those that are kept.
-fn first_kept(count: u64) -> impl Iterator<Item = u64> {
+/// The seeds that are kept, followed by these.
+fn first_kept(seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = u64> {
     let is_kept = |seed: &u64| KEPT.iter().any(|(kept, _)| kept == seed);
-    KEPT.iter().map(|(seed, _)| *seed).chain((0..count).filter(move |seed| !is_kept(seed)))
+    KEPT.iter().map(|(seed, _)| *seed).chain(seeds.filter(move |seed| !is_kept(seed)))
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn nothing_acknowledged_is_lost_whatever_happens_to_brokers_and_network() {
     }
     let seeds = std::env::var("SIM_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
     let (mut acknowledged, mut elections, mut truncations) = (0, 0, 0);
-    for seed in first_kept(seeds) {
+    for seed in first_kept(jackdaw_test_seeds::seeds(seeds)) {
         let summary = outcome(seed, Mistake::None).unwrap_or_else(|broken| {
             let found = KEPT.iter().find(|(kept, _)| *kept == seed).map_or("nothing", |(_, found)| *found);
             panic!("SIM_SEED={seed}: {broken} (it found before: {found})")
@@ -83,7 +83,7 @@ fn is_found(mistake: Mistake) {
     // That brokers stand still afterwards shows something, but not the loss.
     let is_loss = |broken: &String| !broken.starts_with(world::STANDS_STILL);
     let loss = |seed| Some((seed, outcome(seed, mistake).err().filter(is_loss)?));
-    let (seed, broken) = first_kept(SEEDS_FOR_A_MISTAKE).find_map(loss).expect("the mistake was not found");
+    let (seed, broken) = first_kept(0..SEEDS_FOR_A_MISTAKE).find_map(loss).expect("the mistake was not found");
     println!("{mistake:?} is found by seed {seed}: {broken}");
 }
 

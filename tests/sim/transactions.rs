@@ -385,7 +385,7 @@ fn outcome(seed: u64, mistake: Mistake) -> Result<Summary, String> {
 #[test]
 fn each_transaction_has_one_outcome_whatever_its_coordinators_lose() {
     let mut all = Summary::default();
-    for seed in 0..SEEDS {
+    for seed in jackdaw_test_seeds::seeds(SEEDS) {
         let summary = outcome(seed, Mistake::None).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
         assert_eq!(outcome(seed, Mistake::None), Ok(summary), "seed {seed} tells another story");
         all.commits += summary.commits;

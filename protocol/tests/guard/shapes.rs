@@ -253,9 +253,10 @@ pub(crate) fn versions(subject: &Subject) -> std::ops::RangeInclusive<i16> {
 
 pub(crate) fn for_each(mut act: impl FnMut(&Subject, i16, u64)) {
     let seed = bodies::seed();
+    let rounds: Vec<u64> = jackdaw_test_seeds::seeds(ROUNDS).collect();
     for subject in codecs::all() {
         for version in versions(&subject) {
-            for round in 0..ROUNDS {
+            for &round in &rounds {
                 act(&subject, version, seed.wrapping_add(round));
             }
         }

@@ -112,8 +112,7 @@ fn seeds() -> Vec<u64> {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     match (number("QUORUM_SEED"), number("QUORUM_SEEDS")) {
         (Some(seed), _) => vec![seed],
-        (None, Some(count)) => (0..count).collect(),
-        (None, None) => (0..SEEDS).collect(),
+        (None, count) => jackdaw_test_seeds::seeds(count.unwrap_or(SEEDS)).collect(),
     }
 }
 

@@ -221,7 +221,7 @@ fn random_histories_lose_nothing_and_keep_every_key_once() {
         return run(seed);
     }
     let seeds = std::env::var("JACKDAW_COMPACTION_SEEDS").ok().and_then(|n| n.parse().ok()).unwrap_or(60);
-    for seed in 0..seeds {
+    for seed in jackdaw_test_seeds::seeds(seeds) {
         if std::panic::catch_unwind(|| run(seed)).is_err() {
             panic!("failed with JACKDAW_COMPACTION_SEED={seed}");
         }

@@ -4,7 +4,7 @@
 //! the vectors hold; after a power cut, what was flushed, and of the rest a beginning.
 //!
 //! `SEED=17 cargo test --workspace --test storage model::` runs one history again and tells its steps; `MODEL_SEEDS=10000`
-//! runs so many, as `tests/run` does; `MODEL_FIRST` tells from where on.
+//! runs so many, as `tests/run soak` does; `MODEL_FIRST` tells from where on.
 //!
 //! Planted by hand, each found within 300 histories: a flush that does not sync names, one that does not sync records,
 //! an append without room that leaves its producers behind, a compaction that drops some last values, a start that checks
@@ -27,7 +27,7 @@ mod verify;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use history::History;
 use jackdaw_storage::{Log, LogConfig, LogDir};
@@ -179,16 +179,13 @@ fn the_log_holds_what_plain_vectors_hold_whatever_happens_to_it() {
     }
     let seeds = number("MODEL_SEEDS").unwrap_or(500);
     let first = number("MODEL_FIRST").unwrap_or(0);
-    let next = AtomicU64::new(first);
+    let all: Vec<u64> = jackdaw_test_seeds::seeds(seeds).map(|seed| first + seed).collect();
+    let next = AtomicUsize::new(0);
     let threads = std::thread::available_parallelism().map_or(2, |n| n.get());
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
-                loop {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= first + seeds {
-                        break;
-                    }
+                while let Some(&seed) = all.get(next.fetch_add(1, Ordering::Relaxed)) {
                     run_seed(seed, false);
                 }
             });

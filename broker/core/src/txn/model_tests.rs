@@ -268,7 +268,7 @@ impl Model {
 fn each_transaction_has_one_outcome_in_all_its_partitions_whatever_happens() {
     let (mut committed, mut aborted) = (0, 0);
     for version in [TxnVersion::V0, TxnVersion::V2] {
-        for seed in 0..SEEDS {
+        for seed in jackdaw_test_seeds::seeds(SEEDS) {
             let told = std::panic::catch_unwind(|| {
                 let mut model = Model::new(version, seed);
                 (0..STEPS).for_each(|_| model.step());

@@ -336,11 +336,11 @@ impl World {
 }
 
 /// The seeds of a test: one by itself, if it is asked for.
-pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
+pub(crate) fn seeds(count: u64) -> Vec<u64> {
     let number = |name: &str| std::env::var(name).ok().and_then(|seed| seed.parse::<u64>().ok());
     match number("JACKDAW_CHECKER_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..number("JACKDAW_CHECKER_SEEDS").unwrap_or(count),
+        Some(seed) => vec![seed],
+        None => jackdaw_test_seeds::seeds(number("JACKDAW_CHECKER_SEEDS").unwrap_or(count)).collect(),
     }
 }
 
