@@ -6,6 +6,7 @@ use std::process::Command;
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_test_support::DATA_LOSS;
 use jackdaw_test_support::kafka::{CURRENT, Kafka, OLD, dump, dump_with_gaps, files};
 use jackdaw_test_support::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestTopic;
@@ -66,7 +67,7 @@ fn assert_views(kafka: &BTreeMap<&'static str, View>, ours: &BTreeMap<&'static s
     for (name, view) in kafka {
         assert!(!view.bytes.is_empty(), "{name} is empty");
         assert_same(name, &view.left, &ours[name].left, with_epochs);
-        assert!(view.bytes == ours[name].bytes, "the bytes of the batches of {name} differ");
+        assert!(view.bytes == ours[name].bytes, "{DATA_LOSS} the bytes of the batches of {name} differ");
     }
 }
 
@@ -90,7 +91,11 @@ fn assert_folders(these: &Path, those: &Path, names: &[&'static str]) {
         assert_eq!(logs.len(), copies.len(), "segments of {folder_name}: {logs:?} and {copies:?}");
         for (log, copy) in logs.iter().zip(&copies) {
             assert_eq!(log.file_name(), copy.file_name());
-            assert!(std::fs::read(log).unwrap() == std::fs::read(copy).unwrap(), "{} differs", copy.display());
+            assert!(
+                std::fs::read(log).unwrap() == std::fs::read(copy).unwrap(),
+                "{DATA_LOSS} {} differs",
+                copy.display()
+            );
         }
     }
 }

@@ -50,7 +50,7 @@ class Ride(Checks):
         with self.check(f"no send failed of {sum(self.sent)}, the longest took {self.longest * 1000:.0f} ms"):
             expect(total == sum(self.sent), f"{total} were acknowledged; {self.errors}")
             expect(self.longest < 30, "too long")
-        with self.check("every acknowledged record is read once, in order, at its offset"):
+        with self.check("every acknowledged record is read once, in order, at its offset [INTEGRITY]"):
             wait_for(lambda: sum(map(len, self.read)) >= total, f"not all of {total} are read")
             for p, records in enumerate(self.read):
                 expect(len(records) == self.sent[p], f"partition {p} has {len(records)} of {self.sent[p]}")

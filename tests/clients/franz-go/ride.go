@@ -105,7 +105,7 @@ func (r *ride) run() error {
 		}
 		return nil
 	})
-	r.check("every acknowledged record is read once, in order, at its offset", func() error {
+	r.check("every acknowledged record is read once, in order, at its offset [INTEGRITY]", func() error {
 		if err := waitFor("not all are read", r.isAtEnds); err != nil {
 			return fmt.Errorf("%d of %d: %w", r.count(), total, err)
 		}

@@ -105,18 +105,18 @@ func (r *run) topic() {
 	}
 	rounds = append(rounds, round{"none", 1}, round{"none", 0})
 	for _, it := range rounds {
-		r.check(fmt.Sprintf("produce %d records, %s, acks=%d", count, it.codec, it.acks), func() error {
+		r.check(fmt.Sprintf("produce %d records, %s, acks=%d [TRANSFER]", count, it.codec, it.acks), func() error {
 			return r.client.Produce(topic, makeRecords(fmt.Sprint(it.codec, it.acks), count), it.codec, it.acks, false)
 		})
 	}
 	total := count * len(rounds)
 	var consumed []Record
-	r.check(fmt.Sprintf("consume %d records", total), func() (err error) {
+	r.check(fmt.Sprintf("consume %d records [TRANSFER]", total), func() (err error) {
 		consumed, err = r.client.Consume(topic, total, false)
 		return err
 	})
 	for _, it := range rounds {
-		r.check(fmt.Sprintf("records of %s, acks=%d came back in order", it.codec, it.acks), func() error {
+		r.check(fmt.Sprintf("records of %s, acks=%d came back in order [READBACK]", it.codec, it.acks), func() error {
 			label := fmt.Sprint(it.codec, it.acks)
 			return verify(label, makeRecords(label, count), consumed)
 		})

@@ -47,7 +47,7 @@ func (r *run) transact(topic string) {
 		return // what became of that transaction nobody knows
 	}
 	what := fmt.Sprintf("%d of %d transactions were committed, the longest took %d ms", committed, number, longest.Milliseconds())
-	r.check(what+": every acknowledged record is there, and no other", func() error {
+	r.check(what+": every acknowledged record is there, and no other [INTEGRITY]", func() error {
 		found, err := r.client.Consume(topic, len(sent), true)
 		if err != nil {
 			return err

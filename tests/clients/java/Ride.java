@@ -73,7 +73,7 @@ public class Ride extends Checks {
             expect(total == Arrays.stream(sent).sum(), total + " were acknowledged; " + errors);
             expect(longestWaitMs < PATIENCE_MS, "too long");
         });
-        check("every acknowledged record is read once, in order, at its offset", () -> {
+        check("every acknowledged record is read once, in order, at its offset [INTEGRITY]", () -> {
             waitFor("only " + read.stream().mapToInt(List::size).sum() + " of " + total + " are read", () ->
                 read.stream().mapToInt(List::size).sum() >= total);
             for (int p = 0; p < PARTITIONS; p++) {

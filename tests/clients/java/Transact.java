@@ -29,7 +29,7 @@ public class Transact extends Lifecycle {
         done.start();
         if (it.check("transactions: none failed", () -> it.write(done))) { // or nobody knows what became of the last one
             String what = it.commits + " of " + it.number + " transactions were committed, the longest took " + it.longestMs + " ms";
-            it.check(what + ": every acknowledged record is there, and no other", it::compare);
+            it.check(what + ": every acknowledged record is there, and no other [INTEGRITY]", it::compare);
             it.check("the offset of the last transaction is committed", it::offset);
         }
         System.exit(it.failed ? 1 : 0);

@@ -176,13 +176,13 @@ async function main() {
   await check(`create a topic of ${PARTITIONS} partitions`, () =>
     admin.createTopics({ topics: [{ topic, numPartitions: PARTITIONS, replicationFactor: 1 }] }))
   for (const [codec, acks] of ROUNDS) {
-    await check(`produce ${COUNT} records, ${codec}, acks=${acks}`, () => produce(topic, `${codec}${acks}`, codec, acks))
+    await check(`produce ${COUNT} records, ${codec}, acks=${acks} [TRANSFER]`, () => produce(topic, `${codec}${acks}`, codec, acks))
   }
   const total = COUNT * ROUNDS.length
   let consumed = []
-  await check(`consume ${total} records`, async () => (consumed = await consume(topic, total)))
+  await check(`consume ${total} records [TRANSFER]`, async () => (consumed = await consume(topic, total)))
   for (const [codec, acks] of ROUNDS) {
-    await check(`records of ${codec}, acks=${acks} came back in order`, () => verify(`${codec}${acks}`, makeRecords(`${codec}${acks}`), consumed))
+    await check(`records of ${codec}, acks=${acks} came back in order [READBACK]`, () => verify(`${codec}${acks}`, makeRecords(`${codec}${acks}`), consumed))
   }
   await check('group of two, one leaves, the other takes over', () => groupOfTwo(`${prefix}-group`, total))
   await check('group continues from the committed offset', () => groupContinues(`${prefix}-group`))

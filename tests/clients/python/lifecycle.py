@@ -146,7 +146,7 @@ def group_checks(client, checks, topic, group, sent):
         again.leave()
         old = [r for r in again.records if not r.value.startswith(b"more ")]
         expect(not old, f"{len(old)} records came again, the first from partition {old and old[0].partition} offset {old and old[0].offset}")
-        expect(contents(client, again.records) == contents(client, more), "records came back changed")
+        expect(contents(client, again.records) == contents(client, more), "[DATA_LOSS] records came back changed")
     for member in Member.opened:  # also after a failure, or it would keep the group and the topic alive
         member.leaving = True
         member.join(10)
@@ -206,7 +206,7 @@ def transact(client, checks, topic):
         return  # what became of that transaction nobody knows
     committed, unknown = outcomes[True], outcomes[None]
     what = f"{len(committed)} of {number} transactions were committed, the longest took {longest * 1000:.0f} ms"
-    with checks.check(f"{what}: every acknowledged record is there, and no other"):
+    with checks.check(f"{what}: every acknowledged record is there, and no other [INTEGRITY]"):
         found = client.consume(topic, sum(map(len, committed + unknown)), isolation="read_committed")
         there = {r.value for r in found}
         # Of those that nobody knows of all is there, or nothing.
@@ -230,16 +230,16 @@ def run(name, client_class):
     sent = {}
     for codec, acks in [(codec, "all") for codec in client.codecs] + [("none", "1"), ("none", "0")]:
         label = f"{codec}-acks-{acks}"
-        with checks.check(f"produce {COUNT} records, {codec}, acks={acks}"):
+        with checks.check(f"produce {COUNT} records, {codec}, acks={acks} [TRANSFER]"):
             client.produce(topic, make_records(client, label), codec, acks)
             sent[label] = make_records(client, label)
 
     total = sum(map(len, sent.values()))
     consumed = []
-    with checks.check(f"consume {total} records"):
+    with checks.check(f"consume {total} records [TRANSFER]"):
         consumed = client.consume(topic, total)
     for label, records in sent.items():
-        with checks.check(f"records of {label} came back in order"):
+        with checks.check(f"records of {label} came back in order [READBACK]"):
             verify(client, label, records, consumed)
 
     if hasattr(client, "group_consumer"):

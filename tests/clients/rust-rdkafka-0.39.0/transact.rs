@@ -104,5 +104,5 @@ fn main() {
     check("transactions: none failed", all.write(&settings, topic));
     let (committed, longest) = (all.committed.len(), all.longest.as_millis());
     let what = format!("{committed} of {} transactions were committed, the longest took {longest} ms", all.begun);
-    check(&format!("{what}: every acknowledged record is there, and no other"), all.compare(&settings, topic));
+    check(&format!("{what}: every acknowledged record is there, and no other [INTEGRITY]"), all.compare(&settings, topic));
 }

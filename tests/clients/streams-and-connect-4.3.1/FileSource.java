@@ -75,7 +75,7 @@ class FileSource implements ExactlyOnce.Work {
             ExactlyOnce.waitFor(() -> "copied " + copied.records.size() + "; " + tasks(), () -> !isBehind()));
         connect.stop();
         connect.awaitStop();
-        if (ended) test.check("Kafka Connect: every acknowledged record is copied once", () -> {
+        if (ended) test.check("Kafka Connect: every acknowledged record is copied once [INTEGRITY]", () -> {
             List<ConsumerRecord<String, String>> all = copied.all();
             for (int n = 0; n < all.size(); n++) Checks.expect(all.get(n).value().equals("" + n), "line " + n + " is " + all.get(n));
             Checks.expect(all.size() == lines, all.size() + " lines are there");

@@ -80,7 +80,7 @@ class WordCount implements ExactlyOnce.Work {
         boolean ended = test.check("Kafka Streams: " + words + " words in " + sentences + " sentences are counted", () ->
             ExactlyOnce.waitFor(() -> "counted " + counts.records.size() + "; " + streams.state() + " " + errors, () -> !isBehind()));
         streams.close();
-        if (ended) test.check("Kafka Streams: every acknowledged record is counted once", () -> {
+        if (ended) test.check("Kafka Streams: every acknowledged record is counted once [INTEGRITY]", () -> {
             Map<String, Integer> counted = new HashMap<>();
             for (ConsumerRecord<String, String> record : counts.all()) {
                 int count = counted.merge(record.key(), 1, Integer::sum);

@@ -10,6 +10,7 @@ use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
+use crate::DATA_LOSS;
 use crate::batch::{Batch, Record};
 use crate::cluster::Cluster;
 use crate::requests::{self, PRODUCE};
@@ -186,10 +187,10 @@ impl Ledger {
         let number = |record: &Record| record.text().split(' ').next().unwrap().parse::<u64>().unwrap();
         let mut found = BTreeMap::new();
         for pair in records.windows(2) {
-            assert_eq!(pair[0].offset + 1, pair[1].offset, "partition {partition} has a gap");
+            assert_eq!(pair[0].offset + 1, pair[1].offset, "{DATA_LOSS} partition {partition} has a gap");
             assert!(
                 number(&pair[0]) < number(&pair[1]),
-                "partition {partition}: out of order, or twice, at {:?}",
+                "{DATA_LOSS} partition {partition}: out of order, or twice, at {:?}",
                 pair[1]
             );
         }
@@ -197,14 +198,18 @@ impl Ledger {
             found.insert(number(record), record.offset);
         }
         for (number, offset) in &self.acknowledged {
-            assert_eq!(found.get(number), Some(offset), "partition {partition}: acknowledged record {number}");
+            assert_eq!(
+                found.get(number),
+                Some(offset),
+                "{DATA_LOSS} partition {partition}: acknowledged record {number}"
+            );
         }
         if self.id.is_some() {
             // Every number was sent again until it was acknowledged, in order: no hole can be left below the last.
             assert_eq!(
                 found.len() as u64,
                 found.last_key_value().map_or(0, |(last, _)| last + 1),
-                "partition {partition}"
+                "{DATA_LOSS} partition {partition}"
             );
         }
     }

@@ -15,6 +15,7 @@ use jackdaw_protocol::records::{Batch, records};
 use super::client::{ChaosClient, attempt};
 use super::history::{Process, Recorder};
 use super::load::{Key, Load};
+use super::loss;
 use crate::client::{ClientError, Committed, READ_COMMITTED, group_id, topic_name};
 
 pub(super) const COMMIT_EVERY: Duration = Duration::from_secs(2);
@@ -267,7 +268,7 @@ async fn read(process: &Process<'_>, consumer: &mut Consumer) -> (Read, Option<S
 /// What was wrong with a poll, if anything was; what no fault excuses is complained of.
 pub(super) fn why(process: &Process<'_>, errors: &[ClientError]) -> Option<String> {
     for error in errors.iter().filter(|error| is_never_right(error)) {
-        process.complain(&error.to_string());
+        process.complain(&loss::mark(error));
     }
     let why: Vec<String> = errors.iter().map(ToString::to_string).collect();
     Some(why.join("; ")).filter(|why| !why.is_empty())

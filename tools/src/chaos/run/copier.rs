@@ -13,6 +13,7 @@ use rand::rngs::StdRng;
 use super::consumer::{self, Read};
 use super::history::{Process, Recorder};
 use super::load::Load;
+use super::loss;
 use super::member::{HEARTBEAT, Member, PAUSE};
 use super::transactor::{Place, TIMEOUT, Transactor};
 use super::writer::{Fate, end, sends};
@@ -163,10 +164,13 @@ pub(super) fn judge(load: &Load, read: &Read) -> Vec<String> {
     for value in values(&mut load.sources.iter().map(|key| key.name.as_str())) {
         match copies.remove(&value) {
             Some(1) => {}
-            found => wrong.push(format!("record {value} was copied {} times", found.unwrap_or(0))),
+            Some(times) => wrong.push(loss::mark(format!("record {value} was copied {times} times"))),
+            // The copiers may not have reached it.
+            None => wrong.push(format!("record {value} was copied 0 times")),
         }
     }
-    wrong.extend(copies.keys().map(|value| format!("a copy of record {value} is there, and that is not")));
+    wrong.extend(copies.keys().map(|value| loss::mark(format!("record {value} has a copy, but no original"))));
+    wrong.sort_by_key(|complaint| !loss::is_marked(complaint));
     let more = wrong.len().saturating_sub(TOLD_MAX);
     wrong.truncate(TOLD_MAX);
     wrong.extend((more > 0).then(|| format!("and {more} records more were not copied once")));
@@ -188,8 +192,8 @@ mod tests {
             judge(&load, &read)
         };
         assert_eq!(judged(&[8, 7]), Vec::<String>::new());
-        assert_eq!(judged(&[7, 8, 7]), ["record 7 was copied 2 times"]);
+        assert_eq!(judged(&[7, 8, 7]), ["[DATA_LOSS] record 7 was copied 2 times"]);
         assert_eq!(judged(&[8]), ["record 7 was copied 0 times"]);
-        assert_eq!(judged(&[7, 8, 9]), ["a copy of record 9 is there, and that is not"]);
+        assert_eq!(judged(&[7, 8, 9]), ["[DATA_LOSS] record 9 has a copy, but no original"]);
     }
 }

@@ -12,6 +12,7 @@ use jackdaw_checker::entry::{Ends, Entry, EntryType, Function, Mark, Micro};
 
 use super::RunError;
 use super::load::Key;
+use super::loss;
 
 /// Complaints that are kept, each once with its count. Who meets the same trouble with each request says it in other words at most
 /// so often.
@@ -127,9 +128,11 @@ impl Recorder {
     /// What must not happen, whatever is broken at the moment.
     pub(super) fn complain(&self, what: &str) {
         let mut complaints = lock(&self.complaints);
+        // Other complaints must not crowd out the one that decides whether data was lost.
+        let is_first_loss = loss::is_marked(what) && !complaints.keys().any(|known| loss::is_marked(known));
         if let Some(times) = complaints.get_mut(what) {
             *times += 1;
-        } else if complaints.len() < COMPLAINTS_MAX {
+        } else if complaints.len() < COMPLAINTS_MAX || is_first_loss {
             complaints.insert(what.to_owned(), 1);
         }
     }
@@ -250,6 +253,15 @@ mod tests {
         sent(0, 40, true);
         assert_eq!(recorder.silent_since(10, 2), None);
         assert_eq!(recorder.silent_since(10, 3), Some(2), "nothing was ever sent to it");
+    }
+
+    #[test]
+    fn data_loss_is_reported_after_any_number_of_other_complaints() {
+        let dir = tempfile::tempdir().unwrap();
+        let recorder = Recorder::create(&dir.path().join("history.jsonl")).unwrap();
+        (0..2 * COMPLAINTS_MAX).for_each(|number| recorder.complain(&format!("client {number} timed out")));
+        recorder.complain(&loss::mark("record 7 is missing"));
+        assert!(recorder.complaints().contains(&"[DATA_LOSS] record 7 is missing".to_owned()));
     }
 
     #[test]

@@ -10,6 +10,7 @@ use rand::{Rng, SeedableRng};
 use super::admin::Admin;
 use super::changes::{Numbered, numbers, send_once};
 use super::client::{ChaosClient, attempt};
+use super::loss;
 use super::side::{self, PATIENCE, PAUSE, SEGMENT_MS, Side};
 use crate::client::ClientError;
 
@@ -74,6 +75,7 @@ fn missing(acknowledged: &Acknowledged, found: &[Numbered]) -> Vec<String> {
     lost.map(|(key, (offset, value))| {
         format!("compaction lost the last value of key {key}: {value}, acknowledged at offset {offset} of {TOPIC}-0")
     })
+    .map(loss::mark)
     .collect()
 }
 

@@ -21,6 +21,7 @@ mod install;
 mod latest;
 mod links;
 mod load;
+mod loss;
 mod member;
 mod minimum;
 mod moves;

@@ -13,6 +13,7 @@ use super::admin::Admin;
 use super::changes::{Appended, numbers, send_once};
 use super::client::{ChaosClient, attempt};
 use super::load::Load;
+use super::loss;
 use super::side::{self, Left, PATIENCE, PAUSE, SEGMENT_MS, Side};
 use crate::client::ClientError;
 
@@ -135,7 +136,7 @@ pub(super) async fn judge(
                     not_exercised.push("retention, which deleted nothing in this time".to_owned());
                 }
                 let wrong = wrong(told, &left, retention).into_iter();
-                complaints.extend(wrong.map(|why| format!("{topic}-0 is not what was promised: {why}")));
+                complaints.extend(wrong.map(|why| loss::mark(format!("{topic}-0 is not what was promised: {why}"))));
             }
             Err(error) => complaints.push(format!("{topic} cannot be read: {error}")),
         }

@@ -16,6 +16,7 @@ use super::client::{ATTEMPT, ChaosClient, attempt, late};
 use super::draw::Drawn;
 use super::history::{Recorder, Sample};
 use super::load::{Key, Load};
+use super::loss;
 use crate::client::{ClientError, is_retriable, text, topic_name};
 
 /// How long a batch is tried: longer than any fault lasts, so that most sends have an end that is known.
@@ -75,7 +76,7 @@ pub(super) async fn run(number: u32, load: Arc<Load>, recorder: Arc<Recorder>, s
             && *why == crate::client::code_name(ResponseError::OutOfOrderSequenceNumber.code())
         {
             // Each batch was acknowledged before the next one was sent: the leader lacks one.
-            process.complain(&format!("{}: {why}", key.name));
+            process.complain(&loss::mark(format!("{}: {why}", key.name)));
         }
         let ended = match sent {
             Sent::At(offset) => process.ok(Function::Send, sends(offset)),

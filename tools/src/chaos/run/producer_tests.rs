@@ -78,7 +78,7 @@ async fn a_leader_that_lacks_a_batch_is_complained_of() {
     let enough = Arc::new(AtomicBool::new(false));
     let load = Load { bootstrap: vec![forgetful(&enough)], keys: vec![key()], acks: -1, ..Load::default() };
     run(7, Arc::new(load), Arc::clone(&recorder), enough).await;
-    assert_eq!(recorder.complaints(), ["process 7: t-0: OUT_OF_ORDER_SEQUENCE_NUMBER"]);
+    assert_eq!(recorder.complaints(), ["process 7: [DATA_LOSS] t-0: OUT_OF_ORDER_SEQUENCE_NUMBER"]);
 }
 
 #[tokio::test]
@@ -89,5 +89,5 @@ async fn a_leader_that_lacks_a_batch_of_a_transaction_is_complained_of() {
     assert!(transactor.take_over().await);
     let sent = transactor.send(&recorder.process(7, None), &key(), &[1], Instant::now() + TIMEOUT).await;
     assert_eq!(sent, Err("OUT_OF_ORDER_SEQUENCE_NUMBER".to_owned()));
-    assert_eq!(recorder.complaints(), ["process 7: t-0: OUT_OF_ORDER_SEQUENCE_NUMBER"]);
+    assert_eq!(recorder.complaints(), ["process 7: [DATA_LOSS] t-0: OUT_OF_ORDER_SEQUENCE_NUMBER"]);
 }

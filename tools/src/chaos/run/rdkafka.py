@@ -38,13 +38,18 @@ def complain(what):
     print("complain " + " ".join(str(what).split()), flush=True)
 
 
+def complain_of_loss(what: object) -> None:
+    """Reports missing records, with the code of loss.rs."""
+    complain(f"[DATA_LOSS] {what}")
+
+
 class Log(logging.Handler):
     """librdkafka goes elsewhere by itself where a log lacks the offset it was at, and only its log says so."""
 
     def emit(self, record):
         text = record.getMessage()
         if "offset reset" in text:
-            complain(text)
+            complain_of_loss(text)
 
 
 logger = logging.getLogger("librdkafka")
@@ -82,7 +87,7 @@ def produce():
             if error is not None:
                 errors.append(str(error))
                 if error.code() == gap:
-                    complain(f"{name}: {error}")
+                    complain_of_loss(f"{name}: {error}")
             else:
                 offsets[int(message.value().split(b" ")[0])] = message.offset()
 
@@ -150,7 +155,7 @@ def transact():
             if error is None and message.offset() >= 0:
                 offsets[int(message.value().split(b" ")[0])] = message.offset()
             elif error is not None and error.code() == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER and is_whole:
-                complain(f"{names[message.topic(), message.partition()]}: {error}")
+                complain_of_loss(f"{names[message.topic(), message.partition()]}: {error}")
 
         kind, goes_on = "fail", True
         try:

@@ -7,6 +7,7 @@ use rand::Rng;
 
 use super::changes::{Whose, numbers};
 use super::load::{Key, key_name};
+use super::loss;
 use super::nemesis::Nemesis;
 use super::story::{Missed, STEP, Undo};
 
@@ -53,7 +54,7 @@ impl Nemesis {
         tokio::time::sleep(lasts / 4).await;
         let now = self.admin.end(TOPIC, 0, STEP).await?;
         if now < end {
-            self.complaints.push(format!("{} had {end} records, and has {now} after a move", key.name));
+            self.complaints.push(loss::mark(format!("{} had {end} records, and has {now} after a move", key.name)));
         }
         if !is_moving(&there.replicas) {
             return Err(Missed(format!("{} had arrived before anybody died", key.name)));

@@ -17,6 +17,7 @@ use jackdaw_protocol::records::{BatchBuilder, Codec};
 use super::client::{ChaosClient, attempt, late};
 use super::history::Process;
 use super::load::Key;
+use super::loss;
 use super::producer::{BACKOFF, PATIENCE, send_once};
 use crate::client::{ClientError, Connection, group_id, text, topic_name};
 
@@ -129,7 +130,7 @@ impl Transactor {
                     let why = crate::client::code_name(error.code());
                     if error == ResponseError::OutOfOrderSequenceNumber {
                         // Each batch was acknowledged before the next one was sent: the leader lacks one.
-                        process.complain(&format!("{}: {why}", key.name));
+                        process.complain(&loss::mark(format!("{}: {why}", key.name)));
                     }
                     if !passes(error) {
                         return Err(why);

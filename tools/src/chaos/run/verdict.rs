@@ -16,7 +16,7 @@ use super::nemesis::Nemesis;
 use super::node::Target;
 use super::replicas::{Comparison, Replica};
 use super::timeline::{Happened, Timeline};
-use super::{RunArgs, RunError, latest, places, plot, session};
+use super::{RunArgs, RunError, latest, loss, places, plot, session};
 use crate::output;
 
 /// What is left when the nodes have stopped.
@@ -42,6 +42,8 @@ const REQUEST_MAX: Duration = Duration::from_secs(10);
 #[derive(Serialize)]
 struct Verdict {
     well: bool,
+    /// Whether an anomaly, a complaint or a difference between replicas shows lost, corrupt or duplicated records.
+    data_loss: bool,
     target: String,
     seed: u64,
     nodes: usize,
@@ -103,6 +105,9 @@ pub(super) fn judge(
     kinds.dedup();
     let verdict = Verdict {
         well: complaints.is_empty() && replicas.differences.is_empty() && checker.valid,
+        data_loss: loss::is_in(&checker)
+            || !replicas.differences.is_empty()
+            || complaints.iter().any(|complaint| loss::is_marked(complaint)),
         target: target.to_owned(),
         seed,
         nodes: args.drawn.nodes,
@@ -215,6 +220,9 @@ fn print(verdict: &Verdict, timeline: &Timeline, out: &Path) -> Result<(), outpu
     verdict.replicas.differences.iter().try_for_each(|line| output::line(&format!("    {line}")))?;
     verdict.not_exercised.iter().try_for_each(|line| output::line(&format!("not exercised: {line}")))?;
     verdict.complaints.iter().try_for_each(|line| output::line(&format!("COMPLAINT: {line}")))?;
+    if verdict.data_loss {
+        output::line(&loss::mark("records were lost, corrupted or duplicated"))?;
+    }
     output::line(&closing(verdict, timeline))?;
     output::line(&format!("Again: --seed {} {}", verdict.seed, verdict.drawn.flags()))?;
     output::line(&format!("The timeline is {}", out.join("timeline.svg").display()))

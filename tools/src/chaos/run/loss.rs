@@ -1,0 +1,22 @@
+//! The stable code that marks a finding as lost, corrupt or duplicated data. Scripts match the code, never the wording.
+
+use std::fmt::Display;
+
+use jackdaw_checker::{Kind, Report, Weight};
+
+/// `rdkafka.py` and `tests/runner/loss.sh` have the same code.
+pub(super) const CODE: &str = "[DATA_LOSS]";
+
+/// Adds the code to a complaint.
+pub(super) fn mark(complaint: impl Display) -> String {
+    format!("{CODE} {complaint}")
+}
+
+pub(super) fn is_marked(complaint: &str) -> bool {
+    complaint.contains(CODE)
+}
+
+/// Whether the checker found an anomaly in the data. A consumer that was only late is not one.
+pub(super) fn is_in(report: &Report) -> bool {
+    report.findings.iter().any(|found| found.weight == Weight::Error && found.kind != Kind::RealtimeLag)
+}
