@@ -2,25 +2,43 @@
 # Sourced by ../run. Installs whatever the parts need before any of them is judged: programs by apt, clients, suites and Kafka's jars
 # by the registries' own tools. What an installer prints is in $logs/install-PART.log or beside what it installs, never in a test's output.
 
-programs() { # what must be there, with its Debian package if it is missing
-  local program missing=()
-  local -A package=([cargo]=cargo [python3]=python3 [node]=nodejs [npm]=npm [go]=golang [java]=default-jdk-headless [mvn]=maven [kcat]=kcat
-    [cc]=build-essential [make]=build-essential [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [ps]=procps [ip]=iproute2
-    [unshare]=util-linux [valgrind]=valgrind)
-  for program in "${!package[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]}"); done
+need() { # TIER or PART: installs missing programs if it can; otherwise names them and ends the run
+  local program wanted=(cc git ps flock) missing=()
+  local -A package=([node]=nodejs [go]=golang [javac]=default-jdk-headless [mvn]=maven [cc]=build-essential [make]=build-essential
+    [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2)
+  command -v cargo >/dev/null || cannot "Rust 1.95 or later is missing. Install it with rustup."
+  case $1 in
+    basic) wanted+=(python3 node npm javac mvn) ;;
+    scripts) wanted+=(python3 shellcheck) ;;
+    instructions) wanted+=(python3 valgrind) ;;
+    clients | secure | suites | real-data | misuse | cluster | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
+    *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind) ;;
+  esac
+  case $1 in
+    basic) cargo fmt --version &>/dev/null || rustup component add rustfmt || cannot "rustfmt is missing. Add it to the Rust toolchain." ;;
+    extended | soak | packages) ((EUID == 0)) || cannot "tests/run $1 needs root, for loop devices, namespaces and chroot." ;;&
+    extended)
+      wanted+=(shellcheck)
+      cargo clippy --version &>/dev/null || rustup component add clippy || cannot "clippy is missing. Add it to the Rust toolchain." ;;&
+    extended | soak | chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
+  esac
+  for program in "${wanted[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]:-$program}"); done
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
-  [[ $1 != chaos && $1 != all ]] || compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime)
   ((${#missing[@]})) || return 0
-  say "what the tests need: ${missing[*]}"
+  if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
+    cannot "tests/run $1 needs programs that it cannot install here. On Debian or Ubuntu: sudo apt-get install ${missing[*]}"
+  fi
+  say "installing ${missing[*]}"
   tests/runner/debian "${missing[@]}" || give_up
 }
+cannot() { echo "$1" >&2; give_up; }
 
 installers() { # PART [NAME...]: a command a line; each does nothing where it was done before
   local name part=$1 tools='tests/clients/java/tool 4.3.1 install'
   shift
   case $part in
-    cargo) printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
-    kafka) printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' 'benches/peers/kafka install 2.8.2' ;;
+    cargo) (($#)) || printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
+    kafka) printf '%s\n' "$tools" 'benches/peers/kafka install '{4.3.1,3.9.1,2.8.2} ;;
     clients | suites)
       (($#)) || mapfile -t names < <(names "$part")
       for name in "${@:-${names[@]}}"; do echo "tests/$part/$name/run install"; done ;;
@@ -31,13 +49,20 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     benchmarks) printf '%s\n' 'benches/peers/kafka install 4.3.1' 'tests/clients/confluent-kafka/run install' ;;
     cluster) echo "$tools"; for name in tests/clients/*/{ride,run}; do echo "$name install"; done ;;
     chaos) echo 'tests/clients/confluent-kafka/run install' ;;
-    all) for part in chaos cargo kafka benchmarks clients secure cluster real-data misuse; do installers $part; done ;; # suites: later
+    basic) installers clients "${basic_clients[@]}" ;;
+    # The suites, and the client that one of them builds, take long to compile: the compile lane installs them.
+    extended) for part in kafka chaos clients secure cluster real-data misuse; do installers $part; done | grep -v rust-rdkafka ;;
+    compiled) echo 'tests/clients/rust-rdkafka-0.39.0/ride install'; installers suites ;;
+    soak) for part in chaos benchmarks cluster; do installers $part; done ;;
   esac
 }
 
-install_for() { # PART [NAME...]: what fails here is tried again by who needs it, and judged there
-  local log=$logs/install-$1.log
+install_each() { # PART [NAME...]: a failed installation is retried, and judged, by the test that needs it
   installers "$@" | awk '!seen[$0]++' |
-    JACKDAW_BIN=none nice -n 19 xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"' >"$log" 2>&1
-  sed -n 's/^not installed: /   &/p' "$log"
+    JACKDAW_BIN=none nice -n 10 xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"'
+}
+install_for() { # PART [NAME...]
+  local limit=$build_limit
+  judge install "install-$1" install_each "$@"
+  sed -n 's/^not installed: /   &/p' "$logs/install-$1.log"
 }

@@ -2,13 +2,13 @@
 # Sourced by ../run. Runs what the parts are made of, each with a log of its own in $logs; tries once more, by itself, what failed;
 # sums up. A failure that says that data is lost or wrong is never tried again: it ends the run at once, unless KEEP_GOING=1.
 #
-# Who sources it sets $logs and $scratch (a fresh folder), and gives `again KIND NAME PIECE`, which runs a piece with all it needs.
+# The caller sets $logs and $scratch (a new directory), and defines `again KIND NAME PIECE`, which runs a piece with all it needs.
+
+# shellcheck source=loss.sh
+source "$(dirname "${BASH_SOURCE[0]}")/loss.sh"
 
 limit=1500  # seconds that anything may take; nothing takes half of it
 most=3      # so many may fail at first and pass alone, and all has passed
-# How complaints of `jackdaw chaos run` say that records are gone, damaged or there too often.
-lost_data='compaction lost|is not what was promised|had [0-9]+ records, and has|copied ([2-9]|[1-9][0-9]+) times|is there, and that is not'
-lost_data+='|make no sense|OFFSET_OUT_OF_RANGE|offset reset|OUT_OF_ORDER_SEQUENCE'
 ran=$scratch/ran # KIND NAME of whatever was started, a line each
 : >"$ran"
 mkfifo "$scratch/silence" && exec {silence}<>"$scratch/silence" # to wait on without a process that could be left over
@@ -44,10 +44,10 @@ end_hung() { # PID NAME: ends what takes too long, and says in its log what it w
   kill -KILL "${all[@]}" 2>/dev/null
 }
 
-attempt() { # NAME CMD...: output to $logs/NAME.log, exit status and seconds beside it
-  local start=$SECONDS status pid watch
+attempt() { # NAME CMD...: output to $logs/NAME.log; exit status, wall seconds and CPU seconds to $logs/NAME.status
+  local start=$SECONDS status pid watch user system TIMEFORMAT='%0U %0S'
   rm -f "$logs/$1.status"
-  "${@:2}" >"$logs/$1.log" 2>&1 </dev/null &
+  { time { ("${@:2}") >"$logs/$1.log" 2>&1 </dev/null; }; } 2>"$scratch/cpu-$1" &
   pid=$!
   end_hung "$pid" "$1" &
   watch=$!
@@ -55,7 +55,9 @@ attempt() { # NAME CMD...: output to $logs/NAME.log, exit status and seconds bes
   status=$?
   kill -KILL "$watch" 2>/dev/null
   wait "$watch" 2>/dev/null
-  echo "$status $((SECONDS - start))" >"$logs/$1.status"
+  read -r user system < <(tail -n 1 "$scratch/cpu-$1") # empty if it was killed
+  echo "$status $((SECONDS - start)) $([[ $user$system =~ ^[0-9]+$ ]] && echo $((user + system)) || echo '?')" >"$scratch/status-$1"
+  mv "$scratch/status-$1" "$logs/$1.status" # another lane may be waiting for it
   if ((status == 0)); then echo "   passed: $1, $((SECONDS - start)) s"; else
     echo "   FAILED: $1 (status $status), $((SECONDS - start)) s; all of it in ${logs#"$PWD"/}/$1.log"
     [[ ! -e $scratch/hung-$1 ]] || sed 's/^/      /' "$scratch/hung-$1" | cut -c 1-160 | head -n 100
@@ -68,6 +70,12 @@ judge() { # KIND NAME CMD...
   echo "$1 $2" >>"$ran"
   attempt "${@:2}" && return
   ! is_loss "$1" "$2" || lost "$2"
+}
+succeeded() { # NAME: waits until another lane has run it; fails if it failed
+  local status
+  until [[ -s $logs/$1.status ]]; do read -r -t 0.2 -u "$silence"; done
+  read -r status _ <"$logs/$1.status"
+  return "$status"
 }
 lost() { # NAME
   echo "   LOSS: $1 says that data is lost or wrong. That is never tried again"
@@ -99,42 +107,18 @@ at_once() { # COUNT KIND FUNCTION NAME...: FUNCTION NAME for all, COUNT of them 
   wait "${pids[@]}" # and not for the broker, which is a child too
 }
 
-failed_tests() { # LOG of cargo, with --no-fail-fast: `PROGRAM<TAB>TEST` of each, as cargo names the program; no test if it died
-  grep -qE '^error: [0-9]+ targets? failed:' "$1" || return 0 # it did not come to its end: there is more than what it names
+failed_tests() { # LOG of a test program: the names of the tests that failed
   awk '
-    /^failures:$/ {count = 0; listed = 1; next} # the second such list is the one of names
-    /^test result: / {listed = 0}
-    listed && /^    [^ ]/ {names[++count] = substr($0, 5)}
-    /^error: (doc)?test failed, to rerun pass `/ {
-      split($0, parts, "`")
-      if (!count) print parts[2] "\t"
-      for (i = 1; i <= count; i++) print parts[2] "\t" names[i]
-      count = 0
-    }' "$1"
-}
-
-is_loss() { # KIND NAME: whether its failure says that data is lost or wrong
-  local log=$logs/$2.log
-  case $1 in
-    real-data) return 0 ;;
-    chaos | short) # the judge found something, and more than a client that was late; or replicas differ; or a complaint says so
-      grep -E '^[A-Za-z0-9-]+ +[0-9]+ +anomaly ' "$log" | grep -qv '^realtime-lag ' || grep -qE ' [1-9][0-9]* differences' "$log" ||
-        grep -qE "^COMPLAINT: .*($lost_data)" "$log" ;;
-    cargo) # what stores, kills, cuts power or reads files with Kafka's eyes; and whoever misses what was acknowledged
-      failed_tests "$log" | grep -qE -- '^-p jackdaw-storage |--test (crash|disks|sim|simulation|format)\b|	upgrade::' ||
-        grep -qE 'partition [0-9]+(: acknowledged record| has a gap|: out of order)' "$log" ;;
-    kafka) # logs that passed from one to the other, or hold the same history, byte for byte
-      grep -qE "^the bytes of the batches of .* differ$|\.log (differs|of Apache Kafka and of ours:)" "$log" ;;
-    client | cluster) # all were there to read, and they are not what was sent
-      grep -q '^FAIL .* every acknowledged record' "$log" ||
-        { grep -qE '^FAIL .* came back' "$log" && ! grep -qE '^FAIL [^ ]+ (produce|consume|console-)' "$log"; } ;;
-    *) return 1 ;;
-  esac
+    /^failures:$/ {count = 0; listed = 1; next} # the second such list has the names
+    /^test result: / {for (i = 1; i <= count; i++) print names[i]; count = listed = 0}
+    listed && /^    [^ ]/ {names[++count] = substr($0, 5)}' "$1"
 }
 
 pieces() { # KIND NAME: what of it is tried once more, a line each; nothing where that would show nothing
   case $1 in
-    cargo | kafka) failed_tests "$logs/$2.log" ;;
+    cargo) # the tests that failed, each after a tab; the whole program if it crashed; nothing if it hung
+      if grep -q '^test result: ' "$logs/$2.log"; then failed_tests "$logs/$2.log" | sed "s/^/$2\t/"
+      elif [[ ! -e $scratch/hung-$2 ]]; then echo "$2"; fi ;;
     client | login | suite | cluster | misuse | benchmark | packages | chaos | finds | short | interrupted) echo "$2" ;;
   esac
 }
@@ -162,25 +146,26 @@ second_tries() { # each by itself, as nothing else runs any more
 }
 
 summary() { # exits 0 if all passed
-  local all line kind name log status seconds ok later bad again raced=() failed=0 total_ok=0 total_later=0 total_bad=0
+  local all line kind name log status seconds cpu ok later bad again raced=() failed=0 total_ok=0 total_later=0 total_bad=0
   mapfile -t all <"$ran"
-  printf '\n%-28s %6s %6s %6s  %s\n' '' ok later FAIL 'seconds'
+  printf '\n%-32s %6s %6s %6s %7s %7s\n' '' ok later FAIL 'wall s' 'CPU s'
   for line in "${all[@]}"; do
     read -r kind name <<<"$line"
     log=$logs/$name.log again=${mended[$name]:-0}
-    [[ -e $logs/$name.status ]] || { printf '%-28s was not finished\n' "$name"; failed=1; continue; }
-    read -r status seconds <"$logs/$name.status"
+    [[ -e $logs/$name.status ]] || { printf '%-32s was not finished\n' "$name"; failed=1; continue; }
+    read -r status seconds cpu <"$logs/$name.status"
     if ((again > 0)); then
       case $kind in
-        cargo | kafka) (($(failed_tests "$log" | wc -l) > again)) || status=0 ;;
+        cargo) (($(pieces cargo "$name" | wc -l) > again)) || status=0 ;;
         *) status=0 log=$(ls "$logs/$name".again-*.log) ;;
       esac
     fi
     case $kind in
-      cargo | kafka) ok=$(($(count '^test .* \.\.\. ok$' "$log") + again)) later=$(count '^test .* \.\.\. ignored' "$log") ;;
+      cargo) ok=$(($(count '^test .* \.\.\. ok$' "$log") + again)) later=$(count '^test .* \.\.\. ignored' "$log") ;;
       suite)
         ok=$(count '^PASS' "$log") later=$(count '^later ' "$log")
         mapfile -t -O ${#raced[@]} raced < <(sed -n 's/^again //p' "$log") ;;
+      build | install) ok=0 later=0 ;;
       format | lint | chaos | short) ok=$((status == 0)) later=0 ;;
       *) ok=$(count '^ok ' "$log") later=$(count '^later ' "$log") ;;
     esac
@@ -189,7 +174,7 @@ summary() { # exits 0 if all passed
       bad=$(($(count '^FAIL |^test .* FAILED$' "$log") - again)) failed=1
       ((bad > 0)) || bad=1
     fi
-    printf '%-28s %6d %6d %6d  %d\n' "$name" "$ok" "$later" "$bad" "$seconds"
+    printf '%-32s %6d %6d %6d %7d %7s\n' "$name" "$ok" "$later" "$bad" "$seconds" "$cpu"
     ((total_ok += ok, total_later += later, total_bad += bad))
   done
   if ((${#unsteady[@]})); then
@@ -203,7 +188,9 @@ summary() { # exits 0 if all passed
   fi
   printf '\n%d checks and tests hold' "$total_ok"
   ((total_later == 0)) || printf '; %d are left to later, each named in tests/clients/later.txt or tests/suites/*/later.txt' "$total_later"
-  printf ' (%d:%02d)\n' $((SECONDS / 60)) $((SECONDS % 60))
+  times >"$scratch/times" # includes the brokers that several parts shared
+  cpu=$(awk -F '[ms ]+' '{sum += 60 * ($1 + $3) + $2 + $4} END {printf "%d", sum}' "$scratch/times")
+  printf ' (%d:%02d, %d CPU s)\n' $((SECONDS / 60)) $((SECONDS % 60)) "$cpu"
   if ((failed)); then echo "NOT PASSED"; else echo "all passed"; fi
   echo "$total_ok passed, $total_bad failed"
   return $failed
@@ -214,8 +201,11 @@ give_up() { # where nothing could be judged
   exit 2
 }
 
-remember() { # COMMIT: all of it passed, which says something if the tree still holds that and nothing else
-  [[ -z $1 || $1 != "$(clean_commit)" ]] || echo "$1" >"$logs/passed"
+remember() { # COMMIT TIER...: records the commit if the tree is still unchanged; `passed` needs both tiers that CI runs
+  local tier
+  [[ -n $1 && $1 == "$(clean_commit)" ]] || return 0
+  for tier in "${@:2}"; do echo "$1" >"$logs/passed-$tier"; done
+  if [[ $(cat "$logs"/passed-{basic,extended} 2>/dev/null) == "$1"$'\n'"$1" ]]; then echo "$1" >"$logs/passed"; fi
 }
 
 clean_commit() { # prints the commit if the tree holds nothing else

@@ -1,0 +1,107 @@
+# shellcheck shell=bash
+# Sourced by ../run. Assigns every check to one tier, and schedules each tier in lanes that run concurrently.
+#
+# A new test program is in the basic tier, and a new client in the extended tier, until a list here names it.
+# Everything that starts a cluster on the host's network shares one lane, because a cluster's ports are probed and not held.
+
+: "${logs:?}" "${build_limit:?}" "${release_subsets[*]:?}"
+
+basic_clients=(confluent-kafka java-4.3.1 kafkajs)
+basic_broker_programs=(crash behavior wire bad_input commands)
+extended_cluster_programs=(cluster secure disks pipes)
+extended_java_programs=(format pages)
+
+lanes() { # FUNCTION...
+  local lane pids=()
+  for lane; do "$lane" & pids+=($!); done
+  wait "${pids[@]}"
+}
+except() { grep -vxFf <(printf '%s\n' "$@"); } # NAME...: the other lines of its input
+
+basic_tier() {
+  lanes basic_preparation build_tests
+  [[ ! -e $logs/build-tests.status ]] || succeeded build-tests || give_up
+  say "the basic tier, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
+  lanes basic_library_lane basic_broker_lane
+}
+basic_preparation() { format; runner; install_for basic; }
+basic_broker_lane() { programs "${basic_broker_programs[@]}"; clients "${basic_clients[@]}"; }
+basic_library_lane() {
+  local others
+  mapfile -t others < <(all_programs | except "${basic_broker_programs[@]}" "${extended_cluster_programs[@]}" \
+    "${extended_java_programs[@]}" "${release_subsets[@]}" kafka)
+  programs "${others[@]}"
+}
+
+other_tiers() {
+  cat <<'TEXT'
+
+Not run in this tier:
+  tests/run extended   lints, the other clients and their suites, clusters, security, disks, the comparison with Apache Kafka,
+                       the commands in the manual, memory and instruction counts, packages, short chaos runs
+  tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
+                       trial runs of the benchmarks, the other build profiles
+TEXT
+}
+
+extended_tier() {
+  export CHAOS_SECONDS=${CHAOS_SECONDS:-180}
+  build_tests || give_up
+  lanes extended_compile_lane extended_cluster_lane extended_client_lane extended_chaos_lane
+}
+extended_compile_lane() { # first what other lanes wait for
+  build_release
+  install_for compiled
+  # shellcheck disable=SC2034 # read by judge.sh
+  local limit=$build_limit
+  lint
+  doctests
+  if succeeded build-release; then packages; fi
+}
+extended_cluster_lane() {
+  programs "${extended_cluster_programs[@]}"
+  succeeded install-extended
+  programs kafka
+  cluster kafka-tools locked rolling-restart
+  succeeded install-compiled
+  cluster exactly-once
+}
+extended_client_lane() {
+  local others
+  install_for extended
+  scripts
+  programs "${extended_java_programs[@]}"
+  mapfile -t others < <(names clients | except "${basic_clients[@]}")
+  clients "${others[@]}"
+  secure
+  real_data
+  misuse
+  if succeeded build-release; then programs "${release_subsets[@]}"; on_release instructions; fi
+  succeeded install-compiled
+  suites
+}
+extended_chaos_lane() {
+  succeeded install-extended
+  if succeeded build-release; then on_release chaos; fi
+}
+
+soak_tier() {
+  export MODEL_SEEDS=${MODEL_SEEDS:-10000} SIM_SEEDS=${SIM_SEEDS:-4000} CHAOS_SECONDS=${CHAOS_SECONDS:-600}
+  export JACKDAW_EXACTLY_ONCE_SECONDS=${JACKDAW_EXACTLY_ONCE_SECONDS:-300} JACKDAW_PIPE_SECONDS=${JACKDAW_PIPE_SECONDS:-600}
+  local installing
+  install_for soak & installing=$!
+  { build_tests && build_release; } || give_up
+  wait "$installing"
+  say "the soak tier, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
+  lanes soak_compute_lane soak_cluster_lane soak_chaos_lane
+  on_release benchmarks
+}
+soak_compute_lane() {
+  # shellcheck disable=SC2034 # read by judge.sh
+  local limit=$build_limit
+  judge cargo test-storage run_program storage model::
+  programs sim
+  judge profiles profiles gently tests/packages/run profiles
+}
+soak_cluster_lane() { cluster exactly-once; programs pipes; }
+soak_chaos_lane() { on_release seeded_chaos; }
