@@ -50,7 +50,7 @@ fn the_page_on_settings_has_every_default_that_is_not_kafkas() {
     let told: Vec<&str> =
         cells(&page, "| setting | Kafka | Jackdaw | why |").iter().map(|row| row[0].trim_matches('`')).collect();
     // There they are compared with what Kafka's own tool prints.
-    let tests = read("broker/src/config/describe/tests.rs");
+    let tests = read("broker/core/src/config/describe/tests.rs");
     let (_, differences) = tests.split_once("const DELIBERATE:").unwrap();
     let (differences, _) = differences.split_once("\n];").unwrap();
     let names = differences.lines().filter_map(|line| line.trim().strip_prefix("(\"")?.split('"').next());
