@@ -1,6 +1,6 @@
 //! Real file systems, on loop devices of the test's own: their power is cut, they fill up, they turn read-only.
 //!
-//! Needs root and `mkfs.ext4`, `mkfs.xfs`, `python3`; `tests/run` installs them.
+//! Needs root and `mkfs.ext4`, `mkfs.xfs`, `python3`; `tests/run extended` installs them.
 #![allow(clippy::unwrap_used, reason = "a test that meets a surprise should stop right there")]
 #![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 

@@ -62,7 +62,6 @@ install_each() { # PART [NAME...]: a failed installation is retried, and judged,
     JACKDAW_BIN=none nice -n 10 xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"'
 }
 install_for() { # PART [NAME...]
-  local limit=$build_limit
-  judge install "install-$1" install_each "$@"
+  within "$build_limit" judge install "install-$1" install_each "$@"
   sed -n 's/^not installed: /   &/p' "$logs/install-$1.log"
 }

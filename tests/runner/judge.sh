@@ -71,6 +71,7 @@ judge() { # KIND NAME CMD...
   attempt "${@:2}" && return
   ! is_loss "$1" "$2" || lost "$2"
 }
+within() { local limit=$1; "${@:2}"; } # SECONDS CMD...: with another time limit for what CMD judges
 succeeded() { # NAME: waits until another lane has run it; fails if it failed
   local status
   until [[ -s $logs/$1.status ]]; do read -r -t 0.2 -u "$silence"; done
@@ -178,7 +179,7 @@ summary() { # exits 0 if all passed
     ((total_ok += ok, total_later += later, total_bad += bad))
   done
   if ((${#unsteady[@]})); then
-    printf '\nunsteady: failed, then passed by itself; both outputs are in %s\n' "${logs#"$PWD"/}"
+    printf '\nflaky: failed, then passed alone; both outputs are in %s\n' "${logs#"$PWD"/}"
     printf '   %s\n' "${unsteady[@]}"
     ((${#unsteady[@]} <= most)) || { echo "   These are more than $most: too many"; failed=1; ((total_bad += ${#unsteady[@]})); }
   fi

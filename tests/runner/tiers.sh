@@ -52,11 +52,9 @@ extended_tier() {
 extended_compile_lane() { # first what other lanes wait for
   build_release
   install_for compiled
-  # shellcheck disable=SC2034 # read by judge.sh
-  local limit=$build_limit
-  lint
-  doctests
-  if succeeded build-release; then packages; fi
+  within "$build_limit" lint
+  within "$build_limit" doctests
+  if succeeded build-release; then within "$build_limit" packages; fi
 }
 extended_cluster_lane() {
   programs "${extended_cluster_programs[@]}"
@@ -97,11 +95,9 @@ soak_tier() {
   on_release benchmarks
 }
 soak_compute_lane() {
-  # shellcheck disable=SC2034 # read by judge.sh
-  local limit=$build_limit
-  judge cargo test-storage run_program storage model::
+  within "$build_limit" judge cargo test-storage run_program storage model::
   programs sim
-  judge profiles profiles gently tests/packages/run profiles
+  within "$build_limit" judge profiles profiles gently tests/packages/run profiles
 }
 soak_cluster_lane() { cluster exactly-once; programs pipes; }
 soak_chaos_lane() { on_release seeded_chaos; }

@@ -8,6 +8,7 @@
 mod apis;
 mod circles;
 mod crates;
+mod features;
 mod names;
 mod order;
 mod paths;

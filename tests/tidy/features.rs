@@ -1,0 +1,34 @@
+//! Cargo compiles a library again for each set of features. The commands in CONTRIBUTING.md all use one set.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use crate::tree::top;
+
+/// Each package that the tests of these packages need, with its features.
+fn features(selection: &str) -> BTreeSet<String> {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args([
+        "tree",
+        "--locked",
+        "--edges",
+        "normal,build,dev",
+        "--prefix",
+        "none",
+        "--format",
+        "{p} {f}",
+        selection,
+    ]);
+    let output = cargo.current_dir(top()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap().lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
+#[test]
+fn the_root_package_enables_the_features_of_the_whole_workspace() {
+    let workspace = features("--workspace");
+    let root = features("--package=jackdaw-tests");
+    let fix = "has fewer features than in the workspace: add them to [dev-dependencies] in the root Cargo.toml";
+    crate::assert_tidy(root.difference(&workspace).map(|package| format!("{package} {fix}")).collect());
+    assert!(!features("--package=jackdaw-storage").is_subset(&workspace), "the comparison finds no difference");
+}
