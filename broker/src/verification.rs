@@ -31,9 +31,15 @@ use state::{Question, Verdicts, Waiting};
 /// The version of AddPartitionsToTxn between brokers: it knows all error codes.
 const VERSION: i16 = 5;
 
-/// Asks the coordinator, wherever it is. As in Kafka, it is asked again for a moment while it still ends the transaction
-/// before: producers need not know that.
+/// Sends the request to the transaction's coordinator, which may be this broker.
+///
+/// A request that adds partitions is retried briefly while the previous transaction completes. One that only verifies is
+/// not: its producer keeps its epoch and writes only after AddPartitionsToTxn has succeeded, so the write belongs to the
+/// transaction that is ending, and a retry could admit it to the next one.
 pub async fn ask(broker: &Arc<Broker>, question: &Question) -> Verdicts {
+    if !question.adds {
+        return ask_once(broker, question).await;
+    }
     let patience = Patience::of(&broker.config());
     let begun = broker.clock.monotonic();
     loop {

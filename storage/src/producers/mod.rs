@@ -173,13 +173,14 @@ impl Producers {
                 return Ok(Admission::Duplicate(*batch));
             }
         }
+        // The epoch comes first: clients recover from being fenced, but INVALID_TXN_STATE is fatal (KAFKA-19690).
+        if let Some(known) = known.filter(|known| epoch < known.epoch) {
+            return Err(AppendError::InvalidProducerEpoch { producer_id, epoch, current: known.epoch });
+        }
         if header.is_transactional() {
             self.check_transaction(known, header, origin, check)?;
         }
         let Some(known) = known else { return Ok(Admission::New) };
-        if epoch < known.epoch {
-            return Err(AppendError::InvalidProducerEpoch { producer_id, epoch, current: known.epoch });
-        }
         if is_data && origin == Origin::Client {
             check_sequence(known, header)?;
         }
@@ -222,7 +223,12 @@ impl Producers {
         };
         let question = self.questions.as_ref().and_then(|questions| questions.of(producer_id, epoch, ticket));
         let Some(question) = question else {
-            return Err(AppendError::NotInTransaction { producer_id });
+            // The first write of a later epoch may arrive before the marker that fences this one, and void its ticket.
+            let newest = self.questions.as_ref().and_then(|questions| questions.epoch_of(producer_id));
+            return Err(match newest.filter(|newest| *newest > epoch && ticket != Ticket::NONE) {
+                Some(current) => AppendError::InvalidProducerEpoch { producer_id, epoch, current },
+                None => AppendError::NotInTransaction { producer_id },
+            });
         };
         let is_unknown = known.is_none_or(|known| known.last_batch().is_none());
         let must_wait =

@@ -69,6 +69,11 @@ impl Questions {
         question.filter(|question| question.ticket == ticket && question.epoch == epoch)
     }
 
+    /// The highest epoch for which a verification of this producer is pending.
+    pub(super) fn epoch_of(&self, producer_id: i64) -> Option<i16> {
+        self.young.get(&producer_id).or_else(|| self.old.get(&producer_id)).map(|question| question.epoch)
+    }
+
     /// A batch of the producer's transaction was appended, or a marker of that epoch.
     pub(super) fn close(&mut self, producer_id: i64, marker_epoch: Option<i16>) {
         // Where epochs rise with every end, the marker of the transaction before has the epoch of the one that begins: its

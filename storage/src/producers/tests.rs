@@ -216,3 +216,16 @@ fn the_marker_of_the_transaction_before_does_not_make_a_question_void_where_epoc
     end(&mut p, 8, 2);
     assert!(check(&p, &next, ticket).is_err(), "this was its own");
 }
+
+#[test]
+fn write_fenced_during_its_verification_gets_invalid_producer_epoch() {
+    let fences: [fn(&mut Producers); 2] =
+        [|p| end(p, 7, 0), |p| assert!(p.ticket(&batch(1, 7, 0, 1, true).header(), true, Ticket::new(2)).is_some())];
+    for fence in fences {
+        let (mut p, write) = (Producers::default(), batch(1, 6, 0, 1, true));
+        let ticket = p.ticket(&write.header(), true, Ticket::new(1)).unwrap();
+        fence(&mut p);
+        let result = check(&p, &write, ticket);
+        assert!(matches!(result, Err(AppendError::InvalidProducerEpoch { epoch: 6, current: 7, .. })), "{result:?}");
+    }
+}
