@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
-use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use jackdaw_broker_core::txn::{EndTxn, InitProducer, TxnVersion};
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use jackdaw_protocol::messages::{FindCoordinatorRequest, ResponseError as Code, WriteTxnMarkersRequest};
@@ -98,4 +98,28 @@ async fn a_coordinator_that_has_not_heard_of_the_next_one_does_not_sign_markers_
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert_eq!(log.producers()[0].coordinator_epoch, topic.image.partitions[0].leader_epoch);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn write_caching_does_not_apply_to_markers() {
+    let test = TestBroker::start(&[]).await;
+    test.create("t", 1, &[("write.caching", "true")]);
+    let partition = test.broker().topics.find("t", 0).unwrap();
+    produce(&test, 0, 3, 0);
+    assert_eq!(partition.acknowledged_offset(), i64::MAX);
+    assert_eq!(end(&test, marker(3, 1), &[("t", &[0])]).await, [[0]]);
+    assert_eq!(partition.log().durable_offset(), 2, "the marker is synced when it is acknowledged");
+    assert_eq!(partition.acknowledged_offset(), i64::MAX, "later records are cached again");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn write_caching_does_not_apply_to_internal_topics() {
+    let test = TestBroker::start(&[("log.write.caching", "true")]).await;
+    for name in [TRANSACTION_STATE, CONSUMER_OFFSETS] {
+        test.create(name, 1, &[("write.caching", "true")]);
+        test.append(name, &[1]);
+        let partition = test.broker().topics.find(name, 0).unwrap();
+        partition.durable(1, partition.leader_epoch()).await.unwrap();
+        assert_eq!((partition.log().durable_offset(), partition.acknowledged_offset()), (1, 1), "{name}");
+    }
 }

@@ -22,7 +22,7 @@ mod waiters;
 mod waits;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
@@ -33,6 +33,7 @@ use uuid::Uuid;
 pub use flusher::Flusher;
 pub use former_names::{Duty, Wish};
 use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
 use role::Role;
@@ -95,6 +96,8 @@ pub struct Partition {
     config: ArcSwap<TopicConfig>,
     /// The configuration asks for syncs that nobody waits for.
     flushes: AtomicBool,
+    /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
+    sync_required_below: AtomicI64,
     /// Consumers, who wait for the high watermark.
     fetchers: FetchWaiters,
     /// Other brokers, who wait for the log end.
@@ -133,7 +136,10 @@ impl Partition {
         config: Arc<TopicConfig>,
         flusher: Arc<Flusher>,
     ) -> Arc<Partition> {
+        // After a crash, the unsynced end of the log may hold a marker.
+        let sync_required_below = if is_internal(&topic) { i64::MAX } else { log.log_end_offset() };
         Arc::new(Partition {
+            sync_required_below: AtomicI64::new(sync_required_below),
             topic,
             topic_id,
             index,
@@ -307,6 +313,9 @@ impl Partition {
             bytes += len;
         }
         if end >= 0 {
+            if origin != Origin::Client && self.require_sync_of_markers(batches, end) {
+                self.ask_for_sync();
+            }
             if self.flushes.load(Ordering::Acquire)
                 && let Err(error) = self.flush_as_set(&location, origin == Origin::Client)
             {

@@ -512,7 +512,10 @@ impl Partition {
         now_ms: i64,
     ) -> Result<i64, AppendError> {
         let location = self.location.load();
-        let end = location.log.append_as_follower(epoch, batches, now_ms)?;
+        let appended = location.log.append_as_follower(epoch, batches, now_ms);
+        // Also after an error, which may leave some batches appended. The fetcher syncs before its next request.
+        self.require_sync_of_markers(batches, location.log.log_end_offset());
+        let end = appended?;
         self.flush_as_set(&location, false)?;
         if location.log.needs_tending() {
             super::tend(&location.log);

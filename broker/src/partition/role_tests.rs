@@ -4,7 +4,7 @@ use std::time::Duration;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::testing::config;
 use jackdaw_broker_core::config::{Config, TopicConfig};
-use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_protocol::records::{BatchBuilder, Codec, EndTransactionMarker};
 use jackdaw_storage::{Appended, LogConfig, LogDir, LogDirOptions, Origin, Ticket, TxnCheck};
 use uuid::Uuid;
 
@@ -536,4 +536,19 @@ fn nobody_learns_of_a_leaders_next_epoch_while_somebody_else_may_still_append_in
     moved.unwrap();
     assert_eq!(changing.unwrap().join().unwrap(), RoleTask::Lead);
     assert_eq!((known, from.partition.leader_epoch()), (Some(3), 4));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_with_write_caching_syncs_a_marker_before_it_acknowledges_it() {
+    let here = here(1);
+    let mut cached = TopicConfig::clone(&here.partition.topic_config());
+    cached.write_caching = true;
+    here.partition.set_config(Arc::new(cached));
+    here.is(2, 3);
+    assert_eq!(here.partition.on_disk(), i64::MAX);
+    let marker = EndTransactionMarker { committed: true, producer_id: 7, producer_epoch: 0, coordinator_epoch: 0 };
+    assert_eq!(here.partition.append_as_follower(3, &[Batch::check(marker.to_batch(1)).unwrap()], 1).unwrap(), 1);
+    assert_eq!(here.partition.on_disk(), 0);
+    here.partition.log().flush().unwrap();
+    assert_eq!(here.partition.on_disk(), i64::MAX);
 }

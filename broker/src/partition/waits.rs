@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use jackdaw_broker_core::limits;
+use jackdaw_protocol::records::Batch;
 use jackdaw_storage::StorageError;
 use tokio::sync::oneshot;
 
@@ -58,8 +59,8 @@ fn has_others_in_sync(role: &Role) -> bool {
 }
 
 impl Partition {
-    /// Returns once every byte below `offset`, appended in `epoch`, is acknowledged: on the disk (unless the topic says
-    /// `write.caching=true`), and on that of every replica in sync.
+    /// Returns once every byte below `offset`, appended in `epoch`, is acknowledged: on the disk (unless
+    /// `write.caching=true` applies), and on that of every replica in sync.
     ///
     /// Must be called on a partition whose records below `offset` are appended; the sync is seen to before it returns its
     /// future, so the caller may drop or await it later.
@@ -136,8 +137,22 @@ impl Partition {
         }
     }
 
-    fn on_disk(&self) -> i64 {
-        if self.with_config(|config| config.write_caching) { i64::MAX } else { self.log().durable_offset() }
+    /// The offset below which this replica may acknowledge records. `write.caching=true` lifts the limit, except in the
+    /// internal topics and while a transaction marker is unsynced: if a marker is lost, the producer's next marker decides
+    /// both transactions.
+    pub(crate) fn on_disk(&self) -> i64 {
+        let durable = self.log().durable_offset();
+        let is_cached = self.with_config(|config| config.write_caching)
+            && durable >= self.sync_required_below.load(Ordering::Acquire);
+        if is_cached { i64::MAX } else { durable }
+    }
+
+    /// Exempts the log below `end` from `write.caching` if the appended batches include a marker. Returns whether that
+    /// requires a sync which the topic would not otherwise get.
+    pub(super) fn require_sync_of_markers(&self, batches: &[Batch], end: i64) -> bool {
+        batches.iter().any(|batch| batch.header().is_control())
+            && self.sync_required_below.fetch_max(end, Ordering::AcqRel) < end
+            && self.with_config(|config| config.write_caching)
     }
 
     /// Replicas may have left after the records had come to all of them.

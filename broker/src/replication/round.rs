@@ -92,8 +92,7 @@ pub(super) enum RoundResult {
 }
 
 fn is_synced(partition: &Partition) -> bool {
-    let log = partition.log();
-    log.durable_offset() >= log.log_end_offset() || partition.with_config(|config| config.write_caching)
+    partition.on_disk() >= partition.log().log_end_offset()
 }
 
 /// Not where the directory has failed: nothing of it comes to the disk any more, and that was told.
