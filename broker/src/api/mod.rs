@@ -136,7 +136,8 @@ mod write_txn_markers;
 /// What a handler answers.
 ///
 /// A handler changes state before it returns, and leaves only the waiting to `Later`: so requests of one connection take
-/// effect in order, and one that waits does not hold up the work of those behind it.
+/// effect in order, and one that waits does not hold up the work of those behind it. An API that has to change state in
+/// its future is marked `exclusive` in the table.
 pub enum Reply<R> {
     /// The answer.
     Now(R),
@@ -211,6 +212,8 @@ pub struct Row {
     /// What it asks for, of the resources that a request names or of the cluster; which of it, depends on the request. None
     /// until somebody has thought about it.
     pub rights: Option<&'static [Right]>,
+    /// Whether its future may change state, so that later requests of the connection have to wait for its response.
+    pub(crate) is_exclusive: bool,
     request_header_version: fn(i16) -> i16,
     gave_way: GaveWay,
     work: Work,
@@ -261,6 +264,7 @@ const fn row<H: Handler>(name: &'static str) -> Row {
         advertised_min: H::ADVERTISED_MIN,
         scope: Scope::Clients,
         is_forwarded: false,
+        is_exclusive: false,
         rights: None,
         request_header_version: H::header_version,
         gave_way: |_, _| false,
@@ -282,6 +286,7 @@ const PRODUCE: Row = Row {
     advertised_min: produce::ADVERTISED_MIN,
     scope: Scope::Clients,
     is_forwarded: false,
+    is_exclusive: false,
     rights: Some(&[(Write, Topic), (Write, TransactionalId)]),
     request_header_version: <ProduceRequest as HeaderVersion>::header_version,
     gave_way: |_, _| false,
@@ -296,6 +301,7 @@ const QUORUM: Row = Row {
     advertised_min: QUORUM_MESSAGE,
     scope: Scope::Controller,
     is_forwarded: false,
+    is_exclusive: false,
     rights: Some(&[(ClusterAction, Cluster)]),
     request_header_version: |_| 1,
     gave_way: |_, _| false,
@@ -331,21 +337,25 @@ pub static TABLE: &[Row] = &[
     ]),
     forwarded_row::<DeleteTopicsRequest>("DeleteTopics").asks(&[(Delete, Topic), (Delete, Cluster)]),
     row::<DeleteRecordsRequest>("DeleteRecords").asks(&[(Delete, Topic)]),
-    row::<InitProducerIdRequest>("InitProducerId").asks(&[
+    row::<InitProducerIdRequest>("InitProducerId").exclusive().asks(&[
         (Write, TransactionalId),
         (IdempotentWrite, Cluster),
         (Write, Topic),
     ]),
     row::<OffsetForLeaderEpochRequest>("OffsetForLeaderEpoch").asks(&[(Describe, Topic), (ClusterAction, Cluster)]),
-    row::<AddPartitionsToTxnRequest>("AddPartitionsToTxn").asks(&[
+    row::<AddPartitionsToTxnRequest>("AddPartitionsToTxn").exclusive().asks(&[
         (Write, TransactionalId),
         (Write, Topic),
         (ClusterAction, Cluster),
     ]),
-    row::<AddOffsetsToTxnRequest>("AddOffsetsToTxn").asks(&[(Write, TransactionalId), (Read, Group)]),
-    row::<EndTxnRequest>("EndTxn").asks(&[(Write, TransactionalId)]),
+    row::<AddOffsetsToTxnRequest>("AddOffsetsToTxn").exclusive().asks(&[(Write, TransactionalId), (Read, Group)]),
+    row::<EndTxnRequest>("EndTxn").exclusive().asks(&[(Write, TransactionalId)]),
     row::<WriteTxnMarkersRequest>("WriteTxnMarkers").asks(&[(ClusterAction, Cluster), (Alter, Cluster)]),
-    row::<TxnOffsetCommitRequest>("TxnOffsetCommit").asks(&[(Write, TransactionalId), (Read, Group), (Read, Topic)]),
+    row::<TxnOffsetCommitRequest>("TxnOffsetCommit").exclusive().asks(&[
+        (Write, TransactionalId),
+        (Read, Group),
+        (Read, Topic),
+    ]),
     row::<DescribeAclsRequest>("DescribeAcls").served_on(Scope::Everywhere).asks(&[(Describe, Cluster)]),
     forwarded_row::<CreateAclsRequest>("CreateAcls").asks(&[(Alter, Cluster)]),
     forwarded_row::<DeleteAclsRequest>("DeleteAcls").asks(&[(Alter, Cluster)]),
@@ -420,6 +430,10 @@ pub fn is_flexible(key: i16, version: i16) -> Option<bool> {
 impl Row {
     const fn served_on(self, scope: Scope) -> Row {
         Row { scope, ..self }
+    }
+
+    const fn exclusive(self) -> Row {
+        Row { is_exclusive: true, ..self }
     }
 
     /// What the API asks for; nothing means that everybody may use it.

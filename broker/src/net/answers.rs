@@ -31,6 +31,8 @@ pub struct Answers {
     slots: VecDeque<Slot>,
     /// Bytes of all slots but the last, which may still grow.
     settled: usize,
+    /// The last slot is that of an exclusive request.
+    is_exclusive: bool,
 }
 
 impl Answers {
@@ -58,7 +60,19 @@ impl Answers {
         self.push(Slot::Later(answer, request_bytes));
     }
 
+    /// Queues the response to a request whose future may change state: see [`Answers::blocks_requests`].
+    pub(super) fn later_exclusive(&mut self, answer: LaterAnswer, request_bytes: usize) {
+        self.later_to(answer, request_bytes);
+        self.is_exclusive = true;
+    }
+
+    /// Whether an exclusive request is unfinished. Later requests would overtake it, and must wait.
+    pub(super) fn blocks_requests(&self) -> bool {
+        self.is_exclusive && !self.slots.is_empty()
+    }
+
     fn push(&mut self, slot: Slot) {
+        self.is_exclusive = false;
         self.settled += self.slots.back().map_or(0, Slot::bytes);
         self.slots.push_back(slot);
     }

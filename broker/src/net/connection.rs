@@ -227,6 +227,7 @@ impl Connection {
     fn has_room(&self) -> bool {
         let most = if self.entry.is_some() { limits::LOGIN_ANSWER_BYTES } else { limits::OUTGOING_BYTES };
         self.pause.is_none()
+            && !self.answers.blocks_requests()
             && self.answers.waiting() + self.run.len() < limits::IN_FLIGHT_PER_CONNECTION
             && self.answers.bytes() < most
     }
@@ -267,6 +268,7 @@ impl Connection {
         match serve(&ctx, frame.correlation_id, frame.body, self.answers.place()) {
             Served::Answered => self.take_pause(),
             Served::Silent => {}
+            Served::Later(answer) if row.is_exclusive => self.answers.later_exclusive(answer, frame.size),
             Served::Later(answer) => self.answers.later_to(answer, frame.size),
             Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
         }
