@@ -5,11 +5,18 @@
 use std::sync::{Mutex, Weak};
 
 use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::messages::create_partitions_request::CreatePartitionsTopic;
 use jackdaw_test_support::messages::describe_producers_request::TopicRequest;
-use jackdaw_test_support::messages::{
-    DescribeProducersRequest, EndTxnRequest, ListOffsetsRequest, ProduceRequest, ProduceResponse, TransactionalId,
+use jackdaw_test_support::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use jackdaw_test_support::producer::{Producer, Protocol};
+use jackdaw_test_support::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use jackdaw_test_support::messages::{
+    CreatePartitionsRequest, DescribeProducersRequest, DescribeTransactionsRequest, EndTxnRequest, FetchRequest,
+    GroupId, InitProducerIdRequest, ListOffsetsRequest, ProduceRequest, ProduceResponse, TransactionalId,
+    TxnOffsetCommitRequest, WriteTxnMarkersRequest,
+};
+use jackdaw_test_support::producer::{Producer, Protocol, insist};
 use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::shared::topic_at;
 use jackdaw_test_support::transactions::{COMMITTED, UNVERIFIED, aborted, end, fetch, record, texts, write};
@@ -219,5 +226,113 @@ fn transactions_that_follow_one_another_at_once_are_not_disturbed_by_the_markers
             assert_eq!(producer.end(&mut client, round % 3 > 0), 0, "{protocol:?}, round {round}");
         }
         while latest(&mut client, 10, &name, COMMITTED) < 200 {}
+    }
+}
+
+/// Leaves a transaction of the old protocol in PrepareAbort, with its marker written to `open` but rejected by `fenced`.
+fn stuck_in_abort(client: &mut Client, id: &str) -> Producer {
+    ["open", "fenced"].iter().for_each(|name| requests::create_topic(client, name, 1));
+    let mut producer = Producer::begin(client, id, Protocol::Old, 600_000);
+    assert_eq!((producer.write(client, "open", "in time"), producer.add(client, "fenced")), (0, 0));
+    let fenced = WritableTxnMarkerTopic::default().with_name(topic("fenced")).with_partition_indexes(vec![0]);
+    let marker = WritableTxnMarker::default()
+        .with_producer_id(producer.identity.0.into())
+        .with_producer_epoch(producer.identity.1)
+        .with_coordinator_epoch(1_000)
+        .with_topics(vec![fenced]);
+    client.call(1, &WriteTxnMarkersRequest::default().with_markers(vec![marker]));
+    assert_eq!(producer.end(client, false), 0);
+    while latest(client, 10, "open", COMMITTED) < 2 {}
+    producer
+}
+
+fn offset_commit(id: &str, (producer, epoch): (i64, i16), group: &str, name: &str) -> TxnOffsetCommitRequest {
+    let partitions = vec![TxnOffsetCommitRequestPartition::default()];
+    TxnOffsetCommitRequest::default()
+        .with_transactional_id(TransactionalId(text(id)))
+        .with_group_id(GroupId(text(group)))
+        .with_producer_id(producer.into())
+        .with_producer_epoch(epoch)
+        .with_topics(vec![TxnOffsetCommitRequestTopic::default().with_name(topic(name)).with_partitions(partitions)])
+}
+
+#[test]
+fn late_write_of_the_old_protocol_is_rejected_without_waiting_for_the_next_transaction() {
+    let broker = Options::new().set("add.partitions.to.txn.retry.backoff.max.ms", 600_000).start();
+    let mut client = broker.client();
+    requests::coordinator(&mut client, "group");
+    let producer = stuck_in_abort(&mut client, "late");
+    let write = client.call(11, &record("late", producer.identity, 1, "open", "too late"));
+    assert_eq!(write.responses[0].partition_responses[0].error_code, 19, "NOT_ENOUGH_REPLICAS");
+    let commit = client.call(4, &offset_commit("late", producer.identity, "group", "open"));
+    assert_eq!(commit.topics[0].partitions[0].error_code, 14, "COORDINATOR_LOAD_IN_PROGRESS");
+}
+
+#[test]
+fn fenced_coordinator_logs_why_the_transaction_does_not_complete() {
+    let broker = Broker::start();
+    stuck_in_abort(&mut broker.client(), "stuck");
+    broker.wait_for_log("transaction marker rejected with TRANSACTION_COORDINATOR_FENCED");
+}
+
+#[test]
+fn txn_offset_commit_returns_transaction_abortable_only_from_version_4() {
+    let (mut client, name) = crate::with_topic("abortable");
+    let (id, group) = (unique("txn"), unique("group"));
+    requests::coordinator(&mut client, &group);
+    let producer = Producer::begin(&mut client, &id, Protocol::Old, 60_000);
+    let without_add_offsets = offset_commit(&id, producer.identity, &group, &name);
+    let code = |version| {
+        insist(|| client.call(version, &without_add_offsets).topics[0].partitions[0].error_code, |code| *code)
+    };
+    assert_eq!([0, 1, 2, 3, 4].map(code), [48, 48, 48, 48, 120]);
+}
+
+#[test]
+fn pipelined_requests_do_not_overtake_transactional_requests() {
+    let (mut client, name) = crate::with_topic("order");
+    let (id, group) = (unique("txn"), unique("group"));
+    requests::coordinator(&mut client, &group);
+    let producer = Producer::begin(&mut client, &id, Protocol::New, 60_000);
+    let id = TransactionalId(text(&id));
+    // Sends a request between a long poll and DescribeTransactions; returns the state and the epoch that follow it.
+    macro_rules! state_after {
+        ($version:expr, $kind:ty, $request:expr) => {{
+            let poll = client.send(12, &requests::fetch_request(&name, 0, 0, 200, 1));
+            let request = client.send($version, &$request);
+            let describe =
+                client.send(0, &DescribeTransactionsRequest::default().with_transactional_ids(vec![id.clone()]));
+            client.recv::<FetchRequest>(12, poll);
+            client.recv::<$kind>($version, request);
+            let described = client.recv::<DescribeTransactionsRequest>(0, describe).transaction_states.remove(0);
+            (described.transaction_state.to_string(), described.producer_epoch)
+        }};
+    }
+    let (producer_id, epoch) = producer.identity;
+    let init =
+        InitProducerIdRequest::default().with_transactional_id(Some(id.clone())).with_transaction_timeout_ms(60_000);
+    assert_eq!(state_after!(4, InitProducerIdRequest, init).1, epoch + 1);
+    let commit = offset_commit(&id, (producer_id, epoch + 1), &group, &name);
+    assert_eq!(state_after!(5, TxnOffsetCommitRequest, commit).0, "Ongoing");
+    let abort = EndTxnRequest::default()
+        .with_transactional_id(id.clone())
+        .with_producer_id(producer_id.into())
+        .with_producer_epoch(epoch + 1);
+    assert!(state_after!(5, EndTxnRequest, abort).0.ends_with("Abort"));
+}
+
+#[test]
+fn partition_count_of_internal_topics_cannot_change() {
+    let broker = Broker::start();
+    let mut client = broker.client();
+    requests::coordinator(&mut client, "group");
+    Producer::begin(&mut client, "txn", Protocol::New, 60_000);
+    for name in ["__consumer_offsets", "__transaction_state"] {
+        let before = requests::topic_id(&mut client, name).partitions.len();
+        let more = CreatePartitionsTopic::default().with_name(topic(name)).with_count(51).with_assignments(None);
+        let result = client.call(3, &CreatePartitionsRequest::default().with_topics(vec![more])).results.remove(0);
+        assert_eq!(result.error_code, 17, "INVALID_TOPIC_EXCEPTION");
+        assert!(result.error_message.unwrap().contains(name));
+        assert_eq!(requests::topic_id(&mut client, name).partitions.len(), before);
     }
 }

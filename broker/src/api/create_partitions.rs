@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use jackdaw_broker_core::metadata::catalog::AddPartitions;
+use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use jackdaw_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use jackdaw_protocol::messages::{
@@ -27,12 +28,14 @@ impl Handler for CreatePartitionsRequest {
         let may_alter =
             |topic: &CreatePartitionsTopic| ctx.is_allowed(Operation::Alter, ResourceType::Topic, &topic.name);
         let (once, denied): (Vec<_>, Vec<_>) = once.into_iter().partition(may_alter);
+        let (internal, once): (Vec<_>, Vec<_>) = once.into_iter().partition(|topic| is_internal(&topic.name));
         let mut quota = MutationQuota::of(ctx, REFUSED_SINCE);
         let (once, over_quota) = quota.admit(once, |topics| added(ctx, topics));
         let commands: Vec<AddPartitions> = once.iter().map(command).collect();
         let outcomes = ctx.broker.blocking(|| ctx.broker.topics.add_partitions(&commands, self.validate_only));
         let mut results = duplicates(twice);
         results.extend(denied.into_iter().map(|topic| result(topic.name, Some(errors::denied(ResourceType::Topic)))));
+        results.extend(internal.into_iter().map(reject_internal));
         results.extend(over_quota.into_iter().map(|topic| result(topic.name, Some(MutationQuota::failure()))));
         for (topic, outcome) in once.into_iter().zip(outcomes) {
             results.push(result(topic.name, outcome.err().map(|error| errors::add_partitions(&error))));
@@ -47,6 +50,16 @@ impl Forwarded for CreatePartitionsRequest {
         let results = self.topics.into_iter().map(|topic| result(topic.name, Some(failure.clone()))).collect();
         CreatePartitionsResponse::default().with_results(results)
     }
+}
+
+/// Coordinators find a key's state by its hash modulo the partition count, so a new count would orphan that state.
+fn reject_internal(topic: CreatePartitionsTopic) -> CreatePartitionsTopicResult {
+    let reason = format!(
+        "The partition count of the internal topic {} cannot change: groups and transactional ids would move to \
+         partitions that lack their offsets and transactions. To spread its load, reassign its partitions.",
+        topic.name.as_str()
+    );
+    result(topic.name, Some(Failure::with(ResponseError::InvalidTopicException, reason)))
 }
 
 /// How many partitions each topic would get; none where it would be refused.

@@ -24,6 +24,7 @@ use crate::topics::FindError;
 use crate::verification;
 
 const LOADING_SINCE: i16 = 2;
+const ABORTABLE_SINCE: i16 = 4;
 const ADDS_SINCE: i16 = 5;
 
 impl Handler for TxnOffsetCommitRequest {
@@ -171,6 +172,7 @@ fn code(error: &TransactionalError, version: i16) -> i16 {
         ResponseError::CoordinatorLoadInProgress if version < LOADING_SINCE => {
             ResponseError::CoordinatorNotAvailable.code()
         }
+        ResponseError::TransactionAbortable if version < ABORTABLE_SINCE => ResponseError::InvalidTxnState.code(),
         error => error.code(),
     }
 }

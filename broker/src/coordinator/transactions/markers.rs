@@ -64,7 +64,15 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
         for (partition, result) in join_all(told).await.into_iter().flatten() {
             match result {
                 Ok(()) => ended.push(partition),
-                Err(ResponseError::TransactionCoordinatorFenced) => return,
+                Err(ResponseError::TransactionCoordinatorFenced) => {
+                    let (topic, index) = &partition;
+                    tracing::warn!(
+                        topic = %topic, partition = index, id = ?ending.id, coordinator_epoch = marker.coordinator_epoch,
+                        "transaction marker rejected with TRANSACTION_COORDINATOR_FENCED: the partition has a marker of a \
+                         higher coordinator epoch; the transaction completes once a coordinator has at least that epoch"
+                    );
+                    return;
+                }
                 Err(ResponseError::InvalidProducerEpoch) => {
                     let (topic, index) = &partition;
                     tracing::warn!(topic = %topic, partition = index, id = %ending.id, "a later transaction of the producer is there already");
