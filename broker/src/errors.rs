@@ -245,6 +245,8 @@ fn cause(cause: NotChangedCause) -> ResponseError {
         NotChangedCause::TimedOut => ResponseError::RequestTimedOut,
         NotChangedCause::Unread => ResponseError::UnsupportedVersion,
         NotChangedCause::Disk => ResponseError::KafkaStorageError,
+        // Kafka's code for a change with too many records.
+        NotChangedCause::TooLarge => ResponseError::PolicyViolation,
     }
 }
 
@@ -311,7 +313,9 @@ pub fn delete_records(error: &DeleteRecordsError) -> Failure {
 pub fn group(error: &GroupError) -> Failure {
     let code = match error {
         GroupError::LoadInProgress => ResponseError::CoordinatorLoadInProgress,
-        GroupError::NotAvailable(_) | GroupError::TooManyGroups => ResponseError::CoordinatorNotAvailable,
+        GroupError::NotAvailable(_) | GroupError::TooManyGroups | GroupError::OverBudget(_) => {
+            ResponseError::CoordinatorNotAvailable
+        }
         GroupError::NotCoordinator => ResponseError::NotCoordinator,
         GroupError::InvalidGroupId => ResponseError::InvalidGroupId,
         GroupError::InvalidSessionTimeout { .. } => ResponseError::InvalidSessionTimeout,
@@ -338,7 +342,9 @@ pub fn transaction(error: &TxnError) -> Failure {
     let code = match error {
         // The runtime gets the id itself.
         TxnError::LoadInProgress | TxnError::NeedsProducerId => ResponseError::CoordinatorLoadInProgress,
-        TxnError::NotAvailable(_) | TxnError::TooManyIds => ResponseError::CoordinatorNotAvailable,
+        TxnError::NotAvailable(_) | TxnError::TooManyIds | TxnError::OverBudget(_) => {
+            ResponseError::CoordinatorNotAvailable
+        }
         TxnError::NotCoordinator => ResponseError::NotCoordinator,
         TxnError::InvalidRequest(_) => ResponseError::InvalidRequest,
         TxnError::InvalidTransactionTimeout { .. } => ResponseError::InvalidTransactionTimeout,
@@ -388,6 +394,7 @@ mod tests {
             (ChangeError::Unread(Unread { node: 2 }), ResponseError::UnsupportedVersion),
             (proposed(full()), ResponseError::KafkaStorageError),
             (proposed(waits), ResponseError::KafkaStorageError),
+            (proposed(ProposeError::TooLarge { bytes: 2, limit: 1 }), ResponseError::PolicyViolation),
         ] {
             assert_eq!(change(&error).error, code, "{error:?}");
             assert_eq!(not_changed(&NotChanged::from(error)).error, code);

@@ -7,6 +7,8 @@ mod batches;
 mod connections;
 mod counts;
 mod memory;
+mod metadata_limits;
+mod state_limits;
 
 use jackdaw_test_support::Broker;
 use jackdaw_test_support::messages::ApiVersionsRequest;

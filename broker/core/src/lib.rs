@@ -3,11 +3,13 @@
 //! This crate has no async code, so it compiles quickly and its tests need no runtime. The second layer may import the
 //! first, and not the reverse.
 //!
-//! 1. [`limits`], [`clock`], [`config`], [`metadata`], and the state machines [`group`], [`txn`], [`fetch`] and [`quota`]
+//! 1. [`limits`], [`budget`], [`clock`], [`config`], [`metadata`], and the state machines [`group`], [`txn`], [`fetch`] and
+//!    [`quota`]
 //! 2. [`controller`]: the active controller's decisions about the metadata
 //!
 //! Only [`config`] opens a file, and only [`clock`] reads the time.
 
+pub mod budget;
 pub mod clock;
 pub mod config;
 pub mod controller;

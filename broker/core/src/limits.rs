@@ -20,6 +20,13 @@ pub const OUTGOING_BYTES: usize = 4 * 1024 * 1024;
 /// Configurations in one answer. Clients of librdkafka take no longer one.
 pub const ANSWER_BYTES: usize = 100_000_000;
 
+/// A response above this size counts against [`UNSENT_RESPONSES`] until the client has read it. Smaller responses are
+/// bounded for each connection, by [`OUTGOING_BYTES`].
+pub const LARGE_RESPONSE_BYTES: usize = 1024 * 1024;
+
+/// The large responses that wait on all connections can use this multiple of `admin.response.max.bytes`.
+pub const UNSENT_RESPONSES: usize = 2;
+
 /// The explanations of errors in one answer, where there may be one for each partition.
 pub const MESSAGES_BYTES: usize = 1024 * 1024;
 

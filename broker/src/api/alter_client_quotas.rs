@@ -12,7 +12,9 @@ use jackdaw_protocol::messages::alter_client_quotas_response::{EntityData, Entry
 use jackdaw_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::Operation;
 
+use super::create_acls::check_count;
 use super::errors::{self, Failure};
+use super::room::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::net::is_known;
 
@@ -21,8 +23,9 @@ type Results = Vec<(QuotaEntity, Option<Failure>)>;
 
 impl Handler for AlterClientQuotasRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterClientQuotasResponse> {
-        if let Err(denied) = ctx.check_cluster(Operation::AlterConfigs) {
-            return Reply::Now(refused(&self.entries, &denied));
+        if let Err(failure) = ctx.check_cluster(Operation::AlterConfigs).and_then(|()| check_count(self.entries.len()))
+        {
+            return Reply::Now(refused(&self.entries, &failure));
         }
         let checked = ctx.broker.blocking(|| {
             let checked: Vec<_> = self.entries.iter().map(check).collect();
@@ -165,7 +168,17 @@ fn in_java(entity: &QuotaEntity) -> String {
 }
 
 fn refused(entries: &[Entry], failure: &Failure) -> AlterClientQuotasResponse {
-    answer(entries.iter().map(|entry| (entity(entry), Some(failure.clone()))).collect())
+    let mut room = Room::for_messages();
+    let result = |entry: &Entry| {
+        let entity = entry.entity.iter().map(|named| {
+            EntityData::default()
+                .with_entity_type(named.entity_type.clone())
+                .with_entity_name(named.entity_name.clone())
+        });
+        let result = EntryData::default().with_entity(entity.collect());
+        result.with_error_code(failure.error.code()).with_error_message(room.message(failure))
+    };
+    AlterClientQuotasResponse::default().with_entries(entries.iter().map(result).collect())
 }
 
 fn answer(results: Results) -> AlterClientQuotasResponse {

@@ -10,14 +10,17 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::Operation;
 use jackdaw_security::sasl::Mechanism;
 
+use super::create_acls::check_count;
 use super::errors::{self, Failure};
+use super::room::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::authentication::scram_users::{self, NotAltered, ScramChange};
 
 impl Handler for AlterUserScramCredentialsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterUserScramCredentialsResponse> {
-        if let Err(denied) = ctx.check_cluster(Operation::Alter) {
-            return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));
+        let count = self.deletions.len() + self.upsertions.len();
+        if let Err(failure) = ctx.check_cluster(Operation::Alter).and_then(|()| check_count(count)) {
+            return Reply::Now(self.refuse(ctx.api_version, failure.error, &failure.message.unwrap_or_default()));
         }
         let deletions = self.deletions.iter().map(|one| (one.name.to_string(), one.mechanism, ScramChange::Delete));
         let upsertions = self.upsertions.iter().map(|one| {
@@ -62,10 +65,13 @@ impl Forwarded for AlterUserScramCredentialsRequest {
     fn refuse(self, _version: i16, error: ResponseError, message: &str) -> AlterUserScramCredentialsResponse {
         let deleted = self.deletions.into_iter().map(|one| one.name);
         let mut users: Vec<_> = deleted.chain(self.upsertions.into_iter().map(|one| one.name)).collect();
-        users.sort();
+        users.sort_unstable();
         users.dedup();
-        let failure = Failure::with(error, message.to_owned());
-        let results = users.into_iter().map(|user| result(user.to_string(), Some(failure.clone())));
+        let (failure, mut room) = (Failure::with(error, message.to_owned()), Room::for_messages());
+        let results = users.into_iter().map(|user| {
+            let result = AlterUserScramCredentialsResult::default().with_user(user);
+            result.with_error_code(error.code()).with_error_message(room.message(&failure))
+        });
         AlterUserScramCredentialsResponse::default().with_results(results.collect())
     }
 }
@@ -73,7 +79,9 @@ impl Forwarded for AlterUserScramCredentialsRequest {
 fn failure(why: NotAltered) -> Failure {
     let error = match why {
         NotAltered::Twice => ResponseError::DuplicateResource,
-        NotAltered::NoName | NotAltered::TooFew | NotAltered::TooMany => ResponseError::UnacceptableCredential,
+        NotAltered::NoName | NotAltered::NameTooLong | NotAltered::TooFew | NotAltered::TooMany => {
+            ResponseError::UnacceptableCredential
+        }
         NotAltered::UnknownMechanism => ResponseError::UnsupportedSaslMechanism,
         NotAltered::NotThere => ResponseError::ResourceNotFound,
     };

@@ -9,11 +9,12 @@ use jackdaw_broker_core::metadata::access::AccessChange;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::create_acls_response::AclCreationResult;
-use jackdaw_protocol::messages::{CreateAclsRequest, CreateAclsResponse, ResponseError, StrBytes};
+use jackdaw_protocol::messages::{CreateAclsRequest, CreateAclsResponse, ResponseError};
 use jackdaw_security::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType};
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
+use super::room::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::authorizer;
 
@@ -65,6 +66,11 @@ pub(super) fn may_change(ctx: &Context<'_>, count: usize) -> Result<(), Failure>
         return Err(Failure::with(ResponseError::SecurityDisabled, NO_AUTHORIZER));
     }
     ctx.check_cluster(Operation::Alter)?;
+    check_count(count)
+}
+
+/// Rejects a request with too many entries, before any work is done for them.
+pub(super) fn check_count(count: usize) -> Result<(), Failure> {
     if count > MOST {
         let message = format!("The request has {count} entries, {MOST} are allowed: send several requests.");
         return Err(Failure::with(ResponseError::PolicyViolation, message));
@@ -108,11 +114,11 @@ fn rule(asked: &AclCreation) -> Result<Acl, String> {
 }
 
 fn answer<'a>(failures: impl Iterator<Item = Option<&'a Failure>>) -> CreateAclsResponse {
+    let mut room = Room::for_messages();
     let result = |failure: Option<&Failure>| {
-        let message = failure.and_then(|failure| failure.message.as_deref());
         AclCreationResult::default()
             .with_error_code(failure.map_or(0, |failure| failure.error.code()))
-            .with_error_message(message.map(|message| StrBytes::from_string(message.to_owned())))
+            .with_error_message(failure.and_then(|failure| room.message(failure)))
     };
     CreateAclsResponse::default().with_results(failures.map(result).collect())
 }

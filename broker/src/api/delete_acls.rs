@@ -13,6 +13,7 @@ use uuid::Uuid;
 use super::create_acls::{MOST, may_change};
 use super::errors::{self, Failure};
 use super::group_words::wire;
+use super::room::Room;
 use super::{Context, Forwarded, Handler, Reply, describe_acls};
 use crate::authorizer;
 
@@ -79,7 +80,9 @@ fn find(acls: &BTreeMap<Uuid, Acl>, filters: &[Result<Filter, Failure>]) -> (BTr
 }
 
 fn refused(count: usize, failure: &Failure) -> DeleteAclsResponse {
-    let results = (0..count).map(|_| result(Err(failure.clone()))).collect();
+    let (mut room, result) =
+        (Room::for_messages(), DeleteAclsFilterResult::default().with_error_code(failure.error.code()));
+    let results = (0..count).map(|_| result.clone().with_error_message(room.message(failure))).collect();
     DeleteAclsResponse::default().with_filter_results(results)
 }
 

@@ -8,6 +8,7 @@ use jackdaw_security::acl::{Acl, Filter, Operation, PatternType, ResourceType};
 
 use super::errors::Failure;
 use super::group_words::wire;
+use super::room::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 impl Handler for DescribeAclsRequest {
@@ -41,7 +42,7 @@ fn found(request: &DescribeAclsRequest, ctx: &Context<'_>) -> Result<Vec<Describ
             .with_pattern_type(pattern.code())
             .with_acls(acls)
     };
-    Ok(resources.into_iter().map(resource).collect())
+    Ok(ResponseLimit::new(ctx).collect(resources.into_iter().map(resource))?)
 }
 
 /// Which rules a request means, by the types of resource and pattern, operation and permission, and by resource, principal and host.

@@ -10,6 +10,7 @@ use jackdaw_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuot
 use jackdaw_security::acl::Operation;
 
 use super::errors::Failure;
+use super::room::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 const EXACT: i8 = 0;
@@ -20,18 +21,22 @@ const KINDS: [&str; 3] = [USER, CLIENT_ID, IP];
 impl Handler for DescribeClientQuotasRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeClientQuotasResponse> {
         let response = DescribeClientQuotasResponse::default();
-        Reply::Now(match ctx.check_cluster(Operation::DescribeConfigs).and_then(|()| check(&self.components)) {
-            Ok(()) => {
-                let quotas = ctx.broker.topics.image().access.quotas.clone();
-                let meant = quotas.0.iter().filter(|(entity, _)| is_meant(entity, &self.components, self.strict));
-                response.with_entries(Some(meant.map(|(entity, limits)| entry(entity, limits)).collect()))
-            }
+        Reply::Now(match entries(&self, ctx) {
+            Ok(entries) => response.with_entries(Some(entries)),
             Err(Failure { error, message, .. }) => response
                 .with_error_code(error.code())
                 .with_error_message(message.map(|message| StrBytes::from_string(message.into_owned())))
                 .with_entries(None),
         })
     }
+}
+
+fn entries(request: &DescribeClientQuotasRequest, ctx: &Context<'_>) -> Result<Vec<EntryData>, Failure> {
+    ctx.check_cluster(Operation::DescribeConfigs)?;
+    check(&request.components)?;
+    let quotas = ctx.broker.topics.image().access.quotas.clone();
+    let meant = quotas.0.iter().filter(|(entity, _)| is_meant(entity, &request.components, request.strict));
+    Ok(ResponseLimit::new(ctx).collect(meant.map(|(entity, limits)| entry(entity, limits)))?)
 }
 
 /// Whether an entity has all that the filter names and, if it is strict, nothing else.

@@ -5,7 +5,6 @@
 
 use jackdaw_broker_core::config::describe::{self, Entry};
 use jackdaw_broker_core::controller::size_rule;
-use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::{
@@ -16,7 +15,7 @@ use jackdaw_security::acl::Operation;
 
 use super::errors::Failure;
 use super::incremental_alter_configs::{self, Resource};
-use super::room::{self, Room};
+use super::room::{self, ResponseLimit, Room, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 
@@ -46,11 +45,10 @@ impl Handler for DescribeConfigsRequest {
             }
             result
         };
-        let mut room = Room::for_answer();
+        let (mut limit, mut room) = (ResponseLimit::new(ctx), Room::for_messages());
         let told = |resource: DescribeConfigsResource| {
             let (kind, name) = (resource.resource_type, resource.resource_name.clone());
-            let result = (!room.is_used_up()).then(|| shown(resource));
-            result.filter(|result| room.takes(result, ctx.api_version)).unwrap_or_else(|| without_room(kind, name))
+            limit.admit(|| shown(resource)).unwrap_or_else(|error| too_large(kind, name, error, &mut room))
         };
         let results = resources(self.resources).into_iter().map(told).collect();
         Reply::Now(DescribeConfigsResponse::default().with_results(results))
@@ -71,11 +69,15 @@ fn resources(asked: Vec<DescribeConfigsResource>) -> Vec<DescribeConfigsResource
     })
 }
 
-fn without_room(kind: i8, name: StrBytes) -> DescribeConfigsResult {
-    let message = format!("The answer has more than {} bytes: ask for fewer resources at once.", limits::ANSWER_BYTES);
+fn too_large(kind: i8, name: StrBytes, error: TooLarge, room: &mut Room) -> DescribeConfigsResult {
+    let code = match error.error() {
+        // This API has always used this code.
+        ResponseError::PolicyViolation => ResponseError::InvalidRequest,
+        other => other,
+    };
     DescribeConfigsResult::default()
-        .with_error_code(ResponseError::InvalidRequest.code())
-        .with_error_message(Some(StrBytes::from_string(message)))
+        .with_error_code(code.code())
+        .with_error_message(Some(room.message(&error.into()).unwrap_or_default()))
         .with_resource_type(kind)
         .with_resource_name(name)
 }

@@ -11,6 +11,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Operation, ResourceType};
 
+use super::room::ResponseLimit;
 use super::token_words::{error, fields, is_allowed, principal};
 use super::{Context, Handler, Reply};
 use crate::authentication::tokens::Told;
@@ -35,8 +36,11 @@ impl Handler for DescribeDelegationTokenRequest {
         Reply::Now(match tokens.describe(&image.access.tokens, who, owners.as_deref(), may_see) {
             Err(why) => refused(error(why)),
             Ok(tokens) => {
-                let tokens = tokens.into_iter().map(|told| described(told, ctx.api_version)).collect();
-                DescribeDelegationTokenResponse::default().with_tokens(tokens)
+                let tokens = tokens.into_iter().map(|told| described(told, ctx.api_version));
+                match ResponseLimit::new(ctx).collect(tokens) {
+                    Ok(tokens) => DescribeDelegationTokenResponse::default().with_tokens(tokens),
+                    Err(too_large) => refused(too_large.error()),
+                }
             }
         })
     }

@@ -9,7 +9,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
 use super::group_words::{owned, reply, wire, wire_or_null};
-use super::room::once;
+use super::room::{ResponseLimit, once};
 use super::topology::OPERATIONS_NOT_ASKED;
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
@@ -35,13 +35,17 @@ impl Handler for DescribeGroupsRequest {
             None => Outcome::Now(Ok(None)),
         };
         let outcome = Outcome::all(self.groups.iter().zip(&rights).map(describe).collect());
+        let mut limit = ResponseLimit::new(ctx);
         reply(outcome, move |answers| {
             let groups = self.groups.into_iter().zip(rights).zip(answers).map(|((group_id, right), answer)| {
                 let Some(operations) = right else {
                     let denied = ResponseError::GroupAuthorizationFailed.code();
                     return DescribedGroup::default().with_error_code(denied).with_group_id(group_id);
                 };
-                let described = describe_one(answer, version).with_group_id(group_id);
+                let described = limit
+                    .admit(|| describe_one(answer, version))
+                    .unwrap_or_else(|too_large| DescribedGroup::default().with_error_code(too_large.error().code()))
+                    .with_group_id(group_id);
                 let is_described = described.error_code == 0;
                 if is_described { described.with_authorized_operations(operations) } else { described }
             });

@@ -7,7 +7,7 @@ use jackdaw_protocol::messages::{DescribeProducersRequest, DescribeProducersResp
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
-use super::room::{Room, once};
+use super::room::{ResponseLimit, Room, once};
 use super::{Context, Handler, Reply};
 use crate::topics::FindError;
 
@@ -18,7 +18,7 @@ impl Handler for DescribeProducersRequest {
             |topic| topic.name.clone(),
             |first, again| first.partition_indexes.extend(again.partition_indexes),
         );
-        let mut room = Room::for_messages();
+        let (mut room, mut limit) = (Room::for_messages(), ResponseLimit::new(ctx));
         let describe = |topic: TopicRequest| {
             let invalid =
                 |error: names::InvalidName| Failure::with(ResponseError::InvalidTopicException, error.to_string());
@@ -26,7 +26,7 @@ impl Handler for DescribeProducersRequest {
             let name = allowed.and_then(|()| names::check(&topic.name).map_err(invalid)).map(|()| topic.name.as_str());
             let describe = |index| {
                 let response = PartitionResponse::default().with_partition_index(index);
-                match name.clone().and_then(|name| producers(name, index, ctx)) {
+                match name.clone().and_then(|name| producers(name, index, ctx, &mut limit)) {
                     Ok(producers) => response.with_active_producers(producers),
                     Err(failure) => {
                         response.with_error_code(failure.error.code()).with_error_message(room.message(&failure))
@@ -41,7 +41,12 @@ impl Handler for DescribeProducersRequest {
     }
 }
 
-fn producers(topic: &str, index: i32, ctx: &Context<'_>) -> Result<Vec<ProducerState>, Failure> {
+fn producers(
+    topic: &str,
+    index: i32,
+    ctx: &Context<'_>,
+    limit: &mut ResponseLimit,
+) -> Result<Vec<ProducerState>, Failure> {
     let partition = ctx.broker.topics.find(topic, index).map_err(|error| Failure {
         error: errors::find(error),
         message: (error == FindError::UnknownTopic).then(|| "This server does not host this topic-partition.".into()),
@@ -57,5 +62,6 @@ fn producers(topic: &str, index: i32, ctx: &Context<'_>) -> Result<Vec<ProducerS
             .with_coordinator_epoch(state.coordinator_epoch)
             .with_current_txn_start_offset(state.txn_start_offset.unwrap_or(-1))
     };
-    Ok(partition.log().producers().into_iter().map(describe).collect())
+    limit.take(0)?;
+    Ok(limit.collect(partition.log().producers().into_iter().map(describe))?)
 }

@@ -11,6 +11,8 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::Operation;
 
+use super::errors::Failure;
+use super::room::ResponseLimit;
 use super::{Context, Handler, Reply};
 use crate::authentication::scram_users::{NOBODY, mechanism};
 
@@ -20,9 +22,7 @@ const MECHANISMS: [i8; 2] = [1, 2];
 impl Handler for DescribeUserScramCredentialsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeUserScramCredentialsResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
-            let message = denied.message.map(|message| StrBytes::from_string(message.into_owned()));
-            let response = DescribeUserScramCredentialsResponse::default().with_error_code(denied.error.code());
-            return Reply::Now(response.with_error_message(message));
+            return Reply::Now(failed(denied));
         }
         let image = ctx.broker.topics.image();
         let known = &image.access.scram;
@@ -50,8 +50,16 @@ impl Handler for DescribeUserScramCredentialsRequest {
                 Some(credentials) => result.with_error_message(None).with_credential_infos(infos(credentials)),
             }
         });
-        Reply::Now(DescribeUserScramCredentialsResponse::default().with_results(results.collect()))
+        Reply::Now(match ResponseLimit::new(ctx).collect(results) {
+            Ok(results) => DescribeUserScramCredentialsResponse::default().with_results(results),
+            Err(too_large) => failed(too_large.into()),
+        })
     }
+}
+
+fn failed(failure: Failure) -> DescribeUserScramCredentialsResponse {
+    let message = failure.message.map(|message| StrBytes::from_string(message.into_owned()));
+    DescribeUserScramCredentialsResponse::default().with_error_code(failure.error.code()).with_error_message(message)
 }
 
 fn infos(credentials: &BTreeMap<String, ScramCredential>) -> Vec<CredentialInfo> {

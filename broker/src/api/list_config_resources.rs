@@ -8,6 +8,7 @@ use jackdaw_protocol::messages::{ListConfigResourcesRequest, ListConfigResources
 use jackdaw_security::acl::Operation;
 
 use super::incremental_alter_configs::Resource;
+use super::room::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 /// The version from which on kinds are named.
@@ -30,11 +31,11 @@ impl Handler for ListConfigResourcesRequest {
             NAMES_KINDS.. => self.resource_types,
             _ => vec![CLIENT_METRICS],
         };
-        Reply::Now(answer(&kinds, &ctx.broker.topics.image()))
+        Reply::Now(answer(&kinds, &ctx.broker.topics.image(), ResponseLimit::new(ctx)))
     }
 }
 
-fn answer(kinds: &[i8], image: &Image) -> ListConfigResourcesResponse {
+fn answer(kinds: &[i8], image: &Image, mut limit: ResponseLimit) -> ListConfigResourcesResponse {
     if kinds.iter().any(|kind| Resource::of(*kind).is_none()) {
         return ListConfigResourcesResponse::default().with_error_code(ResponseError::UnsupportedVersion.code());
     }
@@ -54,7 +55,10 @@ fn answer(kinds: &[i8], image: &Image) -> ListConfigResourcesResponse {
             _ => {}
         }
     }
-    ListConfigResourcesResponse::default().with_config_resources(found)
+    match limit.collect(found.into_iter()) {
+        Ok(found) => ListConfigResourcesResponse::default().with_config_resources(found),
+        Err(too_large) => ListConfigResourcesResponse::default().with_error_code(too_large.error().code()),
+    }
 }
 
 #[cfg(test)]

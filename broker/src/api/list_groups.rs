@@ -7,6 +7,7 @@ use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
 use super::errors;
 use super::group_words::wire;
+use super::room::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 const STATE_SINCE: i16 = 4;
@@ -22,7 +23,7 @@ impl Handler for ListGroupsRequest {
                 return Reply::Now(ListGroupsResponse::default().with_error_code(code));
             }
         };
-        let mut response = ListGroupsResponse::default();
+        let response = ListGroupsResponse::default();
         if !selects(&self.types_filter, CLASSIC) {
             return Reply::Now(response);
         }
@@ -30,7 +31,7 @@ impl Handler for ListGroupsRequest {
         let sees_all = ctx.would_be_allowed(Operation::Describe, ResourceType::Cluster, CLUSTER);
         let is_seen = |group: &str| sees_all || ctx.would_be_allowed(Operation::Describe, ResourceType::Group, group);
         let selected = listed.into_iter().filter(|group| selects(&self.states_filter, group.state.as_str()));
-        for group in selected.filter(|group| is_seen(&group.group)) {
+        let groups = selected.filter(|group| is_seen(&group.group)).map(|group| {
             let mut answer = ListedGroup::default()
                 .with_group_id(wire(&group.group).into())
                 .with_protocol_type(wire(&group.protocol_type));
@@ -40,9 +41,12 @@ impl Handler for ListGroupsRequest {
             if ctx.api_version >= TYPE_SINCE {
                 answer.group_type = StrBytes::from_static_str(CLASSIC);
             }
-            response.groups.push(answer);
-        }
-        Reply::Now(response)
+            answer
+        });
+        Reply::Now(match ResponseLimit::new(ctx).collect(groups) {
+            Ok(groups) => response.with_groups(groups),
+            Err(too_large) => response.with_error_code(too_large.error().code()),
+        })
     }
 }
 

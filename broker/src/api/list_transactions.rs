@@ -12,6 +12,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use regex_lite::{Regex, RegexBuilder};
 
 use super::group_words::wire;
+use super::room::ResponseLimit;
 use super::{Context, Handler, Reply, errors};
 
 /// Kafka's states that no transaction is ever seen in here.
@@ -42,7 +43,10 @@ impl Handler for ListTransactionsRequest {
                 .with_producer_id(ProducerId(listed.producer_id))
                 .with_transaction_state(StrBytes::from_static_str(listed.state.name()))
         });
-        let answer = ListTransactionsResponse::default().with_transaction_states(states.collect());
+        let answer = match ResponseLimit::new(ctx).collect(states) {
+            Ok(states) => ListTransactionsResponse::default().with_transaction_states(states),
+            Err(too_large) => return refused(too_large.error()),
+        };
         let mut unknown = self.state_filters;
         unknown.retain(|state| !is_known(state));
         Reply::Now(answer.with_unknown_state_filters(unknown))

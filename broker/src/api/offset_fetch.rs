@@ -17,10 +17,11 @@ use jackdaw_protocol::messages::offset_fetch_response::{
 };
 use jackdaw_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
+use parking_lot::Mutex;
 
 use super::errors;
 use super::group_words::{owned, reply, wire};
-use super::room::once;
+use super::room::{ResponseLimit, once};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::cluster::confirm;
@@ -29,6 +30,8 @@ use crate::coordinator::Outcome;
 const TOP_LEVEL_ERROR_SINCE: i16 = 2;
 const LEADER_EPOCH_SINCE: i16 = 5;
 const MANY_GROUPS_SINCE: i16 = 8;
+/// The fixed fields of a partition in the response.
+const PARTITION_BYTES: usize = 20;
 
 type Asked = Vec<(Arc<str>, i32)>;
 type Fetched = Vec<(Arc<str>, i32, FetchedOffset)>;
@@ -53,12 +56,13 @@ fn many_groups(mut request: OffsetFetchRequest, ctx: &Context<'_>) -> Reply<Offs
             });
         },
     );
+    let limit = Arc::new(Mutex::new(ResponseLimit::new(ctx)));
     let ask = |group: &OffsetFetchRequestGroup| {
         let flat = |topics: &Vec<OffsetFetchRequestTopics>| -> Asked {
             topics.iter().flat_map(|topic| asked(&topic.name, &topic.partition_indexes)).collect()
         };
         let wanted = group.topics.as_ref().map(flat);
-        fetch(ctx, &owned(&group.group_id), wanted, request.require_stable)
+        fetch(ctx, &owned(&group.group_id), wanted, request.require_stable, limit.clone())
     };
     let outcome = Outcome::all(request.groups.iter().map(ask).collect());
     reply(outcome, move |answers| {
@@ -94,7 +98,8 @@ fn one_group(request: &OffsetFetchRequest, ctx: &Context<'_>) -> Reply<OffsetFet
         topics.iter().flat_map(|topic| asked(&topic.name, &topic.partition_indexes)).collect()
     };
     let wanted = request.topics.as_ref().map(flat);
-    let outcome = fetch(ctx, &owned(&request.group_id), wanted.clone(), request.require_stable);
+    let limit = Arc::new(Mutex::new(ResponseLimit::new(ctx)));
+    let outcome = fetch(ctx, &owned(&request.group_id), wanted.clone(), request.require_stable, limit);
     reply(outcome, move |answer| match answer {
         Ok(fetched) => OffsetFetchResponse::default().with_topics(topics(fetched, version, 0)),
         Err(error) => {
@@ -135,6 +140,7 @@ fn fetch(
     group: &Arc<str>,
     wanted: Option<Asked>,
     require_stable: bool,
+    limit: Arc<Mutex<ResponseLimit>>,
 ) -> Outcome<Result<Told, ResponseError>> {
     if let Err(denied) = ctx.check(Operation::Describe, ResourceType::Group, group) {
         return Outcome::Now(Err(denied.error));
@@ -148,8 +154,20 @@ fn fetch(
         let told = seen.map(|(topic, index, offset)| (topic, index, Ok(offset)));
         let denied = denied.unwrap_or_default().into_iter();
         let denied = denied.map(|(topic, index)| (topic, index, Err(ResponseError::TopicAuthorizationFailed)));
-        Ok(told.chain(denied).collect())
+        let all: Told = told.chain(denied).collect();
+        limit.lock().take(response_bytes(&all)).map_err(|too_large| too_large.error())?;
+        Ok(all)
     })
+}
+
+/// The size of the offsets in a response, before their metadata is copied into it.
+fn response_bytes(offsets: &Told) -> usize {
+    let names: usize = offsets.chunk_by(|a, b| a.0 == b.0).map(|topic| topic[0].0.len()).sum();
+    let partitions = offsets.iter().map(|(.., offset)| match offset {
+        Ok(FetchedOffset::Committed(value)) => PARTITION_BYTES + value.metadata.len(),
+        _ => PARTITION_BYTES,
+    });
+    names + partitions.sum::<usize>()
 }
 
 /// Those whose topics the client may describe, and the others.

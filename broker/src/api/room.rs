@@ -1,5 +1,7 @@
 //! What one answer may hold, however much is asked: a few bytes of a request can ask for very much, and do so again and again.
 
+mod response_limit;
+
 use std::collections::HashMap;
 use std::hash::Hash;
 
@@ -7,6 +9,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_protocol::messages::{Encodable, StrBytes};
 
 use super::errors::Failure;
+pub(super) use response_limit::{ResponseLimit, TooLarge};
 
 /// Each thing once, by its key, in the order asked. `add` adds a repeated one to the first.
 pub(super) fn once<T, K: Hash + Eq>(asked: Vec<T>, key: impl Fn(&T) -> K, add: impl Fn(&mut T, T)) -> Vec<T> {
@@ -35,11 +38,6 @@ impl Room {
     /// That of the explanations in one: the codes of the partitions tell the reasons too.
     pub(super) fn for_messages() -> Room {
         Room { left: limits::MESSAGES_BYTES }
-    }
-
-    /// Whether something was too much.
-    pub(super) fn is_used_up(&self) -> bool {
-        self.left == 0
     }
 
     /// Whether there is room for a part, which is then taken.

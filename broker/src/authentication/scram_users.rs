@@ -11,6 +11,10 @@ use jackdaw_security::sasl::scram::{Credential, MAX_ITERATIONS, MIN_ITERATIONS, 
 /// No user has this name. Its credentials are what those of users who do not exist are made from, the same on all brokers.
 pub const NOBODY: &str = "";
 
+/// The longest user name as SCRAM writes it, with three bytes for each `,` and `=`. A client's first message can have
+/// 1,024 bytes, and its header and nonce need the rest.
+const MAX_NAME_BYTES: usize = 960;
+
 /// What AlterUserScramCredentials asks for one user.
 #[derive(Clone, Debug)]
 pub enum ScramChange {
@@ -27,6 +31,8 @@ pub enum NotAltered {
     Twice,
     #[error("Username must not be empty")]
     NoName,
+    #[error("Username is too long to authenticate with SCRAM: it can have {MAX_NAME_BYTES} bytes")]
+    NameTooLong,
     #[error("Unknown SCRAM mechanism")]
     UnknownMechanism,
     #[error("Too few iterations")]
@@ -104,6 +110,9 @@ fn grant(
             let is_there = access.scram.get(user).is_some_and(|of_user| of_user.contains_key(mechanism.name()));
             if is_there { Ok((mechanism, None)) } else { Err(NotAltered::NotThere) }
         }
+        ScramChange::Upsert { .. } if user.len() + 2 * user.matches([',', '=']).count() > MAX_NAME_BYTES => {
+            Err(NotAltered::NameTooLong)
+        }
         ScramChange::Upsert { iterations, .. } if iterations < MIN_ITERATIONS => Err(NotAltered::TooFew),
         ScramChange::Upsert { iterations, .. } if iterations > MAX_ITERATIONS => Err(NotAltered::TooMany),
         ScramChange::Upsert { iterations, salt, salted_password } => {
@@ -159,6 +168,17 @@ mod tests {
             let Record::AccessChanged { change } = record else { panic!("{record:?}") };
             access.apply(change);
         }
+    }
+
+    #[test]
+    fn a_name_is_accepted_only_if_it_can_authenticate() {
+        let result = |name: &str| alter(&Access::default(), vec![upsert(name, 1, 4096)]).1[name];
+        let longest = "x".repeat(MAX_NAME_BYTES);
+        assert_eq!(result(&longest), Ok(()));
+        let first_message = format!("n,,n={longest},r={}", "0".repeat(56));
+        assert!(jackdaw_security::sasl::scram::server::Hello::parse(first_message.as_bytes()).is_ok());
+        assert_eq!(result(&format!("{longest}x")), Err(NotAltered::NameTooLong));
+        assert_eq!(result(&",".repeat(MAX_NAME_BYTES / 3 + 1)), Err(NotAltered::NameTooLong));
     }
 
     #[test]

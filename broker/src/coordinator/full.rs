@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use jackdaw_broker_core::budget::{Budget, LogThrottle, OverBudget};
 use jackdaw_broker_core::clock::Clock;
 
 const EVERY_MS: u64 = 60_000;
@@ -15,11 +16,37 @@ pub(super) struct Full {
     what: &'static str,
     /// When the log may say it again.
     again_at_ms: AtomicU64,
+    /// The memory budget of the coordinator.
+    pub(super) budget: Arc<Budget>,
+    over_budget: LogThrottle,
+    evictions: LogThrottle,
 }
 
 impl Full {
-    pub(super) fn new(what: &'static str, clock: Arc<Clock>) -> Full {
-        Full { clock, what, again_at_ms: AtomicU64::new(0) }
+    pub(super) fn new(what: &'static str, clock: Arc<Clock>, budget: Arc<Budget>) -> Full {
+        let (over_budget, evictions) = (LogThrottle::new(), LogThrottle::new());
+        Full { clock, what, again_at_ms: AtomicU64::new(0), budget, over_budget, evictions }
+    }
+
+    /// Logs that a request for the group or transactional id `name` did not fit into the budget.
+    pub(super) fn log_over_budget(&self, name: &str, error: &OverBudget) {
+        if self.over_budget.is_due(self.now_ms()) {
+            tracing::warn!(name = shortened(name), %error, "rejected a request: the coordinator's memory budget is full");
+        }
+    }
+
+    /// Logs that an idle transactional id was evicted.
+    pub(super) fn log_eviction(&self, id: &str) {
+        if self.evictions.is_due(self.now_ms()) {
+            tracing::warn!(
+                id = shortened(id),
+                "evicting idle transactional ids before they expire: transaction.state.max.bytes is reached"
+            );
+        }
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.clock.monotonic().as_millis() as u64
     }
 
     #[cfg(test)]
@@ -28,10 +55,15 @@ impl Full {
     }
 
     pub(super) fn tell(&self, name: &str, error: &dyn Display) {
-        let now_ms = self.clock.monotonic().as_millis() as u64;
+        let now_ms = self.now_ms();
         if now_ms >= self.again_at_ms.load(Ordering::Relaxed) {
             self.again_at_ms.store(now_ms + EVERY_MS, Ordering::Relaxed);
-            tracing::warn!(name, %error, "{} is refused", self.what);
+            tracing::warn!(name = shortened(name), %error, "{} is refused", self.what);
         }
     }
+}
+
+/// Clients choose these names, which can have 32 KB.
+fn shortened(name: &str) -> &str {
+    &name[..name.floor_char_boundary(256)]
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::classic::{Join, Leaving, Sync as SyncRequest};
@@ -21,7 +22,7 @@ use super::full::Full;
 use super::outcome::Outcome;
 use super::shards::{Cell, Shards};
 use crate::topics::Registry;
-use machine::Released;
+use machine::{Released, log_if_limit};
 pub use transactional::{TransactionalError, TransactionalProducer};
 
 /// One verdict for each thing asked for, in the order asked.
@@ -38,7 +39,8 @@ pub struct Groups {
 impl Groups {
     /// No partition yet: [`open_existing`](Groups::open_existing) brings them.
     pub fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> Groups {
-        let full = Full::new("a new group", clock.clone());
+        let budget = Budget::new("group.state.max.bytes", config.load().memory.group_bytes);
+        let full = Full::new("a new group", clock.clone(), budget);
         Groups {
             shards: Arc::new(Shards::new(config, clock, full)),
             next_token: AtomicU64::new(1),
@@ -120,10 +122,18 @@ impl Groups {
         self.step(&group, |shard, step| self.tell_if_full(&group, shard.commit(commit, step)))
     }
 
-    /// A group that is refused for want of place is told in the log.
-    fn tell_if_full<T>(&self, group: &GroupId, result: Result<T, GroupError>) -> Result<T, GroupError> {
-        if let Err(error @ GroupError::TooManyGroups) = &result {
-            self.shards.outside.tell(group, error);
+    /// Logs a commit that a limit rejected, as a whole or in part.
+    fn tell_if_full<T>(
+        &self,
+        group: &GroupId,
+        result: Result<Vec<Result<T, GroupError>>, GroupError>,
+    ) -> Result<Vec<Result<T, GroupError>>, GroupError> {
+        let first_error = match &result {
+            Ok(offsets) => offsets.iter().find_map(|offset| offset.as_ref().err()),
+            Err(error) => Some(error),
+        };
+        if let Some(error) = first_error {
+            log_if_limit(&self.shards.outside, group, error);
         }
         result
     }
@@ -183,6 +193,7 @@ impl Groups {
         let successor = |name: &str| registry.image.topic(name).map(|topic| topic.id);
         let gone: Successors = gone.map(|topic| (topic.name.clone(), successor(&topic.name))).collect();
         *before = registry.image.clone();
+        self.shards.outside.budget.set_limit(self.shards.with_config(|config| config.memory.group_bytes));
         self.shards.follow(registry, node);
         drop(before);
         if !gone.is_empty() {

@@ -35,6 +35,8 @@ pub(super) trait Machine: Default + Send + 'static {
     fn written_up_to(end_offset: i64) -> Self;
     /// Takes in a batch of the log.
     fn apply(&mut self, batch: &Batch) -> Result<(), String>;
+    /// Charges the loaded state to the budget that all partitions share.
+    fn attach(&mut self, outside: &Self::Outside);
     /// Everything is loaded.
     fn resume(&mut self, step: &mut Self::Step<'_>);
     /// An answer about `key` now rests on the records below this offset.

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicI16, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::features::TRANSACTION_VERSION;
@@ -45,7 +46,8 @@ impl Transactions {
     /// No partition yet: [`follow`](Transactions::follow) brings them.
     pub fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> Transactions {
         let (sender, decided) = mpsc::unbounded_channel();
-        let full = Full::new("a new transactional id", clock.clone());
+        let budget = Budget::new("transaction.state.max.bytes", config.load().memory.transaction_bytes);
+        let full = Full::new("a new transactional id", clock.clone(), budget);
         let outside = Outside { decided: sender, level: AtomicI16::new(TRANSACTION_VERSION.max), full };
         Transactions {
             shards: Arc::new(Shards::new(config, clock, outside)),
@@ -68,6 +70,7 @@ impl Transactions {
         }
         *before = registry.image.version;
         self.shards.outside.level.store(TRANSACTION_VERSION.level(&registry.image), Ordering::Relaxed);
+        self.shards.outside.full.budget.set_limit(self.shards.with_config(|config| config.memory.transaction_bytes));
         self.shards.follow(registry, node);
     }
 
@@ -121,8 +124,18 @@ impl Transactions {
         let begun = self.with_fresh_id(id, new_id, verb).await;
         if begun == Err(TxnError::TooManyIds) {
             self.shards.outside.full.tell(id, &TxnError::TooManyIds);
+            self.evict_in_all_partitions(id);
         }
         begun
+    }
+
+    /// The partition of `id` has no id to evict, but other partitions share its budget. The client's retry uses the space.
+    fn evict_in_all_partitions(&self, id: &str) {
+        for cell in self.shards.all() {
+            self.shards.housekeeping(&cell, |shard, step| {
+                shard.evict_idle(id.len(), step);
+            });
+        }
     }
 
     /// EndTxn: the producer id and epoch of the next transaction. It is decided when this returns; the markers follow. `new_id` as in
@@ -165,7 +178,13 @@ impl Transactions {
     ) -> Outcome<Result<(), TxnError>> {
         let (shards, id) = (self.shards.clone(), id.clone());
         let add = move || {
-            write(&shards, &id, |shard, step| shard.add_partitions(&id, producer_id, epoch, &partitions, version, step))
+            write(&shards, &id, |shard, step| {
+                let added = shard.add_partitions(&id, producer_id, epoch, &partitions, version, step);
+                if let Err(TxnError::OverBudget(error)) = &added {
+                    shards.outside.full.log_over_budget(&id, error);
+                }
+                added
+            })
         };
         match add() {
             Outcome::Now(result) if result != Err(TxnError::ConcurrentTransactions) => Outcome::Now(result),

@@ -21,6 +21,7 @@ mod registry;
 mod stranger;
 mod stream;
 mod tls;
+mod unsent;
 
 pub use answers::{Answers, LaterAnswer};
 pub use budget::RequestBudget;
@@ -30,3 +31,4 @@ pub use outgoing::Outgoing;
 pub use peer::{Peer, PeerConfig, PeerError};
 pub use registry::Registry;
 pub use tls::{Dial, NoTls, Tls};
+pub(crate) use unsent::unsent_bytes;

@@ -5,6 +5,9 @@ use std::fmt::Display;
 use std::io::IoSlice;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use jackdaw_broker_core::limits;
+
+use super::unsent;
 
 /// An idle connection keeps at most this much of its answer buffer.
 const KEPT_BYTES: usize = 1024;
@@ -69,6 +72,10 @@ impl Outgoing {
         }
         let length = (self.tail.len() - start - 4) as u32;
         self.tail[start..start + 4].copy_from_slice(&length.to_be_bytes());
+        if length as usize > limits::LARGE_RESPONSE_BYTES {
+            let buffer = std::mem::take(&mut self.tail);
+            self.push(unsent::counted(buffer));
+        }
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! Why topics, and the metadata at large, were not changed.
 
+use jackdaw_broker_core::metadata::growth::OverLimit;
 use jackdaw_broker_core::metadata::reads::Unread;
 use jackdaw_broker_core::metadata::{NotChanged, NotChangedCause};
 use jackdaw_quorum::ProposeError;
@@ -30,6 +31,9 @@ pub enum ChangeError {
     /// Some node could not read the change.
     #[error(transparent)]
     Unread(#[from] Unread),
+    /// The change would grow the metadata above a limit.
+    #[error(transparent)]
+    OverLimit(#[from] OverLimit),
     /// The record could not be made durable.
     #[error(transparent)]
     Storage(#[from] MetadataError),
@@ -49,6 +53,9 @@ impl ChangeError {
                 ),
             ) => NotChangedCause::NotController,
             ChangeError::Storage(MetadataError::Propose(ProposeError::TimedOut { .. })) => NotChangedCause::TimedOut,
+            ChangeError::OverLimit(_) | ChangeError::Storage(MetadataError::Propose(ProposeError::TooLarge { .. })) => {
+                NotChangedCause::TooLarge
+            }
             ChangeError::Storage(_) => NotChangedCause::Disk,
         }
     }

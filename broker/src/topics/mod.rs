@@ -39,8 +39,8 @@ use jackdaw_broker_core::metadata::catalog::{
 };
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::placement::{Broker, State};
-use jackdaw_broker_core::metadata::reads;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::{growth, reads};
 use jackdaw_security::acl::Acl;
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -170,7 +170,7 @@ impl Topics {
         let records = earlier.left_for(writer.catalog.image())?;
         let count = records.len();
         for records in records.chunks(TAKEN_OVER_AT_ONCE) {
-            self.commit(&mut writer, records).map_err(in_store)?;
+            self.commit_unlimited(&mut writer, records).map_err(in_store)?;
         }
         if count > 0 {
             tracing::info!(
@@ -190,7 +190,7 @@ impl Topics {
                 topics = adopted.len(),
                 "there is no metadata: topics are taken over as found, with default configs"
             );
-            return self.commit(&mut writer, &adopted).map_err(in_store);
+            return self.commit_unlimited(&mut writer, &adopted).map_err(in_store);
         }
         Ok(())
     }
@@ -293,6 +293,9 @@ impl Topics {
         let mut results =
             catalog.create_topics(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
         let records: Vec<Record> = results.iter().flatten().cloned().collect();
+        if validate_only && let Err(error) = growth::check(catalog.image(), &records, &config.memory) {
+            fail_all(&mut results, CreateTopicError::Storage(ChangeError::from(error).into()));
+        }
         if !validate_only && !records.is_empty() {
             if let Err(error) = self.check_room(&records) {
                 fail_all(&mut results, CreateTopicError::Storage(error.into()));
@@ -373,6 +376,9 @@ impl Topics {
         let mut results =
             catalog.add_partitions(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
         let records: Vec<Record> = results.iter().flatten().cloned().collect();
+        if validate_only && let Err(error) = growth::check(catalog.image(), &records, &config.memory) {
+            fail_all(&mut results, AddPartitionsError::Storage(ChangeError::from(error).into()));
+        }
         if !validate_only && !records.is_empty() {
             if let Err(error) = self.check_room(&records) {
                 fail_all(&mut results, AddPartitionsError::Storage(error.into()));
@@ -499,6 +505,12 @@ impl Topics {
     /// Has the quorum agree on records that were decided on the writer's state. Afterwards they are durable, applied, and
     /// published here, unless this node stops.
     fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
+        growth::check(writer.catalog.image(), records, &self.config.load().memory)?;
+        self.commit_unlimited(writer, records)
+    }
+
+    /// Like [`Topics::commit`], for state that is already on disk and must load even above the limits.
+    fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
         let image = writer.catalog.image();
         reads::check(image, records, self.node_id, || self.quorum.voters_read())?;
         let base = image.version;

@@ -11,6 +11,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::names;
 use jackdaw_storage::{FutureLog, Log, StorageError};
 use parking_lot::{Condvar, Mutex};
 
@@ -89,6 +90,10 @@ impl Moves {
     }
 
     fn wish(&self, topic: &str, partition: i32, dir: usize) {
+        // No topic can ever have this name, and the limit below counts entries, not bytes.
+        if topic.len() > names::MAX_NAME_LENGTH {
+            return;
+        }
         let mut state = self.state.lock();
         let key = (topic.to_owned(), partition);
         if state.wishes.len() < limits::REMEMBERED_LOG_DIRS || state.wishes.contains_key(&key) {

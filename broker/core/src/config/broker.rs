@@ -5,6 +5,7 @@
 use std::path::PathBuf;
 
 use super::listener::Listener;
+use super::memory::MemoryLimits;
 use super::quorum::{self, Voter};
 use super::sasl::Sasl;
 use super::table;
@@ -123,6 +124,9 @@ pub struct Config {
     pub controller_quorum_bootstrap_servers: Vec<String>,
     pub controller_quorum_election_timeout_ms: u64,
 
+    /// Limits on the state that clients can create.
+    pub memory: MemoryLimits,
+
     /// Logins, here and at other nodes.
     pub sasl: Sasl,
 
@@ -210,6 +214,7 @@ impl Config {
             controller_quorum_voters: quorum::voters(v),
             controller_quorum_bootstrap_servers: v.list("controller.quorum.bootstrap.servers"),
             controller_quorum_election_timeout_ms: ms("controller.quorum.election.timeout.ms"),
+            memory: MemoryLimits::from_values(v),
             sasl: Sasl::from_values(v),
             topic_defaults: TopicConfig::from_values(v),
             values,

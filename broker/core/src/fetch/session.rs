@@ -14,13 +14,16 @@
 //! front of a long list does not starve the rest under `max_bytes`.
 //!
 //! Memory is bounded by the number of slots (`max.incremental.fetch.session.cache.slots`) and by
-//! [`MAX_CACHED_PARTITIONS`]. A client that gets no session (id 0) goes on with full requests.
+//! [`MAX_CACHED_PARTITIONS`]; no session keeps a name that is too long for a topic. A client that gets no session (id 0)
+//! continues with full requests.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
+
+use crate::metadata::names::MAX_NAME_LENGTH;
 
 /// Session id of "no session".
 pub const NO_SESSION: i32 = 0;
@@ -57,6 +60,12 @@ pub struct Wanted {
     pub topic: TopicKey,
     pub partition: i32,
     pub params: Params,
+}
+
+impl Wanted {
+    fn has_oversized_name(&self) -> bool {
+        matches!(&self.topic, TopicKey::Name(name) if name.len() > MAX_NAME_LENGTH)
+    }
 }
 
 /// The session part of a Fetch request.
@@ -336,7 +345,9 @@ impl Sessions {
             cache.file(&mut state, now_ms);
         }
         drop(state);
-        if !cache.make_room(privileged, added, self.max_partitions, now_ms) {
+        if request.partitions.iter().any(Wanted::has_oversized_name)
+            || !cache.make_room(privileged, added, self.max_partitions, now_ms)
+        {
             cache.remove(request.session_id);
             return Err(SessionError::NotFound);
         }
@@ -415,7 +426,7 @@ impl Sessions {
         privileged: bool,
         now: i64,
     ) -> i32 {
-        if wanted.is_empty() {
+        if wanted.is_empty() || wanted.iter().any(Wanted::has_oversized_name) {
             return NO_SESSION;
         }
         let mut cache = self.cache.lock();
@@ -467,6 +478,10 @@ impl Cache {
         self.unfile(session);
         session.last_used_ms = now_ms;
         session.filed_size = session.partitions.len();
+        // The limit counts partitions, so the capacity of forgotten ones must be released.
+        if session.places.capacity() > 4 * session.filed_size + 64 {
+            session.places.shrink_to_fit();
+        }
         self.partitions += session.filed_size;
         self.by_last_use.insert((now_ms, session.id));
         let seasoned = now_ms - session.created_ms > EVICTION_MS;

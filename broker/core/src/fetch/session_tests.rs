@@ -266,3 +266,24 @@ fn epochs_wrap_around_to_one() {
     assert_eq!(next_epoch(0), 1);
     assert_eq!(next_epoch(i32::MAX), 1);
 }
+
+#[test]
+fn no_session_keeps_a_name_that_is_too_long_for_a_topic() {
+    let sessions = Sessions::new(10, 1);
+    let oversized = || vec![want(&"x".repeat(MAX_NAME_LENGTH + 1), 0, 0)];
+    assert_eq!(open(&sessions, oversized(), false, 0), NO_SESSION);
+    let id = open(&sessions, vec![want(&"x".repeat(MAX_NAME_LENGTH), 0, 0)], false, 0);
+    assert_ne!(id, NO_SESSION);
+    assert_eq!(sessions.begin(request(id, 1, oversized()), 0).unwrap_err(), SessionError::NotFound);
+    assert_eq!(sessions.cached_partitions(), 0);
+}
+
+#[test]
+fn a_session_releases_the_memory_of_forgotten_partitions() {
+    let sessions = Sessions::new(10, 1);
+    let id = open(&sessions, topic(2_000), false, 0);
+    let forgotten = (1..2_000).map(|partition| (key("t"), partition)).collect();
+    sessions.begin(Request { forgotten, ..request(id, 1, Vec::new()) }, 0).unwrap();
+    let session = sessions.cache.lock().sessions[&id].clone();
+    assert!(session.lock().places.capacity() < 100);
+}

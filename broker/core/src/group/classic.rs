@@ -8,6 +8,7 @@ mod liveness;
 mod member;
 mod rebalance;
 mod sync;
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -73,6 +74,11 @@ pub struct ClassicGroup {
     supported: HashMap<Arc<str>, usize>,
     awaiting_join: usize,
     metadata_bytes: usize,
+    /// The estimated memory of `members`, without their assignments.
+    member_bytes: usize,
+    assignment_bytes: usize,
+    /// The estimated memory of `subscribed_topics`.
+    subscribed_bytes: usize,
     /// What the members of the current generation subscribe to; `None` if that cannot be known.
     subscribed_topics: Option<BTreeSet<String>>,
 }
@@ -166,6 +172,9 @@ impl ClassicGroup {
             supported: HashMap::new(),
             awaiting_join: 0,
             metadata_bytes: 0,
+            member_bytes: 0,
+            assignment_bytes: 0,
+            subscribed_bytes: 0,
             subscribed_topics: None,
         }
     }
@@ -187,7 +196,7 @@ impl ClassicGroup {
         if !group.members.is_empty() {
             group.state = State::Stable { pending_sync: BTreeSet::new() };
         }
-        group.subscribed_topics = group.compute_subscribed_topics();
+        group.refresh_subscribed_topics();
         group
     }
 
@@ -419,6 +428,17 @@ impl ClassicGroup {
             if *count == 0 {
                 self.supported.remove(name);
             }
+        }
+        // A hash map keeps its capacity, which the budget does not count.
+        if !comes && self.supported.capacity() > 4 * self.supported.len() + 16 {
+            self.supported.shrink_to_fit();
+        }
+        if comes {
+            self.member_bytes += member.footprint();
+            self.assignment_bytes += member.assignment.len();
+        } else {
+            self.member_bytes -= member.footprint();
+            self.assignment_bytes -= member.assignment.len();
         }
         if member.awaiting_join.is_some() {
             self.awaiting_join = if comes { self.awaiting_join + 1 } else { self.awaiting_join - 1 };

@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use super::classic::Committer;
 use super::records::{OffsetValue, Record};
-use super::{GroupError, GroupId, Step};
+use super::{GroupError, GroupId, Step, limits};
 
 /// An OffsetCommit request.
 #[derive(Clone, Debug)]
@@ -42,7 +42,19 @@ pub struct CommitOffset {
 pub(super) fn offset_records(commit: Commit, step: &Step) -> Vec<Result<Record, GroupError>> {
     let expires = commit.retention_ms.map(|retention_ms| step.now_ms.saturating_add(retention_ms));
     let group = &commit.group;
-    commit.offsets.into_iter().map(|offset| offset_record(group, offset, expires, step)).collect()
+    let mut size = 0;
+    let record = |offset: CommitOffset| {
+        size += record_size(group, &offset);
+        if size > limits::MAX_COMMIT_BYTES {
+            return Err(GroupError::RecordTooLarge { size, limit: limits::MAX_COMMIT_BYTES });
+        }
+        offset_record(group, offset, expires, step)
+    };
+    commit.offsets.into_iter().map(record).collect()
+}
+
+fn record_size(group: &str, commit: &CommitOffset) -> usize {
+    64 + group.len() + commit.topic.len() + commit.metadata.len()
 }
 
 fn offset_record(
@@ -56,7 +68,7 @@ fn offset_record(
     if commit.metadata.len() > limit && commit.metadata.encode_utf16().count() > limit {
         return Err(GroupError::OffsetMetadataTooLarge);
     }
-    let size = 64 + group.len() + commit.topic.len() + commit.metadata.len();
+    let size = record_size(group, &commit);
     if size > step.config.max_record_bytes {
         return Err(GroupError::RecordTooLarge { size, limit: step.config.max_record_bytes });
     }

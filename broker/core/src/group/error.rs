@@ -1,6 +1,7 @@
 //! Why a group request was refused.
 
 use super::limits;
+use crate::budget::OverBudget;
 
 /// Why a group request was refused; `errors.rs` maps it to Kafka's error codes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -17,6 +18,9 @@ pub enum GroupError {
         limits::MAX_GROUPS_PER_SHARD
     )]
     TooManyGroups,
+    /// The request would grow the coordinator's state above `group.state.max.bytes`.
+    #[error(transparent)]
+    OverBudget(#[from] OverBudget),
     /// The group's partition went offline after it was loaded; the client should look the coordinator up again.
     #[error("this broker no longer coordinates the group")]
     NotCoordinator,

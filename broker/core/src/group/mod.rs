@@ -15,6 +15,7 @@ pub mod classic;
 mod commit;
 pub mod effects;
 mod error;
+mod footprint;
 pub mod offsets;
 pub mod records;
 mod replaced;
@@ -85,6 +86,9 @@ pub mod limits {
     pub const MAX_GROUPS_PER_SHARD: usize = 20_000;
     /// Bytes of protocol metadata that the members of one group may hold together.
     pub const MAX_GROUP_METADATA_BYTES: usize = 64 << 20;
+    /// Bytes of the records that one commit can write. Each record repeats the group id, so they can be far larger than
+    /// the request.
+    pub const MAX_COMMIT_BYTES: usize = 32 << 20;
     /// Bytes of a name that goes into a record, whose lengths are 16 bits.
     pub const MAX_NAME: usize = i16::MAX as usize;
     /// Bytes of a client id or instance id that go into a member id; the id must fit the protocol's 16-bit length.

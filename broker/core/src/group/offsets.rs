@@ -4,12 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::classic::ClassicGroup;
+use super::footprint;
 use super::records::OffsetValue;
+use crate::budget::Usage;
 
 /// Topic → partition → what was committed last.
 #[derive(Debug, Default)]
 pub struct Offsets {
     topics: BTreeMap<Arc<str>, BTreeMap<i32, Committed>>,
+    /// The number of offsets in all topics.
+    count: usize,
+    /// The estimated memory of `topics`.
+    bytes: usize,
 }
 
 #[derive(Debug)]
@@ -28,17 +34,50 @@ impl Offsets {
 
     /// Stores an offset, unless a later one is there.
     pub fn put(&mut self, topic: Arc<str>, partition: i32, value: OffsetValue, sequence: u64) {
-        let partitions = self.topics.entry(topic).or_default();
+        let topic_bytes = footprint::topic(&topic);
+        let partitions = self.topics.entry(topic).or_insert_with(|| {
+            self.bytes += topic_bytes;
+            BTreeMap::new()
+        });
         if partitions.get(&partition).is_none_or(|present| present.sequence < sequence) {
-            partitions.insert(partition, Committed { value, sequence });
+            self.bytes += footprint::offset(&value.metadata);
+            match partitions.insert(partition, Committed { value, sequence }) {
+                Some(old) => self.bytes -= footprint::offset(&old.value.metadata),
+                None => self.count += 1,
+            }
         }
+    }
+
+    /// The estimated memory of the offsets. Each is charged for the id of its group, because deleting them builds all their
+    /// tombstones at once, and each tombstone repeats the id.
+    pub(super) fn bytes(&self, group: &str) -> usize {
+        self.bytes + self.count * group.len()
+    }
+
+    /// How much [`Offsets::bytes`] grows when this offset is stored.
+    pub(super) fn growth(&self, group: &str, topic: &str, partition: i32, value: &OffsetValue) -> usize {
+        let new = footprint::offset(&value.metadata);
+        match self.topics.get(topic).map(|partitions| partitions.get(&partition)) {
+            Some(Some(old)) => new.saturating_sub(footprint::offset(&old.value.metadata)),
+            Some(None) => new + group.len(),
+            None => Offsets::first_of_topic(group, topic, value),
+        }
+    }
+
+    /// The growth for a topic in which the group has no offset yet.
+    pub(super) fn first_of_topic(group: &str, topic: &str, value: &OffsetValue) -> usize {
+        footprint::topic(topic) + footprint::offset(&value.metadata) + group.len()
     }
 
     /// Forgets an offset.
     pub fn remove(&mut self, topic: &str, partition: i32) {
         if let Some(partitions) = self.topics.get_mut(topic) {
-            partitions.remove(&partition);
+            if let Some(old) = partitions.remove(&partition) {
+                self.bytes -= footprint::offset(&old.value.metadata);
+                self.count -= 1;
+            }
             if partitions.is_empty() {
+                self.bytes -= footprint::topic(topic);
                 self.topics.remove(topic);
             }
         }
@@ -110,6 +149,8 @@ pub struct OpenTransactions {
     by_producer: BTreeMap<i64, BTreeMap<Place, Held>>,
     /// Which producers hold offsets of a group.
     of_groups: BTreeMap<Arc<str>, BTreeSet<i64>>,
+    /// The sum of [`Held::usage`].
+    held: Usage,
 }
 
 /// Group, topic and partition.
@@ -119,6 +160,8 @@ type Place = (Arc<str>, Arc<str>, i32);
 struct Held {
     value: OffsetValue,
     sequence: u64,
+    /// Its own memory, and the stored bytes that are reserved for its commit.
+    usage: Usage,
 }
 
 /// One offset of an open transaction.
@@ -139,18 +182,32 @@ pub struct PendingOffset {
 impl OpenTransactions {
     /// A transaction wrote an offset, which replaces what it wrote there before.
     pub fn put(&mut self, producer_id: i64, offset: PendingOffset) {
+        self.put_reserving(producer_id, offset, 0);
+    }
+
+    /// Like [`OpenTransactions::put`], and reserves `stored` bytes for the commit, which cannot be rejected.
+    pub(super) fn put_reserving(&mut self, producer_id: i64, offset: PendingOffset, stored: usize) {
         let PendingOffset { group, topic, partition, value, sequence } = offset;
+        let usage = Usage { stored, active: footprint::pending_offset(&group, &topic, &value.metadata) };
         self.of_groups.entry(group.clone()).or_default().insert(producer_id);
-        self.by_producer.entry(producer_id).or_default().insert((group, topic, partition), Held { value, sequence });
+        let held = self.by_producer.entry(producer_id).or_default();
+        let old = held.insert((group, topic, partition), Held { value, sequence, usage });
+        self.held = self.held + usage - old.map(|old| old.usage).unwrap_or_default();
+    }
+
+    /// The estimated memory of all open transactions, with their reservations.
+    pub(super) fn usage(&self) -> Usage {
+        self.held + Usage::active(self.by_producer.len() * footprint::TRANSACTION)
     }
 
     /// The transaction ended: its offsets.
     pub fn end(&mut self, producer_id: i64) -> Vec<PendingOffset> {
         let held = self.by_producer.remove(&producer_id).unwrap_or_default();
-        for (group, ..) in held.keys() {
+        for ((group, ..), offset) in &held {
+            self.held = self.held - offset.usage;
             self.release(group, producer_id);
         }
-        let pending = |((group, topic, partition), Held { value, sequence })| PendingOffset {
+        let pending = |((group, topic, partition), Held { value, sequence, .. })| PendingOffset {
             group,
             topic,
             partition,
@@ -174,7 +231,9 @@ impl OpenTransactions {
         let place: Place = (group.into(), topic.into(), partition);
         for producer_id in self.of_groups.get(group).cloned().unwrap_or_default() {
             let Some(held) = self.by_producer.get_mut(&producer_id) else { continue };
-            held.remove(&place);
+            if let Some(offset) = held.remove(&place) {
+                self.held = self.held - offset.usage;
+            }
             let holds_others = held.keys().any(|(of, ..)| **of == *group);
             if held.is_empty() {
                 self.by_producer.remove(&producer_id);

@@ -1,5 +1,6 @@
 //! The groups of one `__consumer_offsets` partition: the door to the machine.
 
+mod accounting;
 mod deleted_topics;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,7 @@ use super::offsets::{Offsets, OpenTransactions, PendingOffset};
 use super::records::{OffsetValue, Record};
 use super::replaced::Replaced;
 use super::{Answer, GroupError, GroupId, JoinRefused, Step, TimerKey, TimerKind, limits};
+use crate::budget::{Account, Usage};
 pub use deleted_topics::Successors;
 
 /// The groups of one partition, in memory.
@@ -35,6 +37,9 @@ pub struct Shard {
     removed_read_to: i64,
     /// What offsets were before records that may not be committed yet.
     replaced: Replaced,
+    account: Account,
+    /// What `transactions` is charged with in `account`.
+    transactions_charged: Usage,
 }
 
 #[derive(Debug)]
@@ -47,6 +52,8 @@ struct Group {
     stored_to: i64,
     /// The end offset of the last one that was there when the log was read.
     read_to: i64,
+    /// What the group is charged with in the shard's account.
+    charged: Usage,
 }
 
 /// A partition's answer in OffsetFetch.
@@ -92,11 +99,11 @@ impl Shard {
 
     /// JoinGroup. The answer comes in the effects of this step or of a later one.
     pub fn join(&mut self, group: &GroupId, join: Join, step: &mut Step) {
-        if let Err(error) = self.check_join(group, &join, step) {
+        if let Err(error) = self.check_join(group, &join, step).and_then(|()| self.check_join_budget(group, &join)) {
             let member_id = join.member_id;
             return step.effects.replies.push((join.token, Answer::Join(Err(JoinRefused { error, member_id }))));
         }
-        self.group_or_new(group, step.now_ms).classic.join(join, step);
+        self.change_group(group, step.now_ms, |group| group.classic.join(join, step));
         self.drop_if_trace(group);
     }
 
@@ -138,10 +145,14 @@ impl Shard {
 
     /// SyncGroup. The answer comes in the effects of this step or of a later one.
     pub fn sync(&mut self, group: &str, sync: Sync, step: &mut Step) {
-        match self.groups.get_mut(group) {
-            Some(group) => group.classic.sync(sync, step),
-            None => step.effects.replies.push((sync.token, Answer::Sync(Err(GroupError::UnknownMemberId)))),
+        let Some(present) = self.groups.get_mut(group) else {
+            return step.effects.replies.push((sync.token, Answer::Sync(Err(GroupError::UnknownMemberId))));
+        };
+        if let Err(error) = self.account.check(present.classic.sync_growth(&sync)) {
+            return step.effects.replies.push((sync.token, Answer::Sync(Err(error.into()))));
         }
+        present.classic.sync(sync, step);
+        present.charge(group, &mut self.account);
     }
 
     /// Heartbeat.
@@ -163,6 +174,7 @@ impl Shard {
             return vec![Err(GroupError::UnknownMemberId); leaving.len()];
         };
         let verdicts = present.classic.leave(leaving, step);
+        present.charge(group, &mut self.account);
         self.drop_if_trace(group);
         verdicts
     }
@@ -175,6 +187,7 @@ impl Shard {
             TimerKind::Join => group.classic.join_timeout(step),
             TimerKind::Sync => group.classic.sync_timeout(step),
         }
+        group.charge(&key.group, &mut self.account);
         self.drop_if_trace(&key.group);
     }
 
@@ -186,7 +199,13 @@ impl Shard {
             None => self.check_new(&commit.group)?,
         }
         let records = offset_records(commit, step).into_iter();
-        Ok(records.map(|record| record.map(|record| self.write(record, step))).collect())
+        let write = |record: Result<Record, GroupError>| {
+            let record = record?;
+            self.check_offset_budget(&record)?;
+            self.write(record, step);
+            Ok(())
+        };
+        Ok(records.map(write).collect())
     }
 
     /// TxnOffsetCommit: the records to be written in the transaction, or a verdict for each offset that cannot be. They count
@@ -201,7 +220,11 @@ impl Shard {
             None if commit.committer.generation >= 0 => return Err(GroupError::IllegalGeneration),
             None => self.check_new(&commit.group)?,
         }
-        Ok(offset_records(commit, step))
+        let mut admitted = Usage::default();
+        let admit = |record: Result<Record, GroupError>| {
+            record.and_then(|record| self.check_pending_budget(&record, &mut admitted).map(|()| record))
+        };
+        Ok(offset_records(commit, step).into_iter().map(admit).collect())
     }
 
     fn check_new(&self, group: &GroupId) -> Result<(), GroupError> {
@@ -378,17 +401,19 @@ impl Shard {
         match record {
             Record::Group { group, value: Some(value) } => {
                 let classic = ClassicGroup::from_value(group.clone(), value);
-                self.group_or_new(&group, -1).classic = classic;
+                self.change_group(&group, -1, |group| group.classic = classic);
             }
             Record::Group { group, value: None } => self.forget_membership(group),
             Record::Offset { group, topic, partition, value: Some(value) } => {
                 let sequence = self.sequence;
-                self.group_or_new(&group, -1).offsets.put(topic, partition, value, sequence);
+                self.change_group(&group, -1, |group| group.offsets.put(topic, partition, value, sequence));
             }
             Record::Offset { group, topic, partition, value: None } => {
                 self.transactions.forget(&group, &topic, partition);
+                self.charge_transactions();
                 if let Some(present) = self.groups.get_mut(&group) {
                     present.offsets.remove(&topic, partition);
+                    present.charge(&group, &mut self.account);
                 }
             }
         }
@@ -401,13 +426,15 @@ impl Shard {
         if group.offsets.is_empty() {
             self.remove(&id);
         } else {
-            group.classic = ClassicGroup::new(id, None);
+            group.classic = ClassicGroup::new(id.clone(), None);
+            group.charge(&id, &mut self.account);
         }
     }
 
     /// What is said of the group from now on rests on its last record all the same.
     fn remove(&mut self, id: &str) {
-        if let Some(group) = self.groups.remove(id) {
+        if let Some(mut group) = self.groups.remove(id) {
+            self.account.update(&mut group.charged, Usage::default());
             self.removed_written_to = self.removed_written_to.max(group.written_to);
             self.removed_read_to = self.removed_read_to.max(group.read_to);
         }
@@ -415,11 +442,13 @@ impl Shard {
 
     /// Applies a record that a transaction wrote; it counts when the transaction commits.
     pub fn apply_transactional(&mut self, producer_id: i64, record: Record) {
+        let reserved = self.offset_growth(&record);
         match record {
             Record::Offset { group, topic, partition, value: Some(value) } => {
                 self.sequence += 1;
-                let sequence = self.sequence;
-                self.transactions.put(producer_id, PendingOffset { group, topic, partition, value, sequence });
+                let offset = PendingOffset { group, topic, partition, value, sequence: self.sequence };
+                self.transactions.put_reserving(producer_id, offset, reserved);
+                self.charge_transactions();
             }
             other => self.apply(other),
         }
@@ -440,14 +469,16 @@ impl Shard {
                 if end_offset >= 0 {
                     self.remember(&offset.group, &offset.topic, offset.partition, true);
                 }
-                let group = self.group_or_new(&offset.group, -1);
-                group.offsets.put(offset.topic, offset.partition, offset.value, offset.sequence);
+                self.change_group(&offset.group, -1, |group| {
+                    group.offsets.put(offset.topic, offset.partition, offset.value, offset.sequence);
+                });
             }
             if let Some(group) = self.groups.get_mut(&offset.group) {
                 group.written_to = group.written_to.max(end_offset);
             }
             groups.push(offset.group);
         }
+        self.charge_transactions();
         groups
     }
 
@@ -456,8 +487,9 @@ impl Shard {
         let committed = self.groups.values().flat_map(|group| group.offsets.iter());
         let committed = committed.map(|(_, _, value)| value.topic_id);
         self.read_topics = committed.chain(self.transactions.iter().map(|(.., value)| value.topic_id)).collect();
-        for group in self.groups.values_mut() {
+        for (id, group) in &mut self.groups {
             group.classic.resume(step);
+            group.charge(id, &mut self.account);
         }
     }
 
@@ -528,16 +560,20 @@ impl Shard {
         self.write(Record::Offset { group: group.clone(), topic, partition, value: None }, step);
     }
 
-    fn group_or_new(&mut self, id: &GroupId, now_ms: i64) -> &mut Group {
+    /// Changes a group, which is created if it is missing.
+    fn change_group(&mut self, id: &GroupId, now_ms: i64, change: impl FnOnce(&mut Group)) {
         let since = (now_ms >= 0).then_some(now_ms);
         let (written_to, read_to) = (self.removed_written_to, self.removed_read_to);
-        self.groups.entry(id.clone()).or_insert_with(|| Group {
+        let group = self.groups.entry(id.clone()).or_insert_with(|| Group {
             classic: ClassicGroup::new(id.clone(), since),
             offsets: Offsets::default(),
             written_to,
             stored_to: written_to,
             read_to,
-        })
+            charged: Usage::default(),
+        });
+        change(group);
+        group.charge(id, &mut self.account);
     }
 
     /// A group that was only ever asked for must not stay for good: any name can be asked for.

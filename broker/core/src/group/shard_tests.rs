@@ -6,6 +6,8 @@ use super::*;
 use crate::group::classic::Committer;
 use crate::group::{Effects, GroupConfig, Token};
 
+#[path = "shard_budget_tests.rs"]
+mod budget;
 #[path = "shard_deleted_topics_tests.rs"]
 mod deleted_topics;
 

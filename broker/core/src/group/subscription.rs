@@ -10,13 +10,22 @@ use jackdaw_protocol::wire::Reader;
 /// Adds the topics of one member's subscription to `topics`. `None` if the bytes are no subscription.
 pub fn add_topics(subscription: &[u8], topics: &mut BTreeSet<String>) -> Option<()> {
     let mut input = Reader::new(subscription);
-    if input.i16("version").ok()? < 0 {
-        return None;
-    }
-    for _ in 0..input.count(2, "topics").ok()?? {
+    for _ in 0..read_count(&mut input)? {
         topics.insert(input.string("topic").ok()?.to_string());
     }
     Some(())
+}
+
+/// The number of topics in a subscription. `None` if the bytes do not start like one.
+pub(super) fn topic_count(subscription: &[u8]) -> Option<usize> {
+    read_count(&mut Reader::new(subscription))
+}
+
+fn read_count(input: &mut Reader<'_>) -> Option<usize> {
+    if input.i16("version").ok()? < 0 {
+        return None;
+    }
+    input.count(2, "topics").ok()?
 }
 
 #[cfg(test)]

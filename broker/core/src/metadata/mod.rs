@@ -4,13 +4,14 @@
 //! partitions when brokers come and go), `election` (who leads a partition, and who may), `access` (who may do what),
 //! `names` (which names a topic may have), `placement` (on which brokers new partitions live), `catalog` (commands in,
 //! records or errors out), `machine` (the catalog as the quorum's state machine), `snapshot` (all of it as bytes),
-//! `reads` (what earlier releases cannot read).
+//! `reads` (what earlier releases cannot read), `growth` (limits on what clients can add).
 
 pub mod access;
 mod brokers;
 pub mod catalog;
 pub mod election;
 pub mod features;
+pub mod growth;
 pub mod image;
 pub mod machine;
 pub mod names;

@@ -21,6 +21,8 @@ pub enum NotChangedCause {
     Unread,
     /// Wait for an operator: a disk is full, or failed.
     Disk,
+    /// Do not retry: the change is too large, or it would grow the metadata above a limit.
+    TooLarge,
 }
 
 /// Logs that could not be made.

@@ -1,6 +1,6 @@
 //! Why a request about a transaction was refused.
 
-use super::limits;
+use crate::budget::OverBudget;
 
 /// Why a request about a transaction was refused; `errors.rs` maps it to Kafka's error codes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -14,13 +14,15 @@ pub enum TxnError {
     /// The id's partition is not led here, or not any more.
     #[error("this broker does not coordinate the transactional id")]
     NotCoordinator,
-    /// No more ids fit into the partition of `__transaction_state` that this one belongs to.
+    /// A new id does not fit into `transaction.state.max.bytes`, and no id can be evicted for it.
     #[error(
-        "the id's partition of __transaction_state is full, which takes {} transactional ids, or {} bytes of them: reuse ids, or lower transactional.id.expiration.ms",
-        limits::MAX_IDS_PER_SHARD,
-        limits::MAX_ID_BYTES_PER_SHARD
+        "transactional ids fill their share of transaction.state.max.bytes, and too few have been idle for \
+         transactional.id.eviction.idle.ms: reuse ids, raise the first setting, or lower the second"
     )]
     TooManyIds,
+    /// The partitions of open transactions fill their share of `transaction.state.max.bytes`.
+    #[error(transparent)]
+    OverBudget(#[from] OverBudget),
     /// The request contradicts itself.
     #[error("{0}")]
     InvalidRequest(String),

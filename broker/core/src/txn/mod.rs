@@ -77,6 +77,8 @@ pub struct TxnConfig {
     pub max_timeout_ms: i32,
     /// `transactional.id.expiration.ms`
     pub id_expiration_ms: i64,
+    /// `transactional.id.eviction.idle.ms`
+    pub eviction_idle_ms: i64,
     /// The largest key plus value that one record of `__transaction_state` may have; follows its `max.message.bytes`.
     pub max_record_bytes: usize,
     /// The finalized `transaction.version`.
@@ -88,6 +90,7 @@ impl Default for TxnConfig {
         TxnConfig {
             max_timeout_ms: 900_000,
             id_expiration_ms: 7 * 24 * 60 * 60 * 1000,
+            eviction_idle_ms: 60 * 60 * 1000,
             max_record_bytes: 1_048_588 - 128,
             version: TxnVersion::V2,
         }
@@ -96,9 +99,11 @@ impl Default for TxnConfig {
 
 /// What clients can make the coordinator remember, and how much of it.
 pub mod limits {
-    /// Ids of one `__transaction_state` partition. Without it, every made-up id costs memory for a week.
+    /// Not enforced.
+    #[deprecated(note = "transaction.state.max.bytes limits transactional ids")]
     pub const MAX_IDS_PER_SHARD: usize = 100_000;
-    /// Bytes of those ids together: one alone may have [`MAX_NAME`].
+    /// Not enforced.
+    #[deprecated(note = "transaction.state.max.bytes limits transactional ids")]
     pub const MAX_ID_BYTES_PER_SHARD: usize = 32 << 20;
     /// Bytes of a transactional id: its length is 16 bits.
     pub const MAX_NAME: usize = i16::MAX as usize;

@@ -1,12 +1,15 @@
 //! The transactional ids of one `__transaction_state` partition: the door to the machine.
 
-use std::collections::BTreeMap;
+mod eviction;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use super::records::{Record, State};
 use super::transaction::{EndTxn, InitProducer, Transaction};
 use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, TxnVersion, limits};
+use crate::budget::{Account, Usage};
 
 /// The transactional ids of one partition, in memory.
 ///
@@ -16,8 +19,9 @@ use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, Tx
 #[derive(Debug, Default)]
 pub struct Shard {
     ids: BTreeMap<TransactionalId, Entry>,
-    /// Of all ids together.
-    id_bytes: usize,
+    /// All ids in the order of eviction, by [`Entry::queued_ms`].
+    by_age: BTreeSet<(i64, TransactionalId)>,
+    account: Account,
     /// The log's end, or less: each record of a step counts it up. So it never repeats, not even in a shard that is loaded
     /// again.
     sequence: i64,
@@ -32,6 +36,10 @@ struct Entry {
     number: i64,
     /// The end offset of its last record.
     written_to: i64,
+    /// Its position in [`Shard::by_age`]: a time at which it was in use.
+    queued_ms: i64,
+    /// What it is charged with in the shard's account.
+    charged: Usage,
 }
 
 /// A transactional id in ListTransactions.
@@ -79,8 +87,14 @@ impl Shard {
         }
         let next = match self.ids.get(id) {
             Some(present) => present.transaction.init(&init, step)?,
-            None if !self.has_room_for(id) => return Err(TxnError::TooManyIds),
-            None => Transaction::new(init.fresh_id.ok_or(TxnError::NeedsProducerId)?, init.timeout_ms, step),
+            None => {
+                if !self.may_admit(id, step) {
+                    return Err(TxnError::TooManyIds);
+                }
+                let producer_id = init.fresh_id.ok_or(TxnError::NeedsProducerId)?;
+                self.make_space_for(id, step)?;
+                Transaction::new(producer_id, init.timeout_ms, step)
+            }
         };
         let (identity, is_idle) = (next.identity(), next.is_idle());
         self.write(id, next, step);
@@ -108,6 +122,8 @@ impl Shard {
         if size > limit {
             return Err(TxnError::RecordTooLarge { size, limit });
         }
+        let (before, after) = (eviction::usage(&id, transaction), eviction::usage(&id, &next));
+        self.account.check(Usage::active(after.active.saturating_sub(before.active)))?;
         self.write(&id, next, step);
         Ok(())
     }
@@ -252,10 +268,6 @@ impl Shard {
         self.ids.get(id).map_or(self.removed_written_to, |entry| entry.written_to)
     }
 
-    fn has_room_for(&self, id: &str) -> bool {
-        self.ids.len() < limits::MAX_IDS_PER_SHARD && self.id_bytes + id.len() <= limits::MAX_ID_BYTES_PER_SHARD
-    }
-
     fn present(&self, id: &str) -> Result<(TransactionalId, &Transaction), TxnError> {
         check_id(id)?;
         let (id, entry) = self.ids.get_key_value(id).ok_or(TxnError::InvalidProducerIdMapping)?;
@@ -297,18 +309,25 @@ impl Shard {
 
     fn put(&mut self, id: &TransactionalId, transaction: Transaction) {
         let (number, written_to) = (self.sequence, self.removed_written_to);
+        let usage = eviction::usage(id, &transaction);
         match self.ids.get_mut(id) {
-            Some(entry) => (entry.transaction, entry.number) = (transaction, number),
+            Some(entry) => {
+                (entry.transaction, entry.number) = (transaction, number);
+                self.account.update(&mut entry.charged, usage);
+            }
             None => {
-                self.id_bytes += id.len();
-                self.ids.insert(id.clone(), Entry { transaction, number, written_to });
+                let (queued_ms, mut charged) = (transaction.value.updated_ms, Usage::default());
+                self.account.update(&mut charged, usage);
+                self.by_age.insert((queued_ms, id.clone()));
+                self.ids.insert(id.clone(), Entry { transaction, number, written_to, queued_ms, charged });
             }
         }
     }
 
     fn forget(&mut self, id: &str) {
-        if let Some(entry) = self.ids.remove(id) {
-            self.id_bytes -= id.len();
+        if let Some((id, mut entry)) = self.ids.remove_entry(id) {
+            self.account.update(&mut entry.charged, Usage::default());
+            self.by_age.remove(&(entry.queued_ms, id));
             self.removed_written_to = self.removed_written_to.max(entry.written_to);
         }
     }

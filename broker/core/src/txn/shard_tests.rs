@@ -4,6 +4,9 @@ use super::super::records::tests::kafka_records;
 use super::super::world::{World, named};
 use super::*;
 
+#[path = "shard_budget_tests.rs"]
+mod budget;
+
 const BOTH: [TxnVersion; 2] = [TxnVersion::V0, TxnVersion::V2];
 const P: (&str, i32) = ("orders", 0);
 /// The last epoch that a producer can have.
@@ -381,7 +384,7 @@ fn ids_that_nobody_uses_are_forgotten_and_open_transactions_never() {
 }
 
 #[test]
-fn a_partition_takes_so_many_ids_and_a_transaction_so_many_partitions() {
+fn a_transaction_that_does_not_fit_into_one_record_is_rejected() {
     let mut world = World::new(TxnVersion::V2);
     let producer = world.init(None).unwrap();
     let topic: Arc<str> = "t".into();
@@ -391,31 +394,4 @@ fn a_partition_takes_so_many_ids_and_a_transaction_so_many_partitions() {
         world.step(|shard, step| shard.add_partitions(&id, producer.0, producer.1, &all, TxnVersion::V2, step));
     assert!(matches!(refused, Err(TxnError::RecordTooLarge { .. })), "{refused:?}");
     assert_eq!(world.state(), State::Empty);
-    let value = world.log[0].value.clone();
-    for other in 1..limits::MAX_IDS_PER_SHARD {
-        world.shard.apply(Record { id: other.to_string().into(), value: value.clone() });
-    }
-    world.id = "one more".into();
-    assert_eq!(world.init(None), Err(TxnError::TooManyIds));
-    world.id = id;
-    world.init(None).unwrap();
-}
-
-#[test]
-fn long_ids_fill_a_partition_with_fewer_of_them_and_those_that_are_stored_stay_in_use() {
-    let mut world = World::new(TxnVersion::V2);
-    world.init(None).unwrap();
-    let value = world.log[0].value.clone();
-    let long = |number: usize| TransactionalId::from(format!("{number:0>width$}", width = limits::MAX_NAME));
-    let most = limits::MAX_ID_BYTES_PER_SHARD / limits::MAX_NAME;
-    for number in 0..=most {
-        world.shard.apply(Record { id: long(number), value: value.clone() });
-    }
-    world.id = "one more".into();
-    assert_eq!(world.init(None), Err(TxnError::TooManyIds));
-    world.id = long(most);
-    world.init(None).unwrap();
-    world.shard.apply(Record { id: long(0), value: None });
-    world.id = "one more".into();
-    world.init(None).unwrap();
 }

@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::group::shard::Shard;
-use jackdaw_broker_core::group::{Answer, Effects, GroupConfig, GroupError, GroupId, Step, TimerKey, Token, limits};
+use jackdaw_broker_core::group::{
+    Answer, Effects, GroupConfig, GroupError, GroupId, JoinRefused, Step, TimerKey, Token, limits,
+};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use tokio::sync::oneshot;
@@ -24,6 +26,15 @@ const FIRST_JOIN_MS: u64 = 25;
 pub(in crate::coordinator) struct Released {
     pub(super) answer: Answer,
     pub(super) until: i64,
+}
+
+/// Logs `error` if a limit caused it, because the client gets only a code.
+pub(super) fn log_if_limit(full: &Full, group: &str, error: &GroupError) {
+    match error {
+        GroupError::TooManyGroups => full.tell(group, error),
+        GroupError::OverBudget(error) => full.log_over_budget(group, error),
+        _ => {}
+    }
 }
 
 impl From<Unserved> for GroupError {
@@ -74,6 +85,10 @@ impl Machine for Shard {
                 }
             },
         })
+    }
+
+    fn attach(&mut self, outside: &Full) {
+        Shard::attach(self, &outside.budget);
     }
 
     fn resume(&mut self, step: &mut Step<'_>) {
@@ -137,10 +152,8 @@ impl Machine for Shard {
                 Answer::Join(_) => self.depends_on(place.key),
                 Answer::Sync(_) => self.assignment_depends_on(place.key),
             };
-            if let Answer::Join(Err(refused)) = &answer
-                && refused.error == GroupError::TooManyGroups
-            {
-                place.outside.tell(place.key, &refused.error);
+            if let Answer::Join(Err(JoinRefused { error, .. })) | Answer::Sync(Err(error)) = &answer {
+                log_if_limit(place.outside, place.key, error);
             }
             if let Some(parked) = place.beside.remove(&token) {
                 // Nobody listens if the connection is gone.

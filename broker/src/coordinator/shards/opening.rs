@@ -172,6 +172,7 @@ impl<M: Machine> Cell<M> {
         match loaded {
             Ok(machine) => {
                 inner.machine = machine;
+                inner.machine.attach(&shards.outside);
                 (inner.status, inner.pause_ms) = (Status::Ready, 0);
                 let _ = shards.take_step(self, &mut inner, "", |machine, step| machine.resume(step));
                 shards.publish_due(self, &inner);

@@ -76,6 +76,10 @@ impl Machine for Shard {
         refused
     }
 
+    fn attach(&mut self, outside: &Outside) {
+        Shard::attach(self, &outside.full.budget);
+    }
+
     fn resume(&mut self, step: &mut Step<'_>) {
         Shard::resume(self, step);
     }
@@ -92,6 +96,7 @@ impl Machine for Shard {
         TxnConfig {
             max_timeout_ms: config.transactions.max_timeout_ms,
             id_expiration_ms: config.transactions.id_expiration_ms,
+            eviction_idle_ms: config.memory.transactional_id_eviction_idle_ms,
             max_record_bytes: batches::max_bytes(partition).saturating_sub(batches::BATCH_OVERHEAD),
             version: TxnVersion::from_level(outside.level.load(Ordering::Relaxed).into()),
         }
@@ -125,6 +130,12 @@ impl Machine for Shard {
     }
 
     fn release(&self, effects: Effects, place: Place<'_, Shard>) {
+        // Expiry writes tombstones too, but not in the step of a request.
+        if !place.key.is_empty()
+            && let Some(evicted) = effects.records.first().filter(|record| record.value.is_none())
+        {
+            place.outside.full.log_eviction(&evicted.id);
+        }
         for ending in effects.endings {
             let until = self.depends_on(&ending.id);
             // Nobody listens while the broker stops; the next coordinator goes on with it.

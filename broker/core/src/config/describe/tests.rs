@@ -39,13 +39,19 @@ const DELIBERATE: &[(&str, &str)] = &[
 
 /// What Kafka does not have.
 const OWN: &[&str] = &[
+    "admin.response.max.bytes",
+    "group.state.max.bytes",
     "log.check.compressed.records",
     "log.journal.max.bytes",
     "log.write.caching",
+    "max.partitions.per.broker",
+    "metadata.max.bytes.per.type",
     "metrics.listener",
     "retention.hold.groups",
     "retention.hold.max.bytes",
     "retention.hold.max.ms",
+    "transaction.state.max.bytes",
+    "transactional.id.eviction.idle.ms",
     "write.caching",
 ];
 

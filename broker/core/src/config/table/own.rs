@@ -110,6 +110,68 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         "Jackdaw's own. HOST:PORT at which GET /metrics answers in the text format of Prometheus; empty: nowhere. \
          There is no authentication: listen where only those reach it who may see names of topics and groups.",
     ),
+    row(
+        "admin.response.max.bytes",
+        Long,
+        Some("100000000"),
+        Check::Range(65_536, 2_000_000_000),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. The largest response to a list or describe request. Large responses that clients have not \
+         read yet can use twice as much in total.",
+    ),
+    row(
+        "group.state.max.bytes",
+        Long,
+        Some("536870912"),
+        Check::Range(65_536, MAX_LONG),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. The memory for all groups that a broker coordinates: three quarters for groups and offsets, \
+         one quarter for members and the offsets of open transactions. Requests that would add more are rejected.",
+    ),
+    row(
+        "max.partitions.per.broker",
+        Long,
+        Some("250000"),
+        Check::Range(1, MAX_LONG),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. The cluster can have this many partitions for each registered broker. More are rejected, \
+         except for the internal topics.",
+    ),
+    row(
+        "metadata.max.bytes.per.type",
+        Long,
+        Some("67108864"),
+        Check::Range(65_536, MAX_LONG),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. The memory for each type of metadata that clients can create: ACLs, SCRAM credentials, \
+         quotas, delegation tokens, client metrics subscriptions, and the configs of topics, brokers and groups. \
+         Changes that would add more are rejected.",
+    ),
+    row(
+        "transaction.state.max.bytes",
+        Long,
+        Some("268435456"),
+        Check::Range(65_536, MAX_LONG),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. The memory for all transactions that a broker coordinates: three quarters for transactional \
+         ids, one quarter for the partitions of open transactions. When it is full, a new id evicts the oldest idle \
+         ids, or is rejected.",
+    ),
+    row(
+        "transactional.id.eviction.idle.ms",
+        Long,
+        Some("3600000"),
+        Check::Range(0, MAX_LONG),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. How long a transactional id must be idle before a new id can evict it. Ids are evicted only \
+         when transaction.state.max.bytes is reached.",
+    ),
 ];
 
 /// Kafka's settings that exist at run time only: bounds that tools set while they move replicas.

@@ -234,7 +234,7 @@ impl ClassicGroup {
         {
             self.awaiting_join -= 1;
         }
-        self.subscribed_topics = self.compute_subscribed_topics();
+        self.refresh_subscribed_topics();
         step.effects.records.push(self.to_record());
         let mut answer = self.joined(new_id);
         if can_skip {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::DescribedMember;
 use crate::group::records::MemberValue;
-use crate::group::{MemberId, Token};
+use crate::group::{MemberId, Token, footprint};
 
 #[derive(Debug)]
 pub(super) struct Member {
@@ -29,6 +29,11 @@ pub(super) struct Member {
 impl Member {
     pub(super) fn session_ms(&self) -> u64 {
         self.session_timeout_ms.max(0) as u64
+    }
+
+    /// The estimated memory of the member without its assignment.
+    pub(super) fn footprint(&self) -> usize {
+        footprint::member(self.instance_id.as_deref(), &self.client_id, &self.protocols)
     }
 
     pub(super) fn metadata(&self, protocol: &str) -> Bytes {

@@ -126,7 +126,7 @@ impl ClassicGroup {
         self.generation = next_generation(self.generation);
         self.protocol = None;
         self.leader = None;
-        self.subscribed_topics = self.compute_subscribed_topics();
+        self.refresh_subscribed_topics();
         self.enter(State::Empty, step);
         step.effects.records.push(self.to_record());
     }
@@ -134,7 +134,7 @@ impl ClassicGroup {
     fn start_generation(&mut self, step: &mut Step) {
         self.generation = next_generation(self.generation);
         self.protocol = self.select_protocol();
-        self.subscribed_topics = self.compute_subscribed_topics();
+        self.refresh_subscribed_topics();
         let pending_sync: BTreeSet<_> = self.members.keys().cloned().collect();
         for member_id in &pending_sync {
             let answer = self.joined(member_id);
@@ -154,6 +154,7 @@ impl ClassicGroup {
     /// The assignment of this generation will not come: forget what is there and send the members back to join.
     pub(super) fn answer_syncs_with_error(&mut self, error: &GroupError, step: &mut Step) {
         let mut waiting = Vec::new();
+        self.assignment_bytes = 0;
         for member in self.members.values_mut() {
             member.assignment = Bytes::new();
             if let Some(token) = member.awaiting_sync.take() {

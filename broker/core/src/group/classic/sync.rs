@@ -89,6 +89,7 @@ impl ClassicGroup {
         for member in self.members.values_mut() {
             member.assignment = assignments.remove(&member.id).unwrap_or_default();
         }
+        self.assignment_bytes = self.members.values().map(|member| member.assignment.len()).sum();
         let State::CompletingRebalance { pending_sync } = &mut self.state else { return };
         let stable = State::Stable { pending_sync: std::mem::take(pending_sync) };
         let since_before = self.state_since_ms;

@@ -1,0 +1,63 @@
+//! Estimates of the memory that groups use, for [`crate::budget`].
+//!
+//! The constants are large because a B-tree with one entry allocates a node for eleven.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::subscription;
+
+/// A group with the first node of its topic map.
+const GROUP: usize = 1536;
+/// A topic of a group with the first node of its partition map.
+const TOPIC: usize = 1024;
+const OFFSET: usize = 192;
+/// Offset metadata and protocol types up to this length are part of the fixed cost. So a full budget does not reject an
+/// existing group for ordinary values.
+const SHORT_TEXT: usize = 32;
+/// A member with its id, its timer and its share of the member map.
+const MEMBER: usize = 1536;
+const PROTOCOL: usize = 160;
+const SUBSCRIBED_TOPIC: usize = 64;
+const PENDING_OFFSET: usize = 320;
+
+/// A member that has an id and has not joined with it yet.
+pub(super) const PENDING_MEMBER: usize = 768;
+/// A transaction that holds offsets, with the first nodes of its maps.
+pub(super) const TRANSACTION: usize = 1536;
+
+/// A group without members and offsets. A loaded group has two copies of its id.
+pub(super) fn group(id: &str) -> usize {
+    GROUP + 2 * id.len()
+}
+
+pub(super) fn text(text: &str) -> usize {
+    text.len().saturating_sub(SHORT_TEXT)
+}
+
+pub(super) fn topic(name: &str) -> usize {
+    TOPIC + name.len()
+}
+
+pub(super) fn offset(metadata: &str) -> usize {
+    OFFSET + text(metadata)
+}
+
+pub(super) fn pending_offset(group: &str, topic: &str, metadata: &str) -> usize {
+    PENDING_OFFSET + group.len() + topic.len() + metadata.len()
+}
+
+/// A member without its assignment. It includes the parsed subscription, which is allocated only when the next
+/// generation starts and can be many times larger than the metadata.
+pub(super) fn member(instance_id: Option<&str>, client_id: &str, protocols: &[(Arc<str>, Bytes)]) -> usize {
+    let listed: usize = protocols.iter().map(|(name, metadata)| PROTOCOL + name.len() + metadata.len()).sum();
+    let parsed = protocols.iter().filter_map(|(_, metadata)| {
+        subscription::topic_count(metadata).map(|topics| topics * SUBSCRIBED_TOPIC + metadata.len())
+    });
+    MEMBER + instance_id.map_or(0, str::len) + client_id.len() + listed + parsed.max().unwrap_or(0)
+}
+
+pub(super) fn subscribed_topic(name: &str) -> usize {
+    SUBSCRIBED_TOPIC + name.len()
+}

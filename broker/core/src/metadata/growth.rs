@@ -1,0 +1,234 @@
+//! Limits on how far clients can grow the metadata, which every node keeps in memory.
+//!
+//! The active controller checks a change before it proposes it. Applying records checks nothing, so stored metadata always
+//! loads, and a change that adds nothing always passes. Each type of entry has its own limit, so delegation tokens, which
+//! any user can create, cannot block ACLs.
+
+use std::collections::BTreeMap;
+
+use jackdaw_security::Principal;
+use jackdaw_security::acl::Acl;
+
+use super::access::{AccessChange, DelegationToken, Limit, QuotaEntity, ScramCredential};
+use super::image::{Configs, Image};
+use super::names;
+use super::record::Record;
+use crate::config::MemoryLimits;
+
+/// The most renewers that a delegation token can have.
+pub const MAX_TOKEN_RENEWERS: usize = 100;
+/// The most memory that one delegation token can use.
+const MAX_TOKEN_BYTES: usize = 64 << 10;
+/// The tokens of one owner can use this fraction of the limit on all tokens.
+const OWNER_SHARE: usize = 4;
+/// The first node of a map that belongs to one entry.
+const MAP_BYTES: usize = 512;
+
+/// A change would grow the metadata above a limit.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum OverLimit {
+    /// The entries of one type would use too much memory.
+    #[error(
+        "the cluster's {entries} would use {bytes} bytes, and metadata.max.bytes.per.type is {limit}: delete some, or \
+         raise the setting"
+    )]
+    Bytes { entries: &'static str, bytes: usize, limit: usize },
+    /// The cluster would have too many partitions.
+    #[error(
+        "the cluster would have {partitions} partitions, and max.partitions.per.broker allows {limit} for its brokers: \
+         delete topics, add brokers, or raise the setting"
+    )]
+    Partitions { partitions: usize, limit: usize },
+    /// One delegation token is too large.
+    #[error(
+        "the delegation token is too large: it can have {MAX_TOKEN_RENEWERS} renewers and {MAX_TOKEN_BYTES} bytes; name \
+         fewer or shorter renewers"
+    )]
+    Token,
+    /// One owner would have too many delegation tokens.
+    #[error(
+        "the owner's delegation tokens would use {bytes} bytes, and one owner can use {limit}, a quarter of \
+         metadata.max.bytes.per.type: expire some tokens, or raise the setting"
+    )]
+    TokensOfOwner { bytes: usize, limit: usize },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum EntryType {
+    Acl,
+    Credential,
+    Quota,
+    Token,
+    TopicConfig,
+    BrokerConfig,
+    GroupConfig,
+    ClientMetrics,
+}
+
+impl EntryType {
+    fn plural(self) -> &'static str {
+        match self {
+            EntryType::Acl => "ACLs",
+            EntryType::Credential => "SCRAM credentials",
+            EntryType::Quota => "quotas",
+            EntryType::Token => "delegation tokens",
+            EntryType::TopicConfig => "topic configs",
+            EntryType::BrokerConfig => "broker configs",
+            EntryType::GroupConfig => "group configs",
+            EntryType::ClientMetrics => "client metrics subscriptions",
+        }
+    }
+
+    /// The estimated memory of all entries of this type. The scan is cheaper than the copy that a change makes of them.
+    fn total(self, image: &Image) -> usize {
+        let access = &image.access;
+        match self {
+            EntryType::Acl => access.acls.values().map(acl).sum(),
+            EntryType::Credential => {
+                access.scram.iter().flat_map(|(user, all)| all.values().map(|one| credential(user, one))).sum()
+            }
+            EntryType::Quota => access.quotas.0.iter().map(|(entity, limits)| quota(entity, limits)).sum(),
+            EntryType::Token => access.tokens.values().map(token).sum(),
+            EntryType::TopicConfig => image.topics().map(|topic| configs(&topic.configs)).sum(),
+            EntryType::BrokerConfig => {
+                image.broker_configs.values().chain([&*image.cluster_configs]).map(|all| resource("", all)).sum()
+            }
+            EntryType::GroupConfig => image.group_configs.iter().map(|(name, all)| resource(name, all)).sum(),
+            EntryType::ClientMetrics => image.client_metrics.iter().map(|(name, all)| resource(name, all)).sum(),
+        }
+    }
+}
+
+/// Checks that applying `records` to `image` does not grow it above `limits`.
+///
+/// # Errors
+/// The first limit that the change would exceed.
+pub fn check(image: &Image, records: &[Record], limits: &MemoryLimits) -> Result<(), OverLimit> {
+    let limit = limits.metadata_bytes_per_type;
+    let mut changes: BTreeMap<EntryType, (usize, usize)> = BTreeMap::new();
+    let mut new_partitions = 0;
+    for record in records {
+        match record {
+            // The coordinators need their topics, however full the cluster is.
+            Record::TopicCreated { name, .. } if names::is_internal(name) => continue,
+            Record::TopicCreated { assignments, .. } | Record::PartitionsAdded { assignments, .. } => {
+                new_partitions += assignments.len();
+            }
+            Record::AccessChanged { change: AccessChange::DelegationToken { id, token: Some(new) } }
+                if !image.access.tokens.contains_key(id) =>
+            {
+                check_new_token(image, new, limit / OWNER_SHARE)?;
+            }
+            _ => {}
+        }
+        if let Some((entry_type, removed, added)) = replaced_bytes(image, record) {
+            let sums = changes.entry(entry_type).or_default();
+            *sums = (sums.0 + removed, sums.1 + added);
+        }
+    }
+    for (entry_type, (removed, added)) in changes.into_iter().filter(|(_, (removed, added))| added > removed) {
+        let bytes = entry_type.total(image) + added - removed;
+        if bytes > limit {
+            return Err(OverLimit::Bytes { entries: entry_type.plural(), bytes, limit });
+        }
+    }
+    let partitions = image.partition_count() + new_partitions;
+    let limit = limits.partitions_per_broker.saturating_mul(image.brokers.len().max(1));
+    if new_partitions > 0 && partitions > limit { Err(OverLimit::Partitions { partitions, limit }) } else { Ok(()) }
+}
+
+fn check_new_token(image: &Image, new: &DelegationToken, limit: usize) -> Result<(), OverLimit> {
+    if new.renewers.len() > MAX_TOKEN_RENEWERS || token(new) > MAX_TOKEN_BYTES {
+        return Err(OverLimit::Token);
+    }
+    let bytes = image.access.tokens.values().filter(|other| other.owner == new.owner).chain([new]).map(token).sum();
+    if bytes > limit { Err(OverLimit::TokensOfOwner { bytes, limit }) } else { Ok(()) }
+}
+
+/// The type of the entry that `record` writes, and its size before and after. `None` if clients cannot grow it.
+fn replaced_bytes(image: &Image, record: &Record) -> Option<(EntryType, usize, usize)> {
+    let of_resource = |entry_type, name: &str, old: Option<&Configs>, new: &Configs| {
+        Some((entry_type, old.map_or(0, |old| resource(name, old)), resource(name, new)))
+    };
+    match record {
+        Record::TopicCreated { configs: new, .. } => Some((EntryType::TopicConfig, 0, configs(new))),
+        Record::TopicConfigsChanged { id, configs: new } => {
+            Some((EntryType::TopicConfig, configs(&image.topic_by_id(*id)?.configs), configs(new)))
+        }
+        Record::BrokerConfigsChanged { broker, configs } => {
+            let old = broker.map_or(Some(&*image.cluster_configs), |broker| image.broker_configs.get(&broker));
+            of_resource(EntryType::BrokerConfig, "", old, configs)
+        }
+        Record::GroupConfigsChanged { group, configs } => {
+            of_resource(EntryType::GroupConfig, group, image.group_configs.get(group), configs)
+        }
+        Record::ClientMetricsChanged { name, configs } => {
+            of_resource(EntryType::ClientMetrics, name, image.client_metrics.get(name), configs)
+        }
+        Record::AccessChanged { change } => Some(replaced_access_bytes(image, change)),
+        Record::PartitionsAdded { .. }
+        | Record::PartitionChanged { .. }
+        | Record::LeaderEpochsRaised { .. }
+        | Record::TopicRemoved { .. }
+        | Record::ProducerIdsAllocated { .. }
+        | Record::FeatureLevelChanged { .. }
+        | Record::BrokerStarted { .. }
+        | Record::BrokerRegistered { .. }
+        | Record::BrokerFenced { .. }
+        | Record::BrokerUnfenced { .. }
+        | Record::BrokerInControlledShutdown { .. }
+        | Record::BrokerCordoned { .. }
+        | Record::BrokerUnregistered { .. }
+        | Record::LogDirsChanged { .. } => None,
+    }
+}
+
+fn replaced_access_bytes(image: &Image, change: &AccessChange) -> (EntryType, usize, usize) {
+    let access = &image.access;
+    match change {
+        AccessChange::AclCreated { acl: new, .. } => (EntryType::Acl, 0, acl(new)),
+        AccessChange::AclDeleted { id } => (EntryType::Acl, access.acls.get(id).map_or(0, acl), 0),
+        AccessChange::ScramCredential { user, mechanism, credential: new } => {
+            let size = |one: Option<&ScramCredential>| one.map_or(0, |one| credential(user, one));
+            (EntryType::Credential, size(access.scram.get(user).and_then(|all| all.get(mechanism))), size(new.as_ref()))
+        }
+        AccessChange::Quotas { entity, limits } => {
+            let entity: QuotaEntity = entity.iter().cloned().collect();
+            let old = access.quotas.0.get(&entity).map_or(0, |old| quota(&entity, old));
+            (EntryType::Quota, old, quota(&entity, limits))
+        }
+        AccessChange::DelegationToken { id, token: new } => {
+            (EntryType::Token, access.tokens.get(id).map_or(0, token), new.as_ref().map_or(0, token))
+        }
+    }
+}
+
+fn principal(principal: &Principal) -> usize {
+    112 + principal.kind.len() + principal.name.len()
+}
+
+fn acl(acl: &Acl) -> usize {
+    160 + acl.resource.len() + acl.host.len() + principal(&acl.principal)
+}
+
+fn credential(user: &str, credential: &ScramCredential) -> usize {
+    2 * MAP_BYTES + user.len() + credential.salt.len() + credential.stored_key.len() + credential.server_key.len()
+}
+
+/// The keys of `limits` are a few fixed names.
+fn quota(entity: &QuotaEntity, limits: &BTreeMap<String, Limit>) -> usize {
+    if limits.is_empty() { 0 } else { 2 * MAP_BYTES + entity.values().flatten().map(String::len).sum::<usize>() }
+}
+
+fn token(token: &DelegationToken) -> usize {
+    256 + [&token.owner, &token.requester].into_iter().chain(&token.renewers).map(principal).sum::<usize>()
+}
+
+fn configs(configs: &Configs) -> usize {
+    configs.iter().map(|(key, value)| 32 + key.len() + value.len()).sum()
+}
+
+/// A resource that exists only while it has configs.
+fn resource(name: &str, all: &Configs) -> usize {
+    if all.is_empty() { 0 } else { MAP_BYTES + name.len() + configs(all) }
+}

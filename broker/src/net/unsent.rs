@@ -1,0 +1,32 @@
+//! Counts the memory of large responses that clients have not read yet, over all connections of the process.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::{Bytes, BytesMut};
+
+static UNSENT_BYTES: AtomicUsize = AtomicUsize::new(0);
+
+/// The bytes of all buffers from [`counted`] that still exist.
+pub(crate) fn unsent_bytes() -> usize {
+    UNSENT_BYTES.load(Ordering::Relaxed)
+}
+
+/// Counts `buffer` until it has been written or its connection is closed.
+pub(super) fn counted(buffer: BytesMut) -> Bytes {
+    UNSENT_BYTES.fetch_add(buffer.len(), Ordering::Relaxed);
+    Bytes::from_owner(Counted(buffer))
+}
+
+struct Counted(BytesMut);
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        UNSENT_BYTES.fetch_sub(self.0.len(), Ordering::Relaxed);
+    }
+}
