@@ -35,7 +35,8 @@
 //! - No sync happens while the append lock is held.
 //! - The recovery point moves only after data, indexes, snapshots and epochs were synced.
 //! - The journal holds nothing of a segment's file once another file has that name.
-//! - Everything but `.log` files and the journal can be rebuilt from them.
+//! - Indexes, snapshots and leader epochs can be rebuilt from the `.log` files. A missing index is never taken for an empty one.
+//! - Only NotFound means that a file is missing.
 //! - Reading through a map can end in SIGBUS if the disk cannot read a sector. Recovery and lookups use `pread`.
 //!
 //! Absent by intent: time (`now_ms` comes in), threads (but for loading), network, and any knowledge of requests.
@@ -71,7 +72,7 @@ pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,
 };
-pub use disk::{FileSystem, OpenMode, Operation, let_go_of_program, map_budget, send_from_file};
+pub use disk::{FileSystem, OpenMode, Operation, is_directory, let_go_of_program, map_budget, send_from_file};
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};

@@ -59,6 +59,8 @@ pub(crate) struct Walker<'a> {
     dense_chunk: usize,
     /// It ended at a batch whose offsets do not follow those before it.
     disorder: bool,
+    /// The cached pages are still to be dropped, from the first batch that is checked.
+    evicts: bool,
 }
 
 impl<'a> Walker<'a> {
@@ -75,6 +77,7 @@ impl<'a> Walker<'a> {
             last_whole: false,
             dense_chunk: 0,
             disorder: false,
+            evicts: false,
         }
     }
 
@@ -90,6 +93,12 @@ impl<'a> Walker<'a> {
     ) -> Walker<'a> {
         buffer.clear();
         Walker { buffer, dense_chunk: chunk.max(HEADER_LEN), ..Walker::new(file, position, end, next_offset) }
+    }
+
+    /// Reads from the disk instead of the page cache, from the first [`Want::Checked`] batch on. After a failed sync, the
+    /// cache may hold intact batches that the disk does not have.
+    pub(crate) fn checking_the_disk(self) -> Walker<'a> {
+        Walker { evicts: true, ..self }
     }
 
     /// The buffer, for the next walk.
@@ -129,7 +138,14 @@ impl<'a> Walker<'a> {
             self.disorder = true;
             return Err(bad(format!("offsets {first}..={last} do not follow {}", self.next_offset - 1)));
         }
-        let want = want(&header);
+        let wanted = want(&header);
+        if self.evicts && wanted == Want::Checked {
+            self.evicts = false;
+            self.file.evict_from(position)?;
+            self.buffer.clear();
+            return self.next(want);
+        }
+        let want = wanted;
         let shown = if want == Want::Header { HEADER_LEN } else { size };
         self.fill(shown, want == Want::Header)?;
         if want == Want::Checked {

@@ -373,3 +373,148 @@ fn it_goes_on_beside_a_flush_of_records_and_not_beside_one_that_has_more_to_sync
         assert_eq!((was_taken, log.segment_count()), (!rolls, 1 + usize::from(rolls)));
     }
 }
+
+/// The state after a power cut in which the segments lost everything after "first". `journal-a` has one frame of one block for
+/// each of `partitions`, whose record is the number of the frame.
+fn only_in_the_journal(partitions: &[i32]) -> tempfile::TempDir {
+    let (temp, config) = (fast_temp(), LogConfig::default());
+    let dir = open_with(temp.path(), &config, |options| options.journal_bytes = 64 << 10);
+    dir.tend_journal().unwrap();
+    let logs = [0, 1, 2].map(|partition| flushed_log(&dir, partition, &config));
+    let synced = logs[0].size_bytes();
+    for (frame, partition) in partitions.iter().enumerate() {
+        assert!(journal(&dir, &logs[*partition as usize], &frame.to_string()));
+    }
+    drop(dir);
+    for log in logs {
+        std::fs::File::options().write(true).open(&data_files(log.path())[0]).unwrap().set_len(synced).unwrap();
+    }
+    temp
+}
+
+fn all_values(root: &Path) -> Vec<String> {
+    let logs = open(root, &LogConfig::default()).logs();
+    logs.iter().map(|log| values(log)[1..].join(" ")).collect()
+}
+
+#[test]
+fn a_failed_stat_fails_startup_and_keeps_the_journal() {
+    // A link to itself gives ELOOP, also to root; one without a target stands for an unmounted disk.
+    let links = [("orders-1", "orders-1"), ("orders-1", "unmounted"), ("journal-a", "journal-a")];
+    for (name, target) in links {
+        let temp = only_in_the_journal(&[0, 1, 2]);
+        let (path, aside) = (temp.path().join(name), temp.path().join("aside"));
+        std::fs::rename(&path, &aside).unwrap();
+        std::os::unix::fs::symlink(target, &path).unwrap();
+        let opened = LogDir::open(temp.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {});
+        let error = opened.map(drop).expect_err(target).to_string();
+        assert!(error.contains(path.to_str().unwrap()), "{error}");
+        std::fs::remove_file(&path).unwrap();
+        std::fs::rename(&aside, &path).unwrap();
+        assert_eq!(all_values(temp.path()), ["0", "1", "2"]);
+    }
+}
+
+#[test]
+fn a_partition_or_a_mark_that_cannot_be_checked_is_not_taken_for_missing() {
+    for name in ["orders-7", "import-unfinished", "__cluster_metadata-0"] {
+        let temp = fast_temp();
+        std::os::unix::fs::symlink(name, temp.path().join(name)).unwrap();
+        let opened = LogDir::open(temp.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {});
+        assert!(opened.map(drop).expect_err(name).to_string().contains(name));
+    }
+}
+
+#[test]
+fn an_unreadable_frame_is_reported_its_file_is_kept_and_later_frames_are_restored() {
+    type Change = fn(&mut [u8]);
+    let (payload, length, salt, zeros): (Change, Change, Change, Change) =
+        (|block| block[60] ^= 1, |block| block[8] ^= 1, |block| block[3] ^= 1, |block| block.fill(0));
+    // Partition 0 has two frames after block 2, which proves that blocks 1 and 2 had been synced.
+    let cases = [
+        (2, payload, "corrupt", ["0 2 3", "", "4"]),
+        (2, length, "corrupt", ["0 2 3", "", "4"]),
+        (2, zeros, "corrupt", ["0 2 3", "", "4"]),
+        (3, zeros, "torn", ["0", "1", "4"]),
+        (5, payload, "torn", ["0 2 3", "1", ""]),
+        (5, salt, "corrupt", ["0 2 3", "1", ""]),
+        (0, zeros, "corrupt", ["", "", ""]),
+        (0, |block| block[11] ^= 1, "corrupt", ["", "", ""]),
+    ];
+    for (case, (block, change, kept_as, expected)) in cases.into_iter().enumerate() {
+        let temp = only_in_the_journal(&[0, 1, 0, 0, 2]);
+        let mut bytes = bytes_of(&temp.path().join("journal-a")).to_vec();
+        change(&mut bytes[block * 4096..][..4096]);
+        std::fs::write(temp.path().join("journal-a"), &bytes).unwrap();
+        for _restart in 0..2 {
+            assert_eq!(all_values(temp.path()), expected, "case {case}");
+            assert!(bytes_of(&temp.path().join(format!("journal-a.{kept_as}"))) == bytes, "case {case}");
+            assert_eq!(journal_files(temp.path()), [] as [PathBuf; 0]);
+            let report = std::fs::read_to_string(temp.path().join("damage-report.txt"));
+            assert_eq!(report.is_ok_and(|text| text.contains("journal-a.corrupt")), kept_as == "corrupt");
+        }
+    }
+}
+
+#[test]
+fn stale_frames_after_the_end_of_a_reused_file_are_no_corruption() {
+    let machine = Machine::new(LogConfig::default());
+    let log = machine.log(0);
+    assert!((0..14).all(|_| journal(&machine.dir, &log, "stale")));
+    machine.dir.empty_journal().unwrap();
+    assert!(journal(&machine.dir, &log, "current"));
+    machine.after_cuts(|left| {
+        assert_eq!(only_log(&open(left, &machine.config)).log_end_offset(), 16);
+        assert_eq!([files_with(left, "torn"), files_with(left, "corrupt")].concat(), [] as [PathBuf; 0]);
+    });
+}
+
+/// Runs `concurrent` while the frame of a second record is being synced. The frame must succeed.
+fn during_a_journal_sync(concurrent: impl FnOnce(&LogDir, &Arc<Log>)) {
+    let temp = fast_temp();
+    let ((arrived, has_arrived), (resume, may_resume)) = (mpsc::channel(), mpsc::channel::<()>());
+    let gate = Arc::new(Mutex::new(None));
+    let closed = gate.clone();
+    let disk = move |operation: Operation, path: &Path| {
+        let is_journal = operation == Operation::Sync && path.ends_with("journal-a");
+        let gate: Option<mpsc::Receiver<()>> = closed.lock().unwrap().take_if(|_| is_journal);
+        if let Some(gate) = gate {
+            arrived.send(()).unwrap();
+            let _ = gate.recv();
+        }
+        Ok(())
+    };
+    let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(Arc::new(disk)));
+    dir.tend_journal().unwrap();
+    let log = flushed_log(&dir, 0, &tiny());
+    append(&log, &keyed("second")).unwrap();
+    *gate.lock().unwrap() = Some(may_resume);
+    let mut journaled = std::thread::scope(|scope| {
+        let resume = resume;
+        let syncing = scope.spawn(|| dir.journal(std::slice::from_ref(&log)));
+        has_arrived.recv().unwrap();
+        concurrent(&dir, &log);
+        drop(resume);
+        syncing.join().unwrap()
+    });
+    assert_eq!(journaled.done.remove(0).1.unwrap(), 2);
+    assert!(dir.is_online());
+}
+
+#[test]
+fn deleting_a_segment_during_its_journal_sync_keeps_the_directory_online() {
+    during_a_journal_sync(|dir, log| {
+        append(log, &keyed(&"x".repeat(900))).unwrap();
+        log.set_high_watermark(3);
+        log.delete_records_before(2).unwrap();
+        assert_eq!(dir.purge_all(), 1);
+    });
+}
+
+#[test]
+fn removing_the_journal_during_its_sync_keeps_the_directory_online() {
+    during_a_journal_sync(|dir, _| {
+        dir.close().unwrap();
+        assert_eq!(journal_files(dir.path()), [] as [PathBuf; 0]);
+    });
+}

@@ -21,3 +21,4 @@ mod recovery;
 mod retain;
 mod roll;
 mod support;
+mod sync_errors;

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use super::shared::Shared;
 use crate::disk::unless_full;
 use crate::error::StorageError;
+use crate::journal::CORRUPT_JOURNALS;
 use crate::log::Log;
 
 /// The file, in the root of the directory; there is none while nothing is known to be damaged.
@@ -74,10 +75,16 @@ impl Shared {
         let _one_by_one = self.found_damage.report.lock();
         let path = self.disk.root().join(DAMAGE_REPORT);
         let ranges = self.damaged_ranges();
-        if ranges.is_empty() {
-            return if self.disk.exists(&path) { self.disk.remove_file(&path) } else { Ok(()) };
+        let mut text = if ranges.is_empty() { String::new() } else { report(&ranges) };
+        for journal in CORRUPT_JOURNALS.map(|name| self.disk.root().join(name)) {
+            if self.disk.exists(&journal)? {
+                text.push_str(&journal_report(&journal));
+            }
         }
-        unless_full(self.disk.replace_file(&path, report(&ranges).as_bytes())).map(drop)
+        if text.is_empty() {
+            return if self.disk.exists(&path)? { self.disk.remove_file(&path) } else { Ok(()) };
+        }
+        unless_full(self.disk.replace_file(&path, text.as_bytes())).map(drop)
     }
 
     /// Of a place where a read met damage. The first time, it is told.
@@ -104,6 +111,15 @@ impl Shared {
             tracing::warn!(dir = %self.disk.root().display(), %error, "{DAMAGE_REPORT} is not written");
         }
     }
+}
+
+fn journal_report(path: &Path) -> String {
+    format!(
+        "\njournal {}\n  cause       it was corrupt when it was replayed after a crash; its intact frames were restored\n  \
+         effect      partitions of this directory may have lost records that were acknowledged shortly before the crash\n  \
+         action      check the disk, compare the partitions with their other replicas, then delete that file\n",
+        path.display()
+    )
 }
 
 fn report(ranges: &[DamagedRange]) -> String {

@@ -15,14 +15,14 @@ pub const UNFINISHED_IMPORT: &str = "import-unfinished";
 /// Refuses what must not be loaded as it is. `importing`: the caller is the import itself.
 pub(super) fn check(disk: &Disk, importing: bool) -> Result<(), OpenError> {
     let path = disk.root().to_path_buf();
-    if !importing && disk.exists(&path.join(UNFINISHED_IMPORT)) {
+    if !importing && disk.exists(&path.join(UNFINISHED_IMPORT))? {
         return Err(OpenError::UnfinishedImport { path });
     }
-    if disk.exists(&path.join(KAFKA_2_8)) {
+    if disk.exists(&path.join(KAFKA_2_8))? {
         return Err(OpenError::KafkasMetadata { path, found: KAFKA_2_8 });
     }
     let metadata = path.join(KAFKA_3);
-    if disk.exists(&metadata) {
+    if disk.exists(&metadata)? {
         let names = disk.list(&metadata)?;
         if names.iter().any(|entry| entry.name == QUORUM_STATE || entry.name.ends_with(".checkpoint")) {
             return Err(OpenError::KafkasMetadata { path, found: KAFKA_3 });

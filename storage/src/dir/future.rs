@@ -210,7 +210,7 @@ fn catch_up(log: &Log, source: &Log) -> Result<(), StorageError> {
 fn check_free(to: &Shared, source: &Log) -> Result<(), StorageError> {
     let path = to.disk.root().join(format!("{}-{}", source.topic(), source.partition()));
     let key = (Arc::clone(source.topic_arc()), source.partition());
-    if to.logs.lock().contains_key(&key) || to.disk.exists(&path) {
+    if to.logs.lock().contains_key(&key) || to.disk.exists(&path)? {
         return Err(StorageError::Exists { path: Arc::from(path) });
     }
     Ok(())

@@ -74,10 +74,10 @@ impl LogDir {
         let disk = Disk::open(path, options.faults.clone(), options.map_budget, options.descriptor_budget)?;
         let lock = DirLock::acquire(path)?;
         foreign::check(&disk, options.importing)?;
-        let is_fresh = !disk.exists(&path.join(META_PROPERTIES));
+        let is_fresh = !disk.exists(&path.join(META_PROPERTIES))?;
         let meta = read_meta(&disk, &options)?;
         let clean_marker = path.join(CLEAN_SHUTDOWN);
-        let clean = disk.exists(&clean_marker);
+        let clean = disk.exists(&clean_marker)?;
         let previous_epoch = disk.read_file(&clean_marker)?.map_or(-1, |mark| decode_clean_shutdown(&mark));
         let closed = take_closed_index(&disk, clean)?;
         let known_times = read_known_times(&disk)?;

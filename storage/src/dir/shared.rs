@@ -87,7 +87,7 @@ impl Shared {
         self.leave_journal(&key)?;
         self.settle_cleaned()?;
         let mut logs = self.logs.lock();
-        if logs.contains_key(&key) || self.disk.exists(&path) {
+        if logs.contains_key(&key) || self.disk.exists(&path)? {
             return Err(StorageError::Exists { path });
         }
         let log = self.fresh_log(&key, topic_id, path, 0, config)?;

@@ -136,9 +136,9 @@ pub(super) fn checkpointed_logs(disk: &Disk) -> Result<Vec<(Arc<str>, i32)>, Ope
 /// Brings to the segments what a crash has left in the journal alone. Not what is known to be synced there: a program that knows
 /// no journal may have gone on with the log since.
 pub(super) fn replay_journal(disk: &Disk, clean: bool) -> Result<(), OpenError> {
-    // Whatever is wrong with the file is told when the logs are loaded.
-    let read = || decode_offsets(&disk.read_file(&disk.root().join(RECOVERY_POINT)).ok()??).ok();
-    let recovery_points = LazyCell::new(|| read().unwrap_or_default());
+    let stored = if clean { None } else { disk.read_file(&disk.root().join(RECOVERY_POINT))? };
+    // A corrupt file is reported when the logs are loaded.
+    let recovery_points = LazyCell::new(|| stored.and_then(|bytes| decode_offsets(&bytes).ok()).unwrap_or_default());
     replay(disk, &|Place { folder, end_offset, .. }| {
         let Some((topic, partition)) = partition_of(folder).filter(|_| !folder.contains('/')) else { return false };
         !clean && recovery_points.get(&(topic.to_owned(), partition)).is_none_or(|point| *point < end_offset)

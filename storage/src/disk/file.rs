@@ -100,6 +100,15 @@ impl DataFile {
         }
     }
 
+    /// Drops the clean cached pages from `position` on. Linux marks a page clean even if its write-back failed, so only a
+    /// read after this shows what the disk has. Dirty pages stay: the next sync reports their errors.
+    pub(crate) fn evict_from(&self, position: u64) -> Result<(), StorageError> {
+        /// The kernel keeps a folio that the range covers only in part.
+        const FOLIO_MAX: u64 = 2 << 20;
+        let evicted = self.system.evict(&self.file, &self.path, position - position % FOLIO_MAX);
+        evicted.map_err(|e| StorageError::io("drop the cached pages of", &self.path, e))
+    }
+
     /// Takes over the modification time of `other`, by which tools tell the age of a segment without timestamps.
     pub(crate) fn take_time_of(&self, other: &DataFile) {
         if let Ok(modified) = other.file.metadata().and_then(|meta| meta.modified()) {
@@ -114,7 +123,17 @@ impl DataFile {
 
     /// Takes the directory offline if somebody has removed the file while it is open: its content is gone when it is closed.
     pub(crate) fn check_place(&self, disk: &Disk) -> Result<(), StorageError> {
-        if !self.is_removed() {
+        self.check_place_unless(disk, || false)
+    }
+
+    /// [`DataFile::check_place`] for a file that the broker itself may remove concurrently. `is_retired` must become true
+    /// before that removal; it is evaluated after the removal was seen.
+    pub(crate) fn check_place_unless(
+        &self,
+        disk: &Disk,
+        is_retired: impl FnOnce() -> bool,
+    ) -> Result<(), StorageError> {
+        if !self.is_removed() || is_retired() {
             return Ok(());
         }
         // If all of the directory is gone, that is what its owner has to hear.

@@ -118,6 +118,14 @@ pub trait FileSystem: Send + Sync {
         }
     }
 
+    /// Drops the clean cached pages from `position` to the end of the file, so that they are read from the disk again.
+    fn evict(&self, file: &File, _path: &Path, position: u64) -> io::Result<()> {
+        match rustix::fs::fadvise(file, position, None, rustix::fs::Advice::DontNeed) {
+            Err(Errno::NOSYS) => Ok(()), // a kernel built without it
+            done => Ok(done?),
+        }
+    }
+
     /// The whole of a small file.
     fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
         fs::read(path)

@@ -20,7 +20,8 @@ const USUAL_MAP_COUNT: usize = 65_530;
 /// More than this for a directory saves nobody anything.
 const MAPPED_SEGMENTS_MAX: usize = 16 * 1024;
 
-/// Whether a sync of the file system that `root` is on reports what could not be written. Linux does since 5.8.
+/// Whether a sync of the file system that `root` is on reports what could not be written. Linux reports failed data
+/// writes since 5.8, but failures of the file system's own log only since 5.17.
 pub(super) fn sync_all_tells(root: &File) -> bool {
     let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     tells(&release, magic_of(root))
@@ -38,7 +39,7 @@ fn magic_of(root: &File) -> u64 {
 fn tells(release: &str, file_system: u64) -> bool {
     let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map_while(|number| number.parse::<u32>().ok());
     let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
-    version >= (5, 8) && TELLING.contains(&file_system)
+    version >= (5, 17) && TELLING.contains(&file_system)
 }
 
 /// How many segments each of so many log directories may keep mapped: half of the maps that the system allows a process
@@ -60,10 +61,11 @@ mod tests {
     #[test]
     fn a_sync_of_the_file_system_is_believed_only_where_it_tells_of_errors() {
         for (release, believed) in [
-            ("5.8.0-63-generic", true),
+            ("5.17.0-63-generic", true),
             ("6.18.44\n", true),
             ("10.0", true),
-            ("5.7.19", false),
+            ("5.16.20", false),
+            ("5.8.0-63-generic", false),
             ("5.4.0-1-amd64", false),
             ("4.18.0-553.el8.x86_64", false),
             ("", false),

@@ -16,6 +16,7 @@ mod map;
 mod sendfile;
 mod space;
 mod stamp;
+mod syncfs;
 mod trash;
 
 use std::fs;
@@ -39,6 +40,7 @@ pub use sendfile::send_from_file;
 pub(crate) use space::unless_full;
 use space::{Space, is_want_of_space};
 pub(crate) use stamp::Stamp;
+use syncfs::SyncQueue;
 use trash::Trash;
 pub(crate) use trash::What;
 
@@ -102,6 +104,18 @@ pub(crate) fn read_unopened(path: &Path) -> Result<Option<Vec<u8>>, StorageError
     }
 }
 
+/// Whether `path` is a directory, before any log directory is open.
+///
+/// # Errors
+/// It cannot be checked. Only NotFound means that it does not exist.
+pub fn is_directory(path: &Path) -> Result<bool, StorageError> {
+    match fs::metadata(path) {
+        Ok(meta) => Ok(meta.is_dir()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(StorageError::io("stat", path, error)),
+    }
+}
+
 /// The path without links, dots or, where there is nothing of that name yet, at least absolute.
 pub(crate) fn real_path(path: &Path) -> PathBuf {
     std::fs::canonicalize(path).or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.to_owned())
@@ -135,6 +149,7 @@ pub(crate) struct Disk {
     closing: AtomicBool,
     /// One sync of the file system may stand for those of many files.
     syncs_together: bool,
+    syncs: SyncQueue,
     /// Cleared when the file system turns out not to know `fallocate`.
     can_allocate: AtomicBool,
     space: Space,
@@ -161,6 +176,7 @@ impl Disk {
         Ok(Disk {
             root: root.to_path_buf(),
             syncs_together: system.sync_all_tells(&root_file),
+            syncs: SyncQueue::default(),
             root_file,
             system,
             failure: OnceLock::new(),
@@ -383,12 +399,6 @@ impl Disk {
         self.syncs_together && count > min
     }
 
-    /// Syncs the whole file system: one call for many dirty files. To be asked for where it [tells of
-    /// errors](Disk::syncs_together).
-    pub(crate) fn sync_file_system(&self) -> Result<(), StorageError> {
-        self.change(Operation::Sync, &self.root, || self.system.sync_all(&self.root_file, &self.root))
-    }
-
     /// Everything in a directory, in no order; names that are not UTF-8 are nobody's of ours and left out. So is what
     /// somebody removes meanwhile: deleted files go at any time.
     pub(crate) fn list(&self, path: &Path) -> Result<Vec<Entry>, StorageError> {
@@ -400,8 +410,19 @@ impl Disk {
         Ok(entries)
     }
 
-    pub(crate) fn exists(&self, path: &Path) -> bool {
-        path.exists()
+    /// Whether `path` exists. Only NotFound means that it does not: any other error is returned.
+    pub(crate) fn exists(&self, path: &Path) -> Result<bool, StorageError> {
+        path.try_exists().map_err(|e| StorageError::io("stat", path, e))
+    }
+
+    /// Fails if `path` is a symbolic link without a target: its data is not deleted, but may be on an unmounted disk.
+    pub(crate) fn check_link(&self, path: &Path) -> Result<(), StorageError> {
+        let target = match fs::symlink_metadata(path) {
+            Ok(meta) if meta.is_symlink() => fs::metadata(path).map(drop),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Ok(()),
+        };
+        target.map_err(|e| StorageError::io("follow", path, e))
     }
 
     /// Size of the file system and what of it may still be used, in bytes.

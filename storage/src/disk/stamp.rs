@@ -52,7 +52,12 @@ impl Disk {
             let entry = entry.map_err(wrap)?;
             // Asks the system again only where the file system does not tell in the listing, or for a link.
             let kind = entry.file_type().map_err(wrap)?;
-            let is_dir = kind.is_dir() || (kind.is_symlink() && entry.path().is_dir());
+            // A link that cannot be followed is listed: if it names a partition, loading that reports the error.
+            let may_lead_to_dir = || match std::fs::metadata(entry.path()) {
+                Ok(target) => target.is_dir(),
+                Err(error) => error.kind() != io::ErrorKind::NotFound,
+            };
+            let is_dir = kind.is_dir() || (kind.is_symlink() && may_lead_to_dir());
             if let (true, Ok(name)) = (is_dir, entry.file_name().into_string()) {
                 names.push(name);
             }

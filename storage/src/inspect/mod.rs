@@ -6,19 +6,23 @@
 //!
 //! - `name`: what a file is, by its name. - `batches`: a segment, batch by batch, past damage. - `legacy`: message
 //!   formats 0 and 1. - `entries`: the three indexes. - `small`: snapshots, checkpoints, and the other small files.
+//! - `journal`: whether the frames of a journal file are intact.
 
 mod batches;
 mod entries;
+mod journal;
 mod legacy;
 mod name;
 mod small;
 
 use std::io;
 
+pub use crate::journal::JournalFlaw;
 pub use batches::{BatchAt, Check, Damage, Item, SegmentReader};
 pub use entries::{
     INDEX_ENTRY_LEN, IndexEntry, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, index_entry, time_entry, txn_entry,
 };
+pub use journal::journal_flaw;
 pub use legacy::LegacyMessage;
 pub use name::{FileKind, partition_dir, segment_file_name};
 pub use small::{

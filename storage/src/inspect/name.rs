@@ -5,7 +5,7 @@ use crate::checkpoint::{
 };
 use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
-use crate::journal::JOURNAL_FILES;
+use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, TORN_JOURNALS};
 use crate::recovery::QUARANTINED;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -102,6 +102,7 @@ impl FileKind {
             ".lock" => return FileKind::Lock,
             "bootstrap.checkpoint" => return FileKind::MetadataSnapshot { end_offset: 0, epoch: 0 },
             _ if JOURNAL_FILES.contains(&name) => return FileKind::Journal,
+            _ if CORRUPT_JOURNALS.contains(&name) || TORN_JOURNALS.contains(&name) => return FileKind::DamageReport,
             _ => {}
         }
         let Some((stem, suffix)) = name.rsplit_once('.') else { return FileKind::Unknown };

@@ -2,7 +2,7 @@
 
 use std::io::IoSlice;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
@@ -18,11 +18,20 @@ pub(super) struct JournalFile {
     written: AtomicU64,
     /// So many of them are on the disk. Held during a sync: of two syncs at once, Linux tells only one of a failure.
     synced: Mutex<u64>,
+    /// The broker itself removes the file, after a flush of the logs in it.
+    is_retired: AtomicBool,
 }
 
 impl JournalFile {
     pub(super) fn create(disk: &Disk, path: &Path) -> Result<JournalFile, StorageError> {
-        Ok(JournalFile { file: disk.open_data(path, true)?, written: AtomicU64::new(0), synced: Mutex::new(0) })
+        let file = disk.open_data(path, true)?;
+        Ok(JournalFile { file, written: AtomicU64::new(0), synced: Mutex::new(0), is_retired: AtomicBool::new(false) })
+    }
+
+    /// Removes the file. All of its logs must be flushed, so a sync that is still in flight succeeds.
+    pub(super) fn remove(&self, disk: &Disk) -> Result<(), StorageError> {
+        self.is_retired.store(true, Ordering::SeqCst);
+        disk.remove_file(self.file.path()).inspect_err(|_| self.is_retired.store(false, Ordering::SeqCst))
     }
 
     /// Answers the number of this write, for [`JournalFile::sync`]. One caller at a time.
@@ -39,7 +48,7 @@ impl JournalFile {
             self.file.sync(disk)?;
             *synced = written;
         }
-        self.file.check_place(disk)
+        self.file.check_place_unless(disk, || self.is_retired.load(Ordering::SeqCst))
     }
 
     /// Writes zeros from `from` to `to`, and syncs them: a later sync of these blocks changes nothing that the file system

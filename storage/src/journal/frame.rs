@@ -119,6 +119,11 @@ pub(super) fn decode_frame_head(mut bytes: &[u8], salt: u64) -> Option<(usize, u
     Some((u32::from_be_bytes(take(&mut bytes)?) as usize, u32::from_be_bytes(take(&mut bytes)?)))
 }
 
+/// The number of bits in which the start of a block differs from `salt`.
+pub(super) fn salt_distance(mut bytes: &[u8], salt: u64) -> Option<u32> {
+    Some((u64::from_be_bytes(take(&mut bytes)?) ^ salt).count_ones())
+}
+
 /// The entries of a frame; `None` if it is not whole.
 pub(super) fn decode_entries(mut bytes: &[u8], crc: u32) -> Option<Vec<(Place<'_>, &[u8])>> {
     (crc32c(bytes) == crc).then_some(())?;

@@ -14,6 +14,7 @@
 mod file;
 mod frame;
 mod replay;
+mod scan;
 
 use std::collections::HashSet;
 use std::path::PathBuf;
@@ -30,9 +31,15 @@ use file::JournalFile;
 use frame::{BLOCK, FRAME_HEAD, encode_head};
 pub(crate) use frame::{Frame, Place};
 pub(crate) use replay::replay;
+pub use scan::JournalFlaw;
+pub(crate) use scan::{Scanned, scan};
 
 /// The names of the files.
 pub(crate) const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
+/// The names under which replay keeps a file with a corrupt frame.
+pub(crate) const CORRUPT_JOURNALS: [&str; 2] = ["journal-a.corrupt", "journal-b.corrupt"];
+/// The names under which replay keeps a file with a frame that may only be torn by a crash.
+pub(crate) const TORN_JOURNALS: [&str; 2] = ["journal-a.torn", "journal-b.torn"];
 
 /// The size of a new file: most brokers need no more.
 const FIRST_LEN: u64 = 1 << 20;
@@ -139,7 +146,7 @@ impl Journal {
         half.logs.extend(logs.iter().cloned());
         let written = file.write(disk, frame.salted(half.salt), half.position);
         half.position += frame.len() as u64;
-        // A start would stop reading where it failed.
+        // Replay would report the gap as corruption.
         half.is_closed = written.is_err();
         drop(state);
         match written {
@@ -265,7 +272,8 @@ impl Journal {
     /// Its logs count as being in it until the removal is on the disk.
     fn remove(&self, disk: &Disk, at: usize) -> Result<(), StorageError> {
         if self.state.lock().halves[at].has_traces() {
-            disk.remove_file(&path(disk, at))?;
+            let file = self.state.lock().halves[at].file.clone();
+            file.map_or_else(|| disk.remove_file(&path(disk, at)), |file| file.remove(disk))?;
             let mut state = self.state.lock();
             (state.halves[at].file, state.halves[at].len) = (None, 0);
             drop(state);

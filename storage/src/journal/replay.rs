@@ -4,69 +4,96 @@ use std::collections::BTreeSet;
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
-use super::JOURNAL_FILES;
-use super::frame::{BLOCK, FORMAT, FRAME_HEAD, Place, decode_entries, decode_frame_head, decode_head, frame_len};
-use crate::disk::{DataFile, Disk};
+use super::frame::{FORMAT, Place};
+use super::scan::{JournalFlaw, Scanned, scan};
+use super::{CORRUPT_JOURNALS, JOURNAL_FILES, TORN_JOURNALS};
+use crate::disk::{DataFile, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
 use crate::names::file_name;
 
 /// From so many segments on, syncing the file system is cheaper, though a killed broker may have left much more in it.
 const SYNC_TOGETHER_MIN: usize = 128;
 
-/// Writes the entries whose place `is_wanted` to their segments, syncs these, and removes the journal. A crash in between does no harm:
-/// the next start writes the same bytes again.
+/// What a replay has done so far.
+#[derive(Default)]
+struct Restored {
+    segments: BTreeSet<PathBuf>,
+    entries: u64,
+    bytes: u64,
+    /// Entries of segments or partitions that were deleted.
+    deleted_entries: u64,
+}
+
+/// Writes the entries whose place `is_wanted` to their segments, syncs these, and removes the journal. A file with an
+/// unreadable frame is reported and renamed instead. After a crash or an error the journal still exists, and the next
+/// startup writes the same bytes again.
 pub(crate) fn replay(disk: &Disk, is_wanted: &dyn Fn(Place<'_>) -> bool) -> Result<(), OpenError> {
-    let mut segments = BTreeSet::new();
-    let journal: Vec<_> =
-        JOURNAL_FILES.iter().map(|name| disk.root().join(name)).filter(|path| disk.exists(path)).collect();
-    for path in &journal {
-        each_entry(disk, path, |place, bytes| {
-            if !is_wanted(place) {
-                return Ok(());
-            }
-            let segment = disk.root().join(place.folder).join(file_name(place.base, "log"));
-            // Else the partition or the segment was deleted.
-            if segments.contains(&segment) || disk.exists(&segment) {
-                restore(disk, &disk.open_data(&segment, false)?, place, bytes)?;
-                segments.insert(segment);
-            }
-            Ok(())
-        })?;
+    let (mut restored, mut files) = (Restored::default(), Vec::new());
+    for (at, name) in JOURNAL_FILES.iter().enumerate() {
+        let path = disk.root().join(name);
+        if !disk.exists(&path)? {
+            continue;
+        }
+        let file = disk.open_read(&path)?;
+        let take =
+            |place: Place<'_>, bytes: &[u8]| if is_wanted(place) { restored.add(disk, place, bytes) } else { Ok(()) };
+        let flaw = match scan(file.len()?, |buffer, position| file.read_at(buffer, position), take)? {
+            Scanned::Intact => None,
+            Scanned::Flawed(flaw) => Some(flaw),
+            Scanned::OtherFormat(found) => return Err(OpenError::OtherFormat { path, found, known: FORMAT }),
+        };
+        files.push((at, path, flaw));
     }
-    sync(disk, &segments)?;
-    for path in &journal {
-        disk.remove_file(path)?;
+    if files.is_empty() {
+        return Ok(());
+    }
+    sync(disk, &restored.segments)?;
+    let Restored { segments, entries, bytes, deleted_entries } = restored;
+    tracing::info!(
+        dir = %disk.root().display(), entries, bytes, segments = segments.len(), deleted_entries, "replayed the journal"
+    );
+    for (at, path, flaw) in files {
+        match flaw {
+            Some(flaw) => keep(disk, at, &path, flaw)?,
+            None => disk.remove_file(&path)?,
+        }
         // Before any log is cut or made: a file that came back would write into it.
         disk.sync_dir(disk.root())?;
     }
     Ok(())
 }
 
-/// In the order in which they were written, up to the first frame that is not whole: that one was never synced.
-fn each_entry(
-    disk: &Disk,
-    path: &Path,
-    mut take: impl FnMut(Place<'_>, &[u8]) -> Result<(), StorageError>,
-) -> Result<(), OpenError> {
-    let file = disk.open_read(path)?;
-    let file_len = file.len()?;
-    let mut head = [0; FRAME_HEAD];
-    let read = file.read_at(&mut head, 0)?;
-    let Some((format, salt)) = decode_head(&head[..read]) else { return Ok(()) };
-    if format != FORMAT {
-        return Err(OpenError::OtherFormat { path: path.to_owned(), found: format, known: FORMAT });
+impl Restored {
+    fn add(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
+        let partition = disk.root().join(place.folder);
+        let segment = partition.join(file_name(place.base, "log"));
+        if !self.segments.contains(&segment) && !disk.exists(&segment)? {
+            disk.check_link(&partition)?;
+            self.deleted_entries += 1;
+            return Ok(());
+        }
+        restore(disk, &disk.open_data(&segment, false)?, place, bytes)?;
+        self.segments.insert(segment);
+        self.entries += 1;
+        self.bytes += bytes.len() as u64;
+        Ok(())
     }
-    let (mut position, mut bytes) = (BLOCK as u64, Vec::new());
-    loop {
-        let read = file.read_at(&mut head, position)?;
-        let is_within = |(len, _): &(usize, u32)| position + frame_len(*len) as u64 <= file_len;
-        let Some((len, crc)) = decode_frame_head(&head[..read], salt).filter(is_within) else { return Ok(()) };
-        bytes.resize(len, 0);
-        file.read_at(&mut bytes, position + FRAME_HEAD as u64)?;
-        let Some(entries) = decode_entries(&bytes, crc) else { return Ok(()) };
-        entries.into_iter().try_for_each(|(place, bytes)| take(place, bytes))?;
-        position += frame_len(len) as u64;
+}
+
+/// Reports a file with an unreadable frame, and gives it a name that no startup replays.
+fn keep(disk: &Disk, at: usize, path: &Path, flaw: JournalFlaw) -> Result<(), StorageError> {
+    let kept = disk.root().join(if flaw.is_corrupt { CORRUPT_JOURNALS[at] } else { TORN_JOURNALS[at] });
+    let (position, kept_as) = (flaw.position, kept.display());
+    if flaw.is_corrupt {
+        tracing::error!(path = %path.display(), position, %kept_as, "{flaw}");
+        return disk.rename(path, &kept);
     }
+    tracing::warn!(path = %path.display(), position, %kept_as, "{flaw}");
+    if !unless_full(disk.rename(path, &kept))? {
+        tracing::warn!(path = %path.display(), "removing the torn journal file, because the disk is full");
+        disk.remove_file(path)?;
+    }
+    Ok(())
 }
 
 /// Writes also what seems to be there: Linux keeps pages that it has failed to write, and takes them for clean.

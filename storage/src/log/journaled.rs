@@ -75,7 +75,8 @@ impl Tail<'_> {
 
     /// Its frame is on the disk; answers the offset below which the log is.
     pub(crate) fn finish(self) -> Result<i64, StorageError> {
-        self.file.check_place(&self.log.disk)?;
+        // Retention and DeleteRecords do not wait for the journal: they may have removed the segment meanwhile.
+        self.file.check_place_unless(&self.log.disk, || self.active.is_gone())?;
         let mut writer = self.log.writer.lock();
         // A flush may have begun meanwhile that has more to sync than records.
         if writer.durable_size.is_some() {

@@ -143,7 +143,7 @@ impl Log {
     fn next_file(&self, writer: &mut Writer, next: &Segment) -> Result<(DataFile, u64), StorageError> {
         let path = next.path("log");
         if let Some(prepared) = writer.prepared.take()
-            && !self.disk.exists(&path)
+            && !self.disk.exists(&path)?
             && self.disk.set_name(&prepared.path, &path)?
         {
             let opened = self.disk.open_data(&path, false).inspect_err(|_| {

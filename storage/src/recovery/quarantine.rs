@@ -39,5 +39,5 @@ pub(super) fn lift(request: &LoadRequest<'_>) -> Result<(), StorageError> {
 
 /// Whether the next start will know that the log is damaged: if not, there must be no mark of a clean stop.
 pub(crate) fn is_quarantine_kept(log: &Log) -> bool {
-    log.path().join(QUARANTINED).exists()
+    log.path().join(QUARANTINED).try_exists().unwrap_or(false) // in doubt, the next startup checks everything
 }

@@ -62,7 +62,7 @@ fn marker_of(step: &Step<'_>) -> Option<Marker> {
     transaction_marker(&Batch::from_log(Bytes::copy_from_slice(step.bytes)).ok()?)
 }
 
-/// Walks the batches of a file: CRCs from offset `checked_from` on, headers below.
+/// Walks the batches of a file: CRCs from offset `checked_from` on, as the disk has them; headers below.
 pub(crate) fn scan(
     file: &DataFile,
     base: i64,
@@ -117,7 +117,7 @@ fn go_on(
     interval: u64,
     mut take: impl FnMut(Step<'_>),
 ) -> Result<(), StorageError> {
-    let mut walker = Walker::new(file, position, u64::from(size), scan.end.offset);
+    let mut walker = Walker::new(file, position, u64::from(size), scan.end.offset).checking_the_disk();
     loop {
         let step = walker.next(|header| {
             if header.last_offset() >= checked_from {

@@ -1,0 +1,102 @@
+//! Finds the intact frames of a journal file, and distinguishes its end from corruption. Pure: the caller does the reads.
+//!
+//! A crash can tear any frame that was not synced, and several may be in flight, so an intact frame after a bad one proves
+//! nothing yet. But a log gets its next frame only after its previous one was synced, and a sync covers all earlier frames.
+//! So if one log has two frames after the bad one, the bad one had been synced, and its records were acknowledged.
+
+use std::collections::HashSet;
+use std::fmt;
+
+use super::frame::{
+    BLOCK, FORMAT, FRAME_HEAD, Place, decode_entries, decode_frame_head, decode_head, frame_len, salt_distance,
+};
+
+/// Random salts differ in about 32 bits. One that differs in at most this many is the same salt, corrupted.
+const FLIPPED_BITS_MAX: u32 = 4;
+
+/// The first unreadable part of a journal file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct JournalFlaw {
+    /// Its position in the file; 0 for the file header.
+    pub position: u64,
+    /// Whether it is known to have been synced. Otherwise it may be a write that a crash interrupted.
+    pub is_corrupt: bool,
+    /// The number of intact frames after it.
+    pub frames_after: u64,
+}
+
+impl fmt::Display for JournalFlaw {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let JournalFlaw { position, is_corrupt, frames_after } = *self;
+        match (position, is_corrupt) {
+            (0, _) => f.write_str("the journal header is corrupt, so no frame can be replayed")?,
+            (_, true) => write!(f, "a synced journal frame is corrupt ({frames_after} intact frames follow)")?,
+            (_, false) => write!(f, "a journal frame is incomplete ({frames_after} intact frames follow)")?,
+        }
+        f.write_str(if is_corrupt {
+            "; acknowledged records may be lost"
+        } else {
+            "; a crash interrupted its write, or it was corrupted later"
+        })
+    }
+}
+
+/// The result of a scan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scanned {
+    Intact,
+    Flawed(JournalFlaw),
+    /// A later release wrote the file, in this format. No frame was read.
+    OtherFormat(u32),
+}
+
+/// Passes the entries of all intact frames to `take`, in the order in which they were written.
+pub(crate) fn scan<E>(
+    file_len: u64,
+    read_at: impl Fn(&mut [u8], u64) -> Result<usize, E>,
+    mut take: impl FnMut(Place<'_>, &[u8]) -> Result<(), E>,
+) -> Result<Scanned, E> {
+    let mut head = [0; FRAME_HEAD];
+    let read = read_at(&mut head, 0)?;
+    let salt = match decode_head(&head[..read]) {
+        Some((FORMAT, salt)) => salt,
+        Some((format, _)) => return Ok(Scanned::OtherFormat(format)),
+        // A file grows only after its header was synced, so a crash interrupted the creation of this one.
+        None if file_len <= BLOCK as u64 => return Ok(Scanned::Intact),
+        None => return Ok(Scanned::Flawed(JournalFlaw { position: 0, is_corrupt: true, frames_after: 0 })),
+    };
+    let (mut position, mut bytes) = (BLOCK as u64, Vec::new());
+    // From the first block without an intact frame on. That is the regular end unless the salt appears again.
+    let mut end: Option<JournalFlaw> = None;
+    let (mut is_flawed, mut logs_after) = (false, HashSet::new());
+    while position < file_len {
+        let read = read_at(&mut head, position)?;
+        let is_within = |(len, _): &(usize, u32)| position + frame_len(*len) as u64 <= file_len;
+        let mut frame = None;
+        if let Some((len, crc)) = decode_frame_head(&head[..read], salt).filter(is_within) {
+            bytes.resize(len, 0);
+            let read = read_at(&mut bytes, position + FRAME_HEAD as u64)?;
+            frame = decode_entries(&bytes[..read], crc).map(|entries| (entries, frame_len(len)));
+        }
+        let Some((entries, len)) = frame else {
+            let end = end.get_or_insert(JournalFlaw { position, is_corrupt: false, frames_after: 0 });
+            if let Some(flipped) = salt_distance(&head[..read], salt).filter(|bits| *bits <= FLIPPED_BITS_MAX) {
+                is_flawed = true;
+                end.is_corrupt |= flipped > 0; // a torn write keeps or loses whole sectors
+            }
+            position += BLOCK as u64;
+            continue;
+        };
+        if let Some(end) = &mut end {
+            is_flawed = true;
+            end.frames_after += 1;
+            for (place, _) in &entries {
+                end.is_corrupt |= !logs_after.insert(place.folder.to_owned());
+            }
+        }
+        entries.into_iter().try_for_each(|(place, bytes)| take(place, bytes))?;
+        position += len as u64;
+    }
+    Ok(end.filter(|_| is_flawed).map_or(Scanned::Intact, Scanned::Flawed))
+}
