@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 /// The files that a segment may have.
 pub(crate) const SEGMENT_FILES: [&str; 5] = ["log", "index", "timeindex", "txnindex", "snapshot"];
+/// The suffix of the empty file that marks a segment as having aborted transactions: see `segment/txns.rs`.
+pub(crate) const ABORT_FLAG: &str = "aborts";
 /// A segment that began above had no room for its offsets: no log has come so far, and such a name is none of ours.
 const BASE_MAX: i64 = i64::MAX - u32::MAX as i64;
 

@@ -14,8 +14,8 @@ use parking_lot::Mutex;
 
 use crate::disk::{DataFile, Disk, Map, Slot, What};
 use crate::error::StorageError;
-use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex, encode_txns, floor_by_offset_in, floor_by_position_in};
-use crate::names::{SEGMENT_FILES, deleted_path, file_name};
+use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex, floor_by_offset_in, floor_by_position_in};
+use crate::names::{ABORT_FLAG, SEGMENT_FILES, deleted_path, file_name};
 
 mod age;
 mod end;
@@ -24,10 +24,12 @@ mod order;
 mod rebuild;
 pub(crate) mod scan;
 pub(crate) mod snapshots;
+mod txns;
 
 use age::Age;
 pub(crate) use end::End;
 use end::{Published, relative};
+use txns::Txns;
 
 /// The map of a segment, and of its offset index once it is sealed.
 pub(crate) struct Mapped {
@@ -73,8 +75,8 @@ pub(crate) struct Segment {
     finding_times: Mutex<()>,
     /// It lacked some before, and has them in memory only. Changes under the lock of the index.
     completed_in_memory: AtomicBool,
-    /// Loaded when asked for, where the segment was sealed before.
-    txns: Mutex<Option<Vec<AbortedTxn>>>,
+    /// The aborted transactions whose marker is in this segment.
+    txns: Mutex<Txns>,
     sealed: AtomicBool,
     /// The index files were written, or looked at, since the start.
     indexes_checked: AtomicBool,
@@ -119,7 +121,7 @@ impl Segment {
             knows_times: AtomicBool::new(end.size == 0),
             finding_times: Mutex::new(()),
             completed_in_memory: AtomicBool::new(false),
-            txns: Mutex::new(Some(txns)),
+            txns: Mutex::new(Txns::InMemory(txns)),
             sealed: AtomicBool::new(false),
             indexes_checked: AtomicBool::new(false),
             age: Mutex::default(),
@@ -136,7 +138,7 @@ impl Segment {
         segment.index.store(None);
         *segment.times.lock() = None;
         if has_txns {
-            *segment.txns.lock() = None;
+            *segment.txns.lock() = Txns::Unchecked;
         }
         segment.sealed.store(true, Ordering::Release);
         segment
@@ -151,7 +153,7 @@ impl Segment {
         } else {
             let index = self.index.load().as_ref().map(|index| OffsetIndex::decode(&index.encode(), end.size));
             let times = self.with_times(|times| times.clone())?;
-            let txns = self.with_txns(|txns| txns.clone())?;
+            let txns = self.txns_in_memory().unwrap_or_default();
             Segment::active(disk, dir, self.base, self.capacity(), end, (index.unwrap_or_default(), times, txns))
         };
         if knows_times {
@@ -423,20 +425,6 @@ impl Segment {
         self.index.load().as_ref().map_or(0, |index| index.len() * 8)
     }
 
-    /// Runs `f` on the aborted transactions whose marker is in this segment.
-    pub(crate) fn with_txns<T>(&self, f: impl FnOnce(&mut Vec<AbortedTxn>) -> T) -> Result<T, StorageError> {
-        let mut txns = self.txns.lock();
-        if txns.is_none() {
-            *txns = Some(self.load_txns()?);
-        }
-        Ok(f(txns.get_or_insert_default()))
-    }
-
-    /// Whether a transaction may have been aborted in it.
-    pub(crate) fn has_txns(&self) -> bool {
-        self.txns.lock().as_ref().is_none_or(|txns| !txns.is_empty())
-    }
-
     /// The index files of an active segment in which no transaction was aborted.
     pub(crate) fn encoded_indexes(&self) -> Option<(Vec<u8>, Vec<u8>)> {
         let index = self.index.load();
@@ -462,13 +450,7 @@ impl Segment {
                 times.encode()
             })?;
             self.disk.write_file(&self.path("timeindex"), &times)?;
-            let txns = self.with_txns(|txns| encode_txns(txns))?;
-            if txns.is_empty() {
-                // One that an earlier life of this segment left would tell of transactions that are no more.
-                self.disk.remove_file(&self.path("txnindex"))?;
-            } else {
-                self.disk.write_file(&self.path("txnindex"), &txns)?;
-            }
+            self.write_txns()?;
         }
         Ok(())
     }
@@ -491,6 +473,7 @@ impl Segment {
         self.sealed.store(true, Ordering::Release);
         clear(&self.mapped); // the next one is as long as the file, and has the index
         self.index.store(None);
+        self.release_txns();
         let mut times = self.times.lock();
         let largest = times.take().and_then(|times| times.largest());
         if self.completed_in_memory.swap(false, Ordering::AcqRel) {
@@ -519,6 +502,7 @@ impl Segment {
             waiting.or_else(|_| self.disk.remove_file(&path))?;
         }
         self.disk.remove_file(&self.path("keys"))?;
+        self.disk.remove_file(&self.path(ABORT_FLAG))?;
         self.disk.trash.add(What::Segment { dir: Arc::clone(&self.dir), base: self.base }, delay_ms);
         Ok(())
     }
@@ -537,6 +521,7 @@ impl Segment {
         }
         // Files that can be made again need not wait.
         self.disk.remove_file(&self.path("keys"))?;
+        self.disk.remove_file(&self.path(ABORT_FLAG))?;
         self.disk.trash.add(What::Segment { dir: Arc::clone(&self.dir), base: self.base }, delay_ms);
         Ok(())
     }

@@ -17,6 +17,7 @@ mod lookup;
 mod model;
 mod moves;
 mod quarantine;
+mod rebuild;
 mod recovery;
 mod retain;
 mod roll;

@@ -14,10 +14,11 @@ pub struct AbortedTxn {
     pub last_stable_offset: i64,
 }
 
-const ENTRY_LEN: usize = 34;
+/// The size of an entry in the file.
+pub(crate) const TXN_LEN: usize = 34;
 
 pub(crate) fn encode_txns(txns: &[AbortedTxn]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(txns.len() * ENTRY_LEN);
+    let mut bytes = Vec::with_capacity(txns.len() * TXN_LEN);
     for txn in txns {
         bytes.extend_from_slice(&0i16.to_be_bytes());
         for field in [txn.producer_id, txn.first_offset, txn.last_offset, txn.last_stable_offset] {
@@ -29,7 +30,7 @@ pub(crate) fn encode_txns(txns: &[AbortedTxn]) -> Vec<u8> {
 
 /// `None` where the file is not of whole entries of version 0.
 pub(crate) fn decode_txns(bytes: &[u8]) -> Option<Vec<AbortedTxn>> {
-    let (raw, rest) = bytes.as_chunks::<ENTRY_LEN>();
+    let (raw, rest) = bytes.as_chunks::<TXN_LEN>();
     if !rest.is_empty() {
         return None;
     }
@@ -57,6 +58,20 @@ pub(crate) fn txns_between(bytes: &[u8], base: i64, end: i64) -> Option<Vec<Abor
         && markers.clone().is_sorted_by(|a, b| a < b)
         && markers.zip(&txns).all(|(marker, txn)| (base..end).contains(&marker) && txn.first_offset < marker);
     is_possible.then_some(txns)
+}
+
+/// Adds to `found` the transactions that overlap `from..to`; `txns` are in the order of their markers. Returns whether all
+/// transactions that began below `to` have ended within `txns`, so that later entries cannot overlap.
+pub(crate) fn collect_txns(txns: &[AbortedTxn], from: i64, to: i64, found: &mut Vec<AbortedTxn>) -> bool {
+    for txn in &txns[txns.partition_point(|txn| txn.last_offset < from)..] {
+        if txn.first_offset < to {
+            found.push(*txn);
+        }
+        if txn.last_stable_offset >= to {
+            return true;
+        }
+    }
+    false
 }
 
 #[cfg(test)]

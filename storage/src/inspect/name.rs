@@ -6,6 +6,7 @@ use crate::checkpoint::{
 use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
 use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, TORN_JOURNALS};
+use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -138,6 +139,18 @@ fn offset_of(stem: &str) -> Option<i64> {
 #[must_use]
 pub fn segment_file_name(base: i64, suffix: &str) -> String {
     crate::names::file_name(base, suffix)
+}
+
+/// The name of the empty file that marks a segment as having aborted transactions, and so as needing a `.txnindex`.
+#[must_use]
+pub fn abort_flag_name(base: i64) -> String {
+    segment_file_name(base, ABORT_FLAG)
+}
+
+/// The base offset in such a name; `None` for any other file. Its [`FileKind`] is `Unknown`, because it has no content.
+#[must_use]
+pub fn abort_flag_base(name: &str) -> Option<i64> {
+    base_of(name, ABORT_FLAG)
 }
 
 /// Topic and partition of a partition's directory, by its name; `None` for any other directory, those set aside or

@@ -298,7 +298,7 @@ impl Log {
         self.index_staged(writer, config, batches)?;
         writer.active.publish(writer.end);
         if !writer.scratch.aborted.is_empty() {
-            writer.active.with_txns(|txns| txns.append(&mut writer.scratch.aborted))?;
+            writer.active.add_txns(&mut writer.scratch.aborted);
         }
         if writer.producers.first_unstable_offset().is_some() || self.first_unstable.load(Ordering::Relaxed) != i64::MAX
         {

@@ -10,7 +10,8 @@ use super::{Log, Writer};
 use crate::disk::DataFile;
 use crate::epochs::Epochs;
 use crate::error::{DeleteRecordsError, StorageError};
-use crate::index::{OffsetIndex, TimeIndex};
+use crate::index::{AbortedTxn, OffsetIndex, TimeIndex};
+use crate::names::ABORT_FLAG;
 use crate::segment::scan::{as_storage, scan_headers};
 use crate::segment::snapshots::{load_producers, remove_snapshots_above};
 use crate::segment::{End, Segment};
@@ -32,8 +33,8 @@ struct Prefix {
     end: End,
     /// A synced copy of what stays of `old`.
     aside: PathBuf,
-    /// Where its batches are.
-    indexes: (OffsetIndex, TimeIndex),
+    /// The indexes of that copy.
+    indexes: (OffsetIndex, TimeIndex, Vec<AbortedTxn>),
 }
 
 /// What a cut at the end of a log leaves. Its file is there, and was looked at, before anything changes: a full disk
@@ -230,7 +231,9 @@ impl Log {
         let Some(old) = kept.pop() else { return Err(self.deleted_error()) };
         let offset = offset.min(old.base() + REACH);
         let source = old.open_read()?;
-        old.with_txns(|_| ())?; // from here on they are in memory: to read them later could fail half way
+        let mut txns = Vec::new();
+        old.find_txns(self.above_start(&kept), (old.base(), offset), &mut txns)?;
+        txns.retain(|txn| txn.last_offset < offset);
         let below = below(&old, &source, offset)?;
         let mut end = End { offset, size: below.size };
         let aside = old.path("log.cleaned");
@@ -246,7 +249,7 @@ impl Log {
             }
             copy.sync(&self.disk)?;
             let scan = scan_headers(&old, &copy, end.size, u64::from(self.config.load().index_interval_bytes))?;
-            Ok((scan.index, scan.times))
+            Ok((scan.index, scan.times, txns))
         });
         match copied {
             Ok(indexes) => Ok(Prefix { kept, old, removed, end, aside, indexes }),
@@ -262,19 +265,16 @@ impl Log {
 
     /// Removes the segments above, and replaces the one that is cut by its prefix.
     fn keep_prefix(&self, writer: &Writer, prefix: Prefix) -> Result<Vec<Arc<Segment>>, StorageError> {
-        let Prefix { kept: mut segments, old, removed, end, aside, indexes: (index, times) } = prefix;
+        let Prefix { kept: mut segments, old, removed, end, aside, indexes } = prefix;
         for segment in removed.iter().rev() {
             segment.remove(self.config.load().file_delete_delay_ms)?;
         }
-        let mut txns = old.with_txns(|txns| txns.clone())?;
-        txns.retain(|t| t.last_offset < end.offset);
         old.retire();
-        for suffix in ["index", "timeindex", "txnindex", "keys"] {
+        for suffix in ["index", "timeindex", "txnindex", "keys", ABORT_FLAG] {
             self.disk.remove_file(&old.path(suffix))?;
         }
         self.disk.rename(&aside, &old.path("log"))?;
         let capacity = self.config.load().segment_bytes.max(writer.active.capacity());
-        let indexes = (index, times, txns);
         let new = Segment::active(Arc::clone(&self.disk), Arc::clone(&self.path), old.base(), capacity, end, indexes);
         new.set_knows_times();
         segments.push(Arc::new(new));

@@ -87,17 +87,20 @@ impl Log {
         self.with_segments(|segments| {
             let first = segments.partition_point(|s| s.base() <= from).saturating_sub(1);
             let mut aborted = Vec::new();
-            for segment in &segments[first..] {
-                let is_complete = segment.with_txns(|txns| {
-                    aborted.extend(txns.iter().filter(|t| t.last_offset >= from && t.first_offset < to));
-                    txns.iter().any(|t| t.last_stable_offset >= to)
-                })?;
-                if is_complete {
+            for (at, segment) in segments.iter().enumerate().skip(first) {
+                if segment.find_txns(self.above_start(&segments[..at]), (from, to), &mut aborted)? {
                     break;
                 }
             }
             Ok(aborted)
         })
+    }
+
+    /// Skips the segments below the log start: after a crash they may hold anything.
+    pub(super) fn above_start<'a>(&self, segments: &'a [Arc<Segment>]) -> &'a [Arc<Segment>] {
+        let start = self.log_start_offset();
+        let deleted = segments.iter().take_while(|segment| segment.end().offset <= start).count();
+        &segments[deleted..]
     }
 
     /// Asks the segments something, and asks again if one of them was replaced or removed meanwhile: the names of its

@@ -10,6 +10,7 @@
 use std::sync::Arc;
 
 use super::{Log, Writer};
+use crate::disk::unless_full;
 use crate::error::StorageError;
 use crate::segment::Segment;
 use crate::swap::{CLEANED, SWAP, remove_leftovers};
@@ -60,6 +61,9 @@ impl Log {
                 remove_leftovers(&self.disk, &self.path)?;
                 return Ok(Replaced::OutOfDate);
             }
+        }
+        if new.has_txns() {
+            unless_full(new.write_abort_flag())?; // otherwise the next startup writes it
         }
         self.disk.sync_dir(&self.path)?;
         Ok(Replaced::Yes)

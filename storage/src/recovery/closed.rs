@@ -37,7 +37,11 @@ pub(crate) fn from_closed(shares: &Shares<'_>, path: Arc<Path>, closed: &ClosedL
     for (sealed, next_base) in closed.sealed.iter().zip(next_bases) {
         let (disk, dir) = segment_path();
         let end = End { offset: next_base, size: sealed.size };
-        segments.push(Arc::new(Segment::sealed(disk, dir, sealed.base, end, sealed.has_txns)));
+        let segment = Segment::sealed(disk, dir, sealed.base, end, sealed.has_txns);
+        if sealed.has_txns {
+            segment.write_abort_flag().ok()?; // earlier releases write none
+        }
+        segments.push(Arc::new(segment));
     }
     let (disk, dir) = segment_path();
     let capacity = shares.config.segment_bytes;

@@ -11,7 +11,7 @@ use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epochs, decode
 use crate::disk::Disk;
 use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
-use crate::names::{base_of, file_name};
+use crate::names::{ABORT_FLAG, base_of, file_name};
 use crate::swap::{CLEANED, SWAP, settle};
 
 /// Files of a partition directory, by base offset.
@@ -30,6 +30,7 @@ pub(super) enum Kind {
     Offset,
     Time,
     Txn,
+    AbortFlag,
 }
 
 pub(super) fn file_size(request: &LoadRequest<'_>, base: i64, len: u64) -> Result<u32, OpenError> {
@@ -59,6 +60,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             listing.indexes.insert((base, Kind::Time), entry.len);
         } else if let Some(base) = base_of(name, "txnindex") {
             listing.indexes.insert((base, Kind::Txn), entry.len);
+        } else if let Some(base) = base_of(name, ABORT_FLAG) {
+            listing.indexes.insert((base, Kind::AbortFlag), entry.len);
         } else if let Some(offset) = base_of(name, "snapshot") {
             listing.snapshots.push(offset);
         } else if let Some(base) = base_of(name, "keys") {
@@ -76,6 +79,7 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             Kind::Offset => "index",
             Kind::Time => "timeindex",
             Kind::Txn => "txnindex",
+            Kind::AbortFlag => ABORT_FLAG,
         };
         disk.remove_file(&path.join(file_name(*base, suffix)))?;
     }

@@ -11,6 +11,7 @@ mod listing;
 mod quarantine;
 mod resume;
 mod segments;
+mod txns;
 mod watch;
 
 use std::path::Path;
@@ -92,6 +93,7 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         is_as_closed: false,
         was_quarantined: listing.was_quarantined,
         unsynced: Vec::new(),
+        rebuilt_until: None,
     };
     loader.load_segments(&listing)?;
     loader.finish(topic_id, stored_epochs.as_ref())
@@ -112,6 +114,8 @@ struct Loader<'a> {
     pub(super) was_quarantined: bool,
     /// Sealed, and never synced for sure.
     pub(super) unsynced: Vec<Arc<SealedFiles>>,
+    /// The end of the last segment whose transaction index was rebuilt, and the producers at that offset.
+    pub(super) rebuilt_until: Option<(i64, Producers)>,
 }
 
 impl Loader<'_> {

@@ -25,6 +25,7 @@ impl Loader<'_> {
         let has_txns = listing.indexes.contains_key(&(base, Kind::Txn));
         let (disk, path) = (Arc::clone(self.request.disk), Arc::clone(&self.request.path));
         let segment = Segment::sealed(disk, Arc::clone(&path), base, end, has_txns);
+        self.restore_txn_index(&segment, listing)?;
         if !self.epochs_known {
             let file = segment.open_read()?;
             let mut epochs = std::mem::take(&mut self.replay.epochs);
@@ -59,9 +60,13 @@ impl Loader<'_> {
         let Some(times) = TimeIndex::decode(&times) else { return Ok(false) };
         let txns = match disk.read_file(&probe.path("txnindex"))? {
             Some(txns) => txns_between(&txns, base, i64::MAX),
+            None if listing.indexes.contains_key(&(base, Kind::AbortFlag)) => None,
             None => Some(Vec::new()),
         };
         let Some(txns) = txns else { return Ok(false) };
+        if !txns.is_empty() {
+            unless_full(probe.write_abort_flag())?; // Kafka and earlier releases write none
+        }
         let from = index.last().unwrap_or_default().position;
         let file = probe.open_read()?;
         let mut walker = Walker::new(&file, u64::from(from), u64::from(size), base);

@@ -6,12 +6,11 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::{HEADER_LEN, Header};
 
 use super::rebuild::{check_indexes, fits, lacks_batch, leads_to_batch, rebuild_indexes};
-use super::scan::{Replay, scan, scan_headers};
-use super::snapshots::load_producers;
+use super::scan::scan_headers;
 use super::{Mapped, MappedIndex, Segment, clear, relative};
 use crate::disk::{DataFile, Map};
 use crate::error::StorageError;
-use crate::index::{AbortedTxn, OffsetIndex, Place, TimeEntry, TimeIndex, floor_by_offset_in, txns_between};
+use crate::index::{OffsetIndex, Place, TimeEntry, TimeIndex, floor_by_offset_in};
 
 impl Segment {
     pub(super) fn map_index(&self) -> Result<MappedIndex, StorageError> {
@@ -249,26 +248,6 @@ impl Segment {
         let read = self.open_read()?.read_at(&mut head, u64::from(place.position))?;
         let left = (size - place.position) as usize;
         Ok(if leads_to_batch(self.base, place, &head[..read], left) { place.position } else { 0 })
-    }
-
-    /// The aborted transactions of a sealed segment that has some, from their file; from the batches where that is missing or
-    /// damaged: taken for none, aborted records would be read as committed ones.
-    pub(super) fn load_txns(&self) -> Result<Vec<AbortedTxn>, StorageError> {
-        let path = self.path("txnindex");
-        let stored = self.disk.read_file(&path)?;
-        if self.is_gone() {
-            return Err(self.gone_error()); // the name is another segment's, or nobody's
-        }
-        let end = self.end();
-        if let Some(txns) = stored.and_then(|bytes| txns_between(&bytes, self.base, end.offset)) {
-            return Ok(txns);
-        }
-        let producers = load_producers(&self.disk, &self.dir, &[], self.base)?;
-        let mut replay = Replay { producers, ..Replay::default() };
-        // It has no entry for batches behind damage in the data.
-        scan(&self.open_read()?, self.base, end.size, i64::MAX, u64::MAX, |step| replay.apply(&step))?;
-        tracing::warn!(path = %path.display(), "the index of aborted transactions is missing or damaged: made from the batches");
-        Ok(replay.aborted)
     }
 
     /// Runs `f` on the time index, loaded from its file if need be.

@@ -121,11 +121,25 @@ pub(crate) fn rebuild_indexes(
     segment: &Segment,
     why: &str,
 ) -> Result<Option<(OffsetIndex, TimeIndex)>, StorageError> {
-    let file = segment.open_read()?;
-    let Scan { index, mut times, bad, .. } =
-        scan(&file, segment.base(), segment.end().size, i64::MAX, INTERVAL, |_| {})?;
+    let scan = scan(&segment.open_read()?, segment.base(), segment.end().size, i64::MAX, INTERVAL, |_| {})?;
+    store_indexes(disk, segment, scan, why)
+}
+
+/// The second half of [`rebuild_indexes`], for a caller that has scanned the segment.
+pub(super) fn store_indexes(
+    disk: &Disk,
+    segment: &Segment,
+    scan: Scan,
+    why: &str,
+) -> Result<Option<(OffsetIndex, TimeIndex)>, StorageError> {
+    let Scan { index, mut times, bad, .. } = scan;
     times.mark();
+    let has_txns = segment.has_txns();
     let write = || {
+        // First: with an offset index and no flag, startup takes a missing `.txnindex` for an empty one.
+        if has_txns {
+            segment.write_abort_flag()?;
+        }
         let written = disk.write_file(&segment.path("index"), &index.encode());
         written.and_then(|()| disk.write_file(&segment.path("timeindex"), &times.encode()))
     };
@@ -133,7 +147,7 @@ pub(crate) fn rebuild_indexes(
     tracing::warn!(path = %segment.path("index").display(), why, "indexes rebuilt");
     if let Some((position, reason)) = bad {
         let error = as_storage(segment, WalkError::Bad { position, reason });
-        tracing::error!(path = %file.path().display(), %error, "a segment is damaged");
+        tracing::error!(path = %segment.path("log").display(), %error, "a segment is damaged");
     }
     Ok(if unless_full(written)? { None } else { Some((index, times)) })
 }

@@ -25,18 +25,32 @@ pub(crate) fn load_producers(
     let mut snapshots: Vec<i64> =
         snapshot_offsets(disk, path)?.into_iter().filter(|offset| (from..=end).contains(offset)).collect();
     snapshots.sort_unstable();
-    let mut replay = Replay::default();
+    let mut producers = Producers::default();
     for offset in snapshots.into_iter().rev() {
-        let name = path.join(file_name(offset, "snapshot"));
-        match decode_snapshot(&disk.read_file(&name)?.unwrap_or_default()) {
-            Ok(producers) => {
-                replay.producers = producers;
-                from = from.max(offset);
-                break;
-            }
-            Err(error) => tracing::warn!(path = %name.display(), %error, "producer snapshot is no use"),
+        if let Some(stored) = read_snapshot(disk, path, offset)? {
+            producers = stored;
+            from = from.max(offset);
+            break;
         }
     }
+    replay_producers(producers, segments, from, end)
+}
+
+/// The producers in a snapshot that was listed; `None`, with a warning, if it is corrupt or no longer exists.
+pub(crate) fn read_snapshot(disk: &Disk, path: &Path, offset: i64) -> Result<Option<Producers>, StorageError> {
+    let name = path.join(file_name(offset, "snapshot"));
+    let decoded = decode_snapshot(&disk.read_file(&name)?.unwrap_or_default());
+    Ok(decoded.inspect_err(|error| tracing::warn!(path = %name.display(), %error, "producer snapshot is no use")).ok())
+}
+
+/// Advances `producers` over the batches of `from..end`.
+pub(crate) fn replay_producers(
+    producers: Producers,
+    segments: &[Arc<Segment>],
+    from: i64,
+    end: i64,
+) -> Result<Producers, StorageError> {
+    let mut replay = Replay { producers, ..Replay::default() };
     for segment in segments.iter().filter(|s| s.end().offset > from && s.base() < end && s.end().size > 0) {
         let file = segment.open_read()?;
         let start = segment.walk_start(from)?;

@@ -50,8 +50,8 @@ impl FileSystem for Between {
     }
 }
 
-/// A log of three segments with a record each. The first record is older than the others, and its segment has no offset
-/// index: the first read makes it again.
+/// A log of three segments with a record each. The first record is older than the others, and its segment has a corrupt
+/// offset index: the first read rebuilds it.
 fn without_first_index(temp: &Path, config: &LogConfig, disk: &Arc<Between>) -> (LogDir, Arc<Log>) {
     let one_each = LogConfig { segment_bytes: 100, ..config.clone() };
     let dir = open(temp, &one_each);
@@ -64,7 +64,7 @@ fn without_first_index(temp: &Path, config: &LogConfig, disk: &Arc<Between>) -> 
     assert_eq!(log.segment_count(), 3);
     dir.close().unwrap();
     drop((log, dir));
-    std::fs::remove_file(&files_with(&partition_path(temp), "index")[0]).unwrap();
+    std::fs::write(&files_with(&partition_path(temp), "index")[0], b"bad").unwrap();
     let dir = open_with(temp, config, |options| options.faults = Some(disk.clone()));
     let log = only_log(&dir);
     log.set_high_watermark(3);
