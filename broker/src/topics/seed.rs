@@ -7,7 +7,7 @@ use std::sync::Arc;
 use jackdaw_broker_core::config::{Config, ConfigSources, TopicConfig, topic};
 use jackdaw_broker_core::metadata::catalog::{ApplyError, Catalog};
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_storage::LogDir;
+use jackdaw_storage::{LogDir, is_directory};
 use uuid::Uuid;
 
 use super::quorum::{self, MetadataQuorum};
@@ -42,7 +42,7 @@ enum Metadata {
 impl Metadata {
     fn open(dir: &Arc<LogDir>, node_id: i32) -> Result<Metadata, MetadataError> {
         let folder = quorum::folder(dir.path());
-        if !folder.is_dir() {
+        if !is_directory(&folder)? {
             return Ok(Metadata::Log(Store::open(dir)?));
         }
         let quorum = MetadataQuorum::alone(node_id, &folder, dir.cluster_id())?;

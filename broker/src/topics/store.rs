@@ -11,7 +11,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CLUSTER_METADATA;
 use jackdaw_broker_core::metadata::record::{DecodeError, Record};
 use jackdaw_protocol::records::{self, Batch, BatchBuilder, BatchError, Codec};
-use jackdaw_storage::{Append, AppendError, Log, LogConfig, LogDir, Origin, ReadError, StorageError};
+use jackdaw_storage::{Append, AppendError, Log, LogConfig, LogDir, Origin, ReadError, StorageError, is_directory};
 use uuid::Uuid;
 
 use super::quorum;
@@ -129,18 +129,23 @@ impl Place {
     /// # Errors
     /// There are two, or the one that there was is not here.
     pub fn find(metadata: Option<&Path>, dirs: &[Arc<LogDir>], failed: &[FailedDir]) -> Result<Place, MetadataError> {
+        let mut with_quorum = Vec::new();
+        for dir in dirs {
+            if is_directory(&quorum::folder(dir.path()))? {
+                with_quorum.push(dir);
+            }
+        }
         if let Some(dir) = metadata.filter(|metadata| dirs.iter().all(|dir| dir.path() != *metadata)) {
             let folder = quorum::folder(dir);
-            if folder.is_dir() {
+            if is_directory(&folder)? {
                 return Ok(Place { folder, earlier: Store::with_heir(dirs) });
             }
-            if let Some(found) = dirs.iter().map(|dir| quorum::folder(dir.path())).find(|folder| folder.is_dir()) {
+            if let Some(found) = with_quorum.first().map(|dir| quorum::folder(dir.path())) {
                 return Err(MetadataError::Elsewhere { found, configured: folder });
             }
             return Ok(Place { folder, earlier: Store::find(dirs)?.map(|(_, log)| log) });
         }
-        let has_folder = |dir: &&Arc<LogDir>| quorum::folder(dir.path()).is_dir();
-        let mut found = dirs.iter().filter(has_folder);
+        let mut found = with_quorum.into_iter();
         if let (Some(first), second) = (found.next(), found.next()) {
             if let Some(second) = second {
                 return Err(MetadataError::TwoLogs {
@@ -179,7 +184,7 @@ impl Place {
     /// others have them.
     pub(crate) fn check_is_mounted(&self, dirs: &[Arc<LogDir>]) -> Result<(), MetadataError> {
         let is_apart = dirs.iter().all(|dir| quorum::folder(dir.path()) != self.folder);
-        let is_missing = is_apart && self.earlier.is_none() && !self.folder.is_dir();
+        let is_missing = is_apart && self.earlier.is_none() && !is_directory(&self.folder)?;
         if is_missing && dirs.iter().any(|dir| !dir.logs().is_empty()) {
             return Err(MetadataError::NotMounted { folder: self.folder.clone() });
         }

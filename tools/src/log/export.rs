@@ -158,8 +158,12 @@ fn export(args: &ExportArgs) -> Result<(), ExportError> {
         .iter()
         .flat_map(|(topic, found)| found.iter().map(|&found| Outgoing { found, topic_id: ids[topic] }))
         .collect();
-    let there = outgoing.iter().filter(|one| destination.path.join(folder::name(one.found)).exists());
-    let there: Vec<String> = there.map(|one| folder::name(one.found)).collect();
+    let mut there = Vec::new();
+    for name in outgoing.iter().map(|one| folder::name(one.found)) {
+        if files::exists(&destination.path.join(&name))? {
+            there.push(name);
+        }
+    }
     if !there.is_empty() && !args.replace {
         return Err(ExportError::InTheWay(there.join(", ")));
     }
@@ -188,17 +192,18 @@ fn export(args: &ExportArgs) -> Result<(), ExportError> {
 fn ours(dir: &Path) -> Result<Vec<FoundPartition>, ExportError> {
     let entries = files::list(dir)?;
     let metadata = dir.join(METADATA_LOGS[0]);
-    if !metadata.is_dir() || source::is_kafkas(&metadata)? {
+    let has_metadata = files::is_dir(&metadata)?;
+    if !has_metadata || source::is_kafkas(&metadata)? {
         // Of several log directories of a broker, one has the metadata.
-        let is_data = entries.iter().any(|entry| entry.name == "meta.properties") && !metadata.is_dir();
-        if !is_data || dir.join(METADATA_LOGS[1]).exists() {
+        let is_data = entries.iter().any(|entry| entry.name == "meta.properties") && !has_metadata;
+        if !is_data || files::exists(&dir.join(METADATA_LOGS[1]))? {
             return Err(ExportError::NotOurs(dir.to_path_buf()));
         }
     }
     if files::is_locked(dir)? {
         return Err(ExportError::Running(dir.to_path_buf()));
     }
-    if !dir.join(".kafka_cleanshutdown").exists() {
+    if !files::exists(&dir.join(".kafka_cleanshutdown"))? {
         return Err(ExportError::Unclean(dir.to_path_buf()));
     }
     Ok(source::partitions(dir, &entries, true)?)
@@ -240,10 +245,10 @@ fn destination(path: &Path) -> Result<Destination, ExportError> {
     let meta = path.join("meta.properties");
     let Some(bytes) = files::small(&meta)? else { return Err(ExportError::BadTarget(path.to_path_buf())) };
     let node_id = directory_meta(&bytes).map_or(-1, |meta| i64::from(meta.node_id));
-    if path.join(QUORUM).is_dir() {
+    if files::is_dir(&path.join(QUORUM))? {
         return Err(ExportError::BadTarget(path.to_path_buf()));
     }
-    let metadata = METADATA_LOGS.iter().map(|name| path.join(name)).find(|path| path.is_dir());
+    let metadata = source::metadata_log(path)?;
     if let Some(metadata) = &metadata
         && !source::is_kafkas(metadata)?
     {
@@ -252,7 +257,7 @@ fn destination(path: &Path) -> Result<Destination, ExportError> {
     if files::is_locked(path)? {
         return Err(ExportError::Running(path.to_path_buf()));
     }
-    if !path.join(".kafka_cleanshutdown").exists() {
+    if !files::exists(&path.join(".kafka_cleanshutdown"))? {
         return Err(SourceError::Unclean(path.to_path_buf()).into());
     }
     let image = metadata.map(|dir| image::load(&dir, false)).transpose().map_err(SourceError::from)?;
@@ -275,7 +280,8 @@ fn topic_ids<'a>(
                 return Err(ExportError::PartitionCount { topic: (*topic).to_owned(), kafkas, ours });
             }
         }
-        let in_place = found.iter().find_map(|found| folder::topic_id(&destination.path.join(folder::name(found))));
+        let id_in_place = |found| folder::topic_id(&destination.path.join(folder::name(found))).transpose();
+        let in_place = found.iter().copied().find_map(id_in_place).transpose()?;
         let kept = found.iter().find_map(|found| found.id);
         let id = kafkas.flatten().map(|topic| topic.id).or(in_place).or(kept);
         ids.insert(*topic, id.unwrap_or_else(Uuid::new_v4));

@@ -74,6 +74,16 @@ pub(super) fn small(path: &Path) -> Result<Option<Vec<u8>>, FileError> {
     }
 }
 
+/// Whether `path` exists. Only NotFound means that it does not.
+pub(super) fn exists(path: &Path) -> Result<bool, FileError> {
+    path.try_exists().map_err(FileError::new("stat", path))
+}
+
+/// Whether `path` exists and is a directory.
+pub(super) fn is_dir(path: &Path) -> Result<bool, FileError> {
+    Ok(exists(path)? && std::fs::metadata(path).map_err(FileError::new("stat", path))?.is_dir())
+}
+
 /// An entry of a directory.
 pub(super) struct Entry {
     pub(super) name: String,

@@ -104,10 +104,10 @@ pub(super) fn scan(path: &Path, unclean: bool) -> Result<Source, SourceError> {
     if !is_clean && !unclean {
         return Err(SourceError::Unclean(path.to_path_buf()));
     }
-    if path.join(QUORUM).is_dir() {
+    if files::is_dir(&path.join(QUORUM))? {
         return Err(SourceError::Ours(path.to_path_buf()));
     }
-    let metadata = METADATA_LOGS.iter().map(|name| path.join(name)).find(|path| path.is_dir());
+    let metadata = metadata_log(path)?;
     let image = match &metadata {
         Some(dir) if is_kafkas(dir)? => Some(image::load(dir, !is_clean)?),
         Some(_) => return Err(SourceError::Ours(path.to_path_buf())),
@@ -120,6 +120,16 @@ pub(super) fn scan(path: &Path, unclean: bool) -> Result<Source, SourceError> {
     let others = entries.iter().filter(|entry| entry.is_dir && !is_partition(entry));
     source.notes = others.filter_map(passed_over).collect();
     Ok(source)
+}
+
+/// The directory of the metadata log in a log directory, if it has one.
+pub(super) fn metadata_log(dir: &Path) -> Result<Option<PathBuf>, FileError> {
+    for path in METADATA_LOGS.iter().map(|name| dir.join(name)) {
+        if files::is_dir(&path)? {
+            return Ok(Some(path));
+        }
+    }
+    Ok(None)
 }
 
 /// The partitions of a log directory but that of the metadata, with what its checkpoints say of them.

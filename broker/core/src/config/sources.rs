@@ -99,7 +99,7 @@ pub(super) fn collect(sources: &ConfigSources) -> Collected {
     let given = |variable: &str| sources.env.get(variable).map(|value| value.trim()).filter(|value| !value.is_empty());
     all.cluster_id = given("CLUSTER_ID").or_else(|| given(BITNAMI_CLUSTER_ID)).map(str::to_owned);
     let image_dir = given(IMAGE_LOG_DIRS);
-    if let Some(dir) = image_dir.filter(|dir| given("KAFKA_LOG_DIRS").is_none() && holds_data(dir)) {
+    if let Some(dir) = image_dir.filter(|dir| given("KAFKA_LOG_DIRS").is_none() && may_hold_data(dir)) {
         all.stay_in(dir, Origin::Environment(IMAGE_LOG_DIRS.to_owned()));
     } else if sources.env.get("KAFKA_LOG_DIRS").is_some_and(|dirs| dirs.trim().is_empty()) {
         all.stay_in_log_dir(image_dir);
@@ -125,9 +125,14 @@ pub(super) fn collect(sources: &ConfigSources) -> Collected {
     all
 }
 
-/// Whether a broker has kept its data there.
-fn holds_data(dir: &str) -> bool {
-    Path::new(dir).join("meta.properties").exists()
+/// Whether a broker has kept its data there; `None` if that cannot be checked.
+fn holds_data(dir: &str) -> Option<bool> {
+    Path::new(dir).join("meta.properties").try_exists().ok()
+}
+
+/// A configured directory that cannot be checked is not replaced by another one: opening it reports the error.
+fn may_hold_data(dir: &str) -> bool {
+    holds_data(dir) != Some(false)
 }
 
 impl Collected {
@@ -167,7 +172,7 @@ impl Collected {
         let Some(dirs) = dirs.filter(|dirs| !dirs.trim().is_empty()).or(of_image) else { return };
         let default = || table::broker().get("log.dir").and_then(|def| def.default).unwrap_or_default().to_owned();
         let dir = log_dir.unwrap_or_else(default);
-        if holds_data(&dir) && !dirs.split(',').any(|other| holds_data(other.trim())) {
+        if holds_data(&dir) == Some(true) && !dirs.split(',').any(|other| may_hold_data(other.trim())) {
             self.stay_in(&dir, Origin::Environment("KAFKA_LOG_DIRS".to_owned()));
         }
     }

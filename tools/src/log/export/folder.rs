@@ -28,9 +28,11 @@ pub(super) fn name(found: &FoundPartition) -> String {
 }
 
 /// The id in a folder's partition.metadata.
-pub(super) fn topic_id(folder: &Path) -> Option<Uuid> {
-    let bytes = files::small(&folder.join("partition.metadata")).ok()??;
-    topic_id_of(&bytes).ok()
+pub(super) fn topic_id(folder: &Path) -> Result<Option<Uuid>, FileError> {
+    if !files::is_dir(folder)? {
+        return Ok(None);
+    }
+    Ok(files::small(&folder.join("partition.metadata"))?.and_then(|bytes| topic_id_of(&bytes).ok()))
 }
 
 /// What would keep [`write_all`] from its end, as far as it can be known before anything is changed.
@@ -50,7 +52,7 @@ pub(super) fn check(destination: &Destination, outgoing: &[Outgoing<'_>]) -> Res
 
 /// Writes all folders and their lines in the checkpoints. Nothing is in place if it fails.
 pub(super) fn write_all(destination: &Destination, outgoing: &[Outgoing<'_>]) -> Result<(), ExportError> {
-    let existed = destination.path.exists();
+    let existed = files::exists(&destination.path)?;
     std::fs::create_dir_all(&destination.path).map_err(FileError::new("create", &destination.path))?;
     remove(&destination.path.join(OLD_STAGING))?;
     // Until they are in place, they have names of folders that are to be deleted: after any interruption Kafka starts,
@@ -128,7 +130,7 @@ fn rename_all(
     };
     for (folder, one) in staged.iter().zip(outgoing) {
         let place = destination.path.join(name(one.found));
-        if place.exists() {
+        if files::exists(&place)? {
             rename(place.clone(), destination.path.join(to_be_deleted(one.found)))?;
         }
         rename(folder.clone(), place)?;
@@ -157,7 +159,7 @@ const OFFSETS: [(&str, OffsetOf); 4] = [
 fn write_checkpoints(destination: &Destination, outgoing: &[Outgoing<'_>]) -> Result<(), ExportError> {
     for (file, offset_of) in OFFSETS {
         let path = destination.path.join(file);
-        if file == CLEANED && !path.exists() {
+        if file == CLEANED && !files::exists(&path)? {
             continue;
         }
         let known = if destination.is_kafkas { source::offsets(&destination.path, file)? } else { Default::default() };

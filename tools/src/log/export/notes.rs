@@ -92,7 +92,7 @@ pub(super) fn other_brokers(dirs: &[PathBuf]) -> Result<Vec<String>, FileError> 
 /// The brokers that the metadata in a quorum's folder names.
 fn brokers(quorum: &Path) -> Result<BTreeSet<String>, FileError> {
     let mut brokers = BTreeSet::new();
-    if !quorum.is_dir() {
+    if !files::is_dir(quorum)? {
         return Ok(brokers);
     }
     for file in files::list(quorum)? {

@@ -94,7 +94,7 @@ pub(super) fn node_of(path: &Path) -> Result<Option<i32>, ImportError> {
 
 /// Refuses topics of which there are folders already, without opening anything: a dry run can find that too.
 pub(super) fn check_names(path: &Path, topics: &[PlannedTopic<'_>]) -> Result<(), ImportError> {
-    if !path.exists() || path.join(UNFINISHED_IMPORT).exists() {
+    if !files::exists(path)? || files::exists(&path.join(UNFINISHED_IMPORT))? {
         return Ok(()); // the leftovers of an interrupted import are settled first
     }
     let entries = files::list(path)?;
@@ -108,7 +108,7 @@ pub(super) fn check_names(path: &Path, topics: &[PlannedTopic<'_>]) -> Result<()
 
 /// Refuses what has no room there. Copies that an interrupted import left go first, and make some.
 pub(super) fn check_room(path: &Path, topics: &[PlannedTopic<'_>]) -> Result<(), ImportError> {
-    if path.join(STAGING).exists() {
+    if files::exists(&path.join(STAGING))? {
         return Ok(());
     }
     let copies = topics.iter().flat_map(|topic| topic.partitions.iter().flatten().copied());
@@ -118,11 +118,11 @@ pub(super) fn check_room(path: &Path, topics: &[PlannedTopic<'_>]) -> Result<(),
 impl Target {
     /// Opens the directory, making it if need be, and settles what an interrupted import left in it.
     pub(super) fn open(path: &Path, node_id: i32, cluster_id: Option<String>) -> Result<Target, ImportError> {
-        let existed = path.exists();
+        let existed = files::exists(path)?;
         let known_node = node_of(path)?;
         std::fs::create_dir_all(path).map_err(FileError::new("create", path))?;
         let node_id = known_node.unwrap_or(node_id);
-        if path.join(UNFINISHED_IMPORT).exists() {
+        if files::exists(&path.join(UNFINISHED_IMPORT))? {
             settle(path, node_id)?;
         }
         let was_empty = known_node.is_none();
