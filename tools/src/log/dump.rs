@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
-use jackdaw_storage::inspect::{FileKind, partition_dir};
+use jackdaw_storage::inspect::{FileKind, abort_flag_base, partition_dir};
 use serde_json::json;
 
 use super::files::{self, Entry, FileError};
@@ -179,6 +179,9 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
                 _ => "of something that was not finished; removed at the next start",
             };
             printer.note(&format!("{} bytes: {what}", entry.len), json!({"leftover": suffix, "bytes": entry.len}))
+        }
+        FileKind::Unknown if abort_flag_base(&entry.name).is_some() => {
+            printer.note("marks its segment as having aborted transactions", json!({"bytes": entry.len}))
         }
         FileKind::Unknown => {
             printer.note(&format!("{} bytes of no kind known", entry.len), json!({"bytes": entry.len}))

@@ -5,6 +5,7 @@ mod indexes;
 mod partition;
 mod quorum;
 mod report;
+mod transactions;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -18,7 +19,8 @@ use report::{Report, print};
 /// Check a whole data directory, read only
 ///
 /// Every batch's checksum, structure and offset order; its records, unpacked and counted; indexes, producer snapshots,
-/// leader epochs, checkpoints and topic ids against the segments; the journal and snapshot of the metadata quorum; what interrupted work left behind. Nothing is locked
+/// leader epochs, checkpoints and topic ids against the segments; abort markers against the transaction indexes; the frames
+/// of the journal; the journal and snapshot of the metadata quorum; what interrupted work left behind. Nothing is locked
 /// or changed: a broker may be running, but then results are of a moving target. Also for log directories of Apache
 /// Kafka.
 ///

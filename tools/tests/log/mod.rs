@@ -3,6 +3,7 @@
 mod exchange;
 mod look;
 mod quorum;
+mod recovery;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -6,13 +6,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use jackdaw_storage::inspect::{FileKind, checkpoint_entries, directory_meta, partition_dir};
+use jackdaw_storage::inspect::{FileKind, checkpoint_entries, directory_meta, journal_flaw, partition_dir};
 use uuid::Uuid;
 
 use super::partition::{self, Context};
 use super::quorum;
-use super::report::{Kind, Report};
-use crate::log::files::{self, Entry, FileError};
+use super::report::{Finding, Kind, Report};
+use crate::log::files::{self, Entry, FileError, OnDisk};
 use crate::log::source::QUORUM;
 
 /// The checkpoints, and what each says.
@@ -40,7 +40,7 @@ pub(super) fn verify(dir: &Path, with_records: bool, threads: usize, report: &mu
         (root, partitions)
     };
     report.is_in_use = files::is_locked(&root)?;
-    report.is_clean = root.join(".kafka_cleanshutdown").exists();
+    report.is_clean = files::exists(&root.join(".kafka_cleanshutdown"))?;
     let mut checkpoints = Vec::new();
     for (name, what) in CHECKPOINTS {
         checkpoints.push((name, what, checkpoint(&root.join(name), report)?));
@@ -91,6 +91,14 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
             }
             FileKind::Journal => {
                 report.found(Kind::Note, &entry.path, "may hold records that segments lack; a start puts them there");
+                if !files::is_locked(root)?
+                    && let Err(error) = journal(&entry.path, report)
+                {
+                    report.found(Kind::Unread, &entry.path, error.to_string());
+                }
+            }
+            FileKind::DamageReport if entry.name.starts_with("journal-") => {
+                report.found(Kind::Note, &entry.path, "a journal file with an unreadable frame, kept for inspection");
             }
             FileKind::DamageReport => report.found(Kind::Note, &entry.path, "tells what starts found damaged"),
             FileKind::Unknown => report.found(Kind::Note, &entry.path, FOREIGN),
@@ -98,6 +106,17 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
         }
     }
     Ok(partitions)
+}
+
+/// Checks the frames of a journal file that no broker is writing.
+fn journal(path: &Path, report: &mut Report) -> Result<(), FileError> {
+    let file = OnDisk::open(path)?;
+    if let Some(flaw) = journal_flaw(&file, file.len).map_err(FileError::new("read", path))? {
+        let kind = if flaw.is_corrupt { Kind::Damage } else { Kind::Note };
+        let (position, what) = (Some(flaw.position), flaw.to_string());
+        report.findings.push(Finding { kind, file: path.to_owned(), position, what });
+    }
+    Ok(())
 }
 
 /// What is in a data directory and none of its files.

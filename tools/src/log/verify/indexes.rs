@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use jackdaw_protocol::records::Header;
 use jackdaw_storage::AbortedTxn;
 use jackdaw_storage::inspect::{
-    INDEX_ENTRY_LEN, IndexEntry, ReadAt, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, index_entry, segment_file_name,
-    time_entry, txn_entry,
+    INDEX_ENTRY_LEN, IndexEntry, ReadAt, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, abort_flag_name, index_entry,
+    segment_file_name, time_entry, txn_entry,
 };
 
 use super::report::{Kind, PartitionReport};
-use crate::log::files::{FileError, OnDisk};
+use crate::log::files::{self, FileError, OnDisk};
 
 /// The entries of one file in order; their number is what is remembered of them.
 struct Entries<const N: usize> {
@@ -79,6 +79,10 @@ pub(super) struct Indexes {
     next_offset: Option<(u64, IndexEntry)>,
     next_time: Option<(u64, TimeIndexEntry)>,
     next_txn: Option<(u64, AbortedTxn)>,
+    /// The producer id and offset of the first abort marker that no entry covers.
+    first_unlisted: Option<(i64, i64)>,
+    /// The number of such markers.
+    unlisted: u64,
     /// Of the batches so far; -1 before the first.
     last_offset: i64,
     largest: i64,
@@ -101,6 +105,8 @@ impl Indexes {
             next_offset: None,
             next_time: None,
             next_txn: None,
+            first_unlisted: None,
+            unlisted: 0,
             last_offset: base - 1,
             largest: -1,
             has_unlabelled: false,
@@ -136,17 +142,19 @@ impl Indexes {
         Ok(())
     }
 
-    /// Holds the entries that concern this batch against it.
+    /// Holds the entries that concern this batch against it. For an abort marker, `aborted_from` is the offset of the first
+    /// record that it aborts.
     pub(super) fn batch(
         &mut self,
         position: u64,
         header: &Header<'_>,
+        aborted_from: Option<i64>,
         report: &mut PartitionReport,
     ) -> Result<(), FileError> {
         self.check_offsets(position, report)?;
         self.has_unlabelled |= header.is_unlabelled();
         self.check_times(header, report)?;
-        self.check_txns(header, report)?;
+        self.check_txns(header, aborted_from, report)?;
         self.last_offset = header.last_offset();
         self.largest = self.largest.max(header.max_timestamp());
         Ok(())
@@ -202,16 +210,46 @@ impl Indexes {
         }
     }
 
-    /// An aborted transaction ends with its marker.
-    fn check_txns(&mut self, header: &Header<'_>, report: &mut PartitionReport) -> Result<(), FileError> {
+    /// Each entry needs its marker, and each abort marker an entry that covers all records of its transaction.
+    fn check_txns(
+        &mut self,
+        header: &Header<'_>,
+        aborted_from: Option<i64>,
+        report: &mut PartitionReport,
+    ) -> Result<(), FileError> {
+        let mut is_listed = aborted_from.is_none();
         while let Some((at, txn)) = self.next_txn.filter(|(_, txn)| txn.last_offset <= header.last_offset()) {
             let is_marker = header.is_control() && header.producer_id() == txn.producer_id;
             if !is_marker || txn.last_offset < header.base_offset() || txn.first_offset > txn.last_offset {
                 let text = format!("no marker of producer {} at offset {}", txn.producer_id, txn.last_offset);
                 report.damage(&self.txns.path, Some(at), text);
+            } else {
+                is_listed |= aborted_from.is_some_and(|first| txn.first_offset <= first);
             }
             self.advance_txn(report)?;
         }
+        if !is_listed {
+            self.first_unlisted.get_or_insert((header.producer_id(), header.last_offset()));
+            self.unlisted += 1;
+        }
+        Ok(())
+    }
+
+    /// Reports the abort markers that no entry covers. That is only a note if startup detects it and rebuilds the index.
+    pub(super) fn report_unlisted_aborts(&self, report: &mut PartitionReport) -> Result<(), FileError> {
+        let Some((producer, offset)) = self.first_unlisted else { return Ok(()) };
+        let path = &self.txns.path;
+        let has_flag = files::exists(&path.with_file_name(abort_flag_name(self.base)))?;
+        if !self.txns.is_there() && (has_flag || !self.offsets.is_there()) {
+            report.note(path, "is missing; the next startup rebuilds it");
+            return Ok(());
+        }
+        let text = format!(
+            "does not cover {} aborted transaction(s), first that of producer {producer} at offset {offset}, so read_committed \
+             consumers get aborted records; stop the broker and delete this segment's .index and .txnindex to rebuild them",
+            self.unlisted
+        );
+        report.damage(path, None, text);
         Ok(())
     }
 

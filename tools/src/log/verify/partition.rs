@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 
 use jackdaw_protocol::records::{Batch, Header, records};
 use jackdaw_storage::inspect::{
-    Check, EpochStart, FileKind, Item, epoch_starts, partition_dir, segment_file_name, snapshot_producers, topic_id_of,
+    Check, EpochStart, FileKind, Item, abort_flag_base, epoch_starts, partition_dir, segment_file_name,
+    snapshot_producers, topic_id_of,
 };
 
 use super::directory::FOREIGN;
 use super::indexes::Indexes;
 use super::report::{Kind, PartitionReport};
+use super::transactions::OpenTransactions;
 use crate::log::files::{self, Entry, FileError};
 
 /// What the records of one batch may unpack to.
@@ -62,7 +64,7 @@ fn look(
                 Ok(id) => report.topic_id = Some(id),
                 Err(reason) => report.damage(&file.path, None, reason),
             },
-            FileKind::Unknown => report.note(&file.path, FOREIGN),
+            FileKind::Unknown if abort_flag_base(&file.name).is_none() => report.note(&file.path, FOREIGN),
             _ => {}
         }
     }
@@ -82,6 +84,7 @@ fn look(
         is_compacted: context.cleaned.contains_key(&key),
         gaps: Vec::new(),
         was_damaged: false,
+        transactions: OpenTransactions::default(),
     };
     walk.report.first_offset = segments.first().map_or(0, |(base, _)| *base);
     walk.report.end_offset = walk.report.first_offset;
@@ -135,6 +138,7 @@ struct Walk<'a> {
     gaps: Vec<(i64, i64, PathBuf)>,
     /// Whether the last segment was: then the gap behind it is told.
     was_damaged: bool,
+    transactions: OpenTransactions,
 }
 
 impl Walk<'_> {
@@ -170,7 +174,8 @@ impl Walk<'_> {
                         header.record_count() <= header.last_offset_delta() || header.has_delete_horizon();
                     self.has_producers |= header.producer_id() >= 0;
                     expected = header.last_offset() + 1;
-                    indexes.batch(batch.position, &header, self.report)?;
+                    let aborted_from = if expected > self.log_start { self.transactions.apply(&batch) } else { None };
+                    indexes.batch(batch.position, &header, aborted_from, self.report)?;
                     self.epoch(path, batch.position, &header);
                 }
                 Item::Legacy(_) => legacy += 1,
@@ -183,6 +188,7 @@ impl Walk<'_> {
                     self.report.found(Kind::Note, path, Some(damage.position), text);
                 }
                 Item::Damage(damage) => {
+                    self.transactions.forget();
                     damages += 1;
                     let text = format!("{}; nothing can be read up to byte {}", damage.reason, damage.end);
                     self.tell(path, damage.position, text, damages);
@@ -202,6 +208,10 @@ impl Walk<'_> {
             self.report.note(path, text);
         }
         indexes.finish(size, next_base.is_some(), self.context.is_settled, self.report)?;
+        // Above the recovery point, indexes may not be written yet.
+        if self.context.is_settled || next_base.is_some_and(|next| next < self.recovery_point) {
+            indexes.report_unlisted_aborts(self.report)?;
+        }
         self.was_damaged = damages > 0;
         self.report.segments += 1;
         self.report.bytes += size;
