@@ -129,8 +129,12 @@ async fn is_missed_by_most<M: Machine>(node: &Arc<Inner<M>>) -> bool {
     for id in membership.voter_ids().filter(|id| *id != node.options.id) {
         let Some(peer) = membership.get_node(&id) else { continue };
         let (network, target) = (node.network.clone(), Target { id, address: node.network.address(id, peer) });
+        let (known, generation) = (node.identities.directory_of(id, peer.directory), node.identities.generation());
         asked.spawn(async move {
-            let agrees = |hello: Hello| !hello.is_led && hello.last <= last;
+            // A voter that has lost its directory would not vote, and the election would only raise the term.
+            let may_vote = |hello: &Hello| known.map_or(hello.last.is_some(), |known| known == hello.directory);
+            let is_peer = |hello: &Hello| hello.last.is_none() || hello.generation == generation;
+            let agrees = |hello: Hello| !hello.is_led && hello.last <= last && may_vote(&hello) && is_peer(&hello);
             network.hello(target).await.is_ok_and(agrees).then_some(id)
         });
     }

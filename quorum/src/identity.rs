@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use openraft::{Membership, StoredMembership};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::directory::DirectoryId;
@@ -15,10 +17,14 @@ use crate::disk::Disk;
 use crate::machine::At;
 use crate::options::{Options, StartError, Voters};
 use crate::store::{JOURNAL, Peer};
-use crate::wire::Refusal;
+use crate::wire::{Generation, Refusal};
 
 /// The file's name.
 pub(crate) const IDENTITY: &str = "quorum.json";
+
+/// Why a member of a replaced quorum stops.
+const SUPERSEDED: &str = "the metadata quorum was replaced by `jackdaw cluster recover`, and this node has the metadata of \
+    the former quorum. Delete its quorum/ directory, start it, and run `jackdaw cluster add-voter`";
 
 /// What the file says.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,15 +37,33 @@ struct Identity {
     /// The directories that members were first heard with. The quorum's log overrules them.
     #[serde(default)]
     heard: BTreeMap<u64, DirectoryId>,
+    /// The generation of the quorum that the log belongs to.
+    #[serde(default)]
+    generation: Generation,
+    /// A voter has reported a later generation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    superseded: bool,
+    /// This node forms the quorum alone, and has not added the other founders yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    seeds: bool,
 }
 
 /// The identity of this node, and of those it heard.
 pub(crate) struct Identities {
     disk: Arc<dyn Disk>,
     known: Mutex<Identity>,
+    /// Whether this node has joined a generation. Until then it adopts that of the first leader that replicates to it.
+    has_joined: AtomicBool,
+    /// Why this node must leave the quorum, if it must.
+    halted: watch::Sender<Option<String>>,
 }
 
 impl Identities {
+    fn new(disk: &Arc<dyn Disk>, known: Identity) -> Identities {
+        let (has_joined, halted) = (AtomicBool::new(false), watch::Sender::new(None));
+        Identities { disk: Arc::clone(disk), known: Mutex::new(known), has_joined, halted }
+    }
+
     /// Reads the file, if there is one, and checks that it is this node's.
     pub(crate) fn load(disk: &Arc<dyn Disk>, options: &Options) -> Result<Option<Identities>, StartError> {
         let path = Path::new(&disk.name()).join(IDENTITY);
@@ -58,21 +82,90 @@ impl Identities {
         if disk.load(JOURNAL).map_err(io)?.is_none() {
             return Err(StartError::NoJournal { path: Path::new(&disk.name()).join(JOURNAL) });
         }
-        Ok(Some(Identities { disk: Arc::clone(disk), known: Mutex::new(known) }))
+        if known.superseded {
+            return Err(io(io::Error::other(SUPERSEDED)));
+        }
+        Ok(Some(Identities::new(disk, known)))
     }
 
     /// For files that were just made.
-    pub(crate) fn make(disk: &Arc<dyn Disk>, options: &Options) -> Result<Identities, StartError> {
+    pub(crate) fn make(disk: &Arc<dyn Disk>, options: &Options, seeds: bool) -> Result<Identities, StartError> {
         let founders = match &options.voters {
             Voters::Founding(voters) => Some(voters.clone()),
             Voters::AsStored => None,
         };
         let directory = options.directory_id.unwrap_or_else(|| DirectoryId(Uuid::new_v4()));
         let (cluster, node) = (options.cluster_id.clone(), options.id);
-        let known = Identity { cluster, node, directory, founders, heard: BTreeMap::new() };
+        let (heard, generation) = (BTreeMap::new(), Generation::default());
+        let known = Identity { cluster, node, directory, founders, heard, generation, superseded: false, seeds };
         let path = Path::new(&disk.name()).join(IDENTITY);
         save(disk, &known).map_err(|error| StartError::Io { path, error })?;
-        Ok(Identities { disk: Arc::clone(disk), known: Mutex::new(known) })
+        Ok(Identities::new(disk, known))
+    }
+
+    /// Changes the file, and then the copy in memory.
+    fn update(&self, change: impl FnOnce(&mut Identity)) -> io::Result<()> {
+        let mut known = self.known.lock();
+        let mut changed = known.clone();
+        change(&mut changed);
+        if changed != *known {
+            save(&self.disk, &changed)?;
+            *known = changed;
+        }
+        Ok(())
+    }
+
+    /// The directory that a member is known by: the one in the log, else the first that it reported.
+    pub(crate) fn directory_of(&self, id: u64, logged: Option<DirectoryId>) -> Option<DirectoryId> {
+        logged.or_else(|| self.known.lock().heard.get(&id).copied())
+    }
+
+    /// Stores the directories of the other founders.
+    pub(crate) fn remember(&self, founders: BTreeMap<u64, DirectoryId>) -> io::Result<()> {
+        self.update(|known| known.heard = founders)
+    }
+
+    pub(crate) fn seeds(&self) -> bool {
+        self.known.lock().seeds
+    }
+
+    pub(crate) fn end_seeding(&self) -> io::Result<()> {
+        self.update(|known| known.seeds = false)
+    }
+
+    pub(crate) fn generation(&self) -> Generation {
+        self.known.lock().generation
+    }
+
+    pub(crate) fn has_joined(&self) -> bool {
+        self.has_joined.load(Ordering::SeqCst)
+    }
+
+    /// Binds this node to a generation.
+    pub(crate) fn join(&self, generation: Generation) -> io::Result<()> {
+        self.update(|known| known.generation = generation)?;
+        self.has_joined.store(true, Ordering::SeqCst);
+        Ok(())
+    }
+
+    /// Halts this node for good if a member of its quorum reports a later generation.
+    pub(crate) fn compare_generation(&self, reported: Generation) {
+        if !self.has_joined() || reported <= self.generation() {
+            return;
+        }
+        if let Err(error) = self.update(|known| known.superseded = true) {
+            tracing::error!(%error, "cannot record in {IDENTITY} that the metadata quorum was replaced");
+        }
+        self.halt(SUPERSEDED.to_owned());
+    }
+
+    /// Makes this node leave the quorum until it is restarted.
+    pub(crate) fn halt(&self, reason: String) {
+        self.halted.send_replace(Some(reason));
+    }
+
+    pub(crate) fn halted(&self) -> watch::Receiver<Option<String>> {
+        self.halted.subscribe()
     }
 
     pub(crate) fn own(&self) -> (u64, DirectoryId) {
@@ -124,6 +217,13 @@ impl Identities {
 pub(crate) fn named_at(stored: &StoredMembership<u64, Peer>, (id, directory): (u64, DirectoryId)) -> Option<At> {
     let peer = stored.membership().get_node(&id)?;
     stored.log_id().as_ref().map(At::of).filter(|_| peer.directory == Some(directory))
+}
+
+/// Starts a generation that is later than the stored one, and at least `at_least`. The former members are forgotten.
+pub(crate) fn start_generation(disk: &Arc<dyn Disk>, at_least: u64) -> io::Result<()> {
+    let known: Identity = serde_json::from_slice(&disk.load(IDENTITY)?.ok_or(io::ErrorKind::NotFound)?)?;
+    let generation = Generation(at_least.max(known.generation.0.saturating_add(1)));
+    save(disk, &Identity { generation, heard: BTreeMap::new(), superseded: false, seeds: false, ..known })
 }
 
 fn save(disk: &Arc<dyn Disk>, identity: &Identity) -> io::Result<()> {

@@ -3,8 +3,9 @@
 
 #![allow(clippy::disallowed_methods, reason = "the files of the quorum are reached through this module")]
 
-use std::fs::{File, OpenOptions};
+use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -143,7 +144,9 @@ impl Directory {
     /// Makes the directory if it is not there, and cleans up after a replacement that did not come to its end.
     pub(crate) fn open(path: &Path) -> io::Result<Directory> {
         if !path.is_dir() {
-            std::fs::create_dir_all(path)?;
+            path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+            // The metadata includes SCRAM keys and keystore passwords.
+            DirBuilder::new().mode(0o700).create(path)?;
             sync_directory(path)?;
         }
         Ok(Directory(path.to_owned()))
@@ -246,6 +249,15 @@ mod tests {
     fn told(results: &Sender<io::Result<()>>) -> Done {
         let results = results.clone();
         Box::new(move |result| results.send(result).unwrap())
+    }
+
+    #[test]
+    fn only_the_owner_can_access_a_new_directory() {
+        use std::os::unix::fs::PermissionsExt;
+        let root = tempfile::tempdir().unwrap();
+        let path = root.path().join("data/quorum");
+        open(&path);
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o700);
     }
 
     #[test]

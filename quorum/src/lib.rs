@@ -15,6 +15,7 @@
 //! - `transport`, `wire`, `network`, `serve`: requests between nodes: who carries them, how they look, asking, answering.
 //! - `leadership`: who leads, and when that may be relied on. `election`: when another leader is sought. `clock`: when openraft
 //!   ticks. `members`: who belongs to the quorum. `observer`: who follows it.
+//! - `formation`: when voters with empty logs may form a quorum. `recovery`: a new quorum from one member's files.
 //! - `node`: all of it together. `inspect`: the files, for people.
 //!
 //! **Invariants.**
@@ -24,6 +25,9 @@
 //!   damaged before the last sync is refused, since a voter that forgets may elect two leaders.
 //! - For the same reason a member is known by its directory: whoever comes with another one has no say until it is taken out of
 //!   the quorum and added again. Directories are in the log, as soon as they are heard.
+//! - A node with an empty log never stands for election, and votes only for a candidate that knows its directory. It writes the
+//!   first entry only after every other founder has reported that no quorum exists.
+//! - Each recovery starts a new generation of the quorum. Nodes of different generations exchange neither votes nor entries.
 //! - A leader is [ready](Leadership::ready) when it has applied everything that was committed before its term, and as long as a
 //!   majority hears it. Only then does it take commands.
 //! - Time is monotonic: no clock that people can set decides anything.
@@ -34,6 +38,7 @@ mod compact;
 mod directory;
 mod disk;
 mod election;
+mod formation;
 mod frame;
 mod identity;
 pub mod inspect;
@@ -45,6 +50,7 @@ mod network;
 mod node;
 mod observer;
 mod options;
+mod recovery;
 mod room;
 mod serve;
 mod store;
@@ -61,6 +67,7 @@ pub use members::{Member, MemberStatus, MembershipError, Status};
 pub use node::{COMMAND_MAX, ProposeError, Quorum};
 pub use observer::{ObserveError, Observer};
 pub use options::{Options, StartError, Voters};
+pub use recovery::{Recovery, Survivor};
 pub use store::{Command, Peer, Reply, Store, TypeConfig};
 pub use transport::{Call, CallError, NoTransport, Target, Transport};
 pub use wire::{MESSAGE_MAX, Refusal, WireError};

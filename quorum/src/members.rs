@@ -11,7 +11,9 @@ use thiserror::Error;
 use crate::directory::DirectoryId;
 use crate::leadership::{Changed, outcome};
 use crate::machine::Machine;
+use crate::network::OTHER_GENERATION;
 use crate::node::Quorum;
+use crate::options::Voters;
 use crate::store::{Peer, TypeConfig};
 use crate::transport::Target;
 
@@ -194,6 +196,9 @@ impl<M: Machine> Quorum<M> {
         if directory.is_some_and(|directory| directory != hello.directory) {
             return Err(not_there(format!("its directory is {}", hello.directory)));
         }
+        if hello.last.is_some() && hello.generation != self.inner.identities.generation() {
+            return Err(not_there(OTHER_GENERATION.to_owned()));
+        }
         // One that was taken out still knows the voters of then, itself among them, and others that were taken out since; but then
         // this leader too. One that knows only itself decides alone.
         let stranger = |voter: &u64| *voter != id && !self.members().contains_key(voter);
@@ -242,6 +247,26 @@ impl<M: Machine> Quorum<M> {
                 self.within(|raft| async move { raft.change_membership(change, false).await }).await
             }
         }
+    }
+
+    /// Whether this node was [started as the seed](Quorum::start_as_seed), and has not added the other founders yet.
+    pub fn is_seeding(&self) -> bool {
+        self.inner.identities.seeds()
+    }
+
+    /// On the seed, makes the other founders voters. They are promoted in one change, because no other leader would finish it.
+    pub async fn add_founders(&self) -> Result<(), MembershipError> {
+        if let Voters::Founding(founders) = &self.inner.options.voters
+            && self.is_seeding()
+            && self.inner.is_alone()
+        {
+            for (id, address) in founders.iter().filter(|(id, _)| **id != self.inner.options.id) {
+                self.add_learner(*id, address, None).await?;
+            }
+            let change = ChangeMembers::AddVoterIds(founders.keys().copied().collect());
+            self.within(|raft| async move { raft.change_membership(change, false).await }).await?;
+        }
+        self.inner.identities.end_seeding().map_err(|error| MembershipError::Fatal(error.to_string()))
     }
 
     /// Takes a member out of the quorum that does not vote. openraft refuses this where it has become a voter meanwhile.

@@ -31,6 +31,10 @@ const APPEND: usize = 8 << 20;
 /// Bytes of a snapshot that go in one request.
 const PIECE: usize = 4 << 20;
 
+/// Why a node of another generation is rejected.
+pub(crate) const OTHER_GENERATION: &str = "it has the metadata of another quorum of this cluster, from before or after a \
+    `jackdaw cluster recover`. Stop the node that is out of date, delete its quorum/ directory, and start it";
+
 /// Makes the connections to the other members. Clones share what was heard.
 #[derive(Clone)]
 pub(crate) struct Network {
@@ -90,7 +94,8 @@ impl Network {
 
     fn route(&self, to: u64, own: (u64, DirectoryId)) -> Route {
         let named = self.named.get().and_then(|named| named());
-        Route { cluster: self.cluster.clone(), from: Some(own), to: Some(to), named }
+        let generation = self.identities.generation();
+        Route { cluster: self.cluster.clone(), from: Some(own), to: Some(to), named, expects: None, generation }
     }
 
     /// Where a member is reached.
@@ -217,7 +222,9 @@ fn misfit() -> AskError {
 
 impl Way {
     fn route(&self) -> Route {
-        self.network.route(self.target.id, self.network.identities.own())
+        let identities = &self.network.identities;
+        let expects = identities.directory_of(self.target.id, self.directory);
+        Route { expects, ..self.network.route(self.target.id, identities.own()) }
     }
 
     async fn ask(&self, ask: Ask, body: &[u8], deadline: Duration) -> Result<Answer, AskError> {
@@ -232,8 +239,13 @@ impl Way {
         })?;
         // Whoever answers wrongly will do so again: that is as good as not being there.
         let (response, _): (Response, Bytes) = wire::decode(&answer).map_err(|error| self.refuse(&error))?;
-        if let Answer::Refused(refusal) = response.answer {
-            return Err(self.refuse(&refusal));
+        match response.answer {
+            Answer::Refused(refusal) => return Err(self.refuse(&refusal)),
+            Answer::OtherGeneration => {
+                self.network.identities.compare_generation(response.generation);
+                return Err(self.refuse(&std::io::Error::other(OTHER_GENERATION)));
+            }
+            _ => {}
         }
         if response.from.0 != self.target.id {
             let (own, asked) = (response.from.0, self.target.id);

@@ -1,6 +1,5 @@
 //! One node of the quorum.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -8,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::error::{ClientWriteError, Fatal, RaftError};
-use openraft::{Config, Membership, Raft, ServerState};
+use openraft::{Config, LogId, Membership, Raft, ServerState};
 use thiserror::Error;
 use tokio::sync::watch;
 
@@ -16,6 +15,7 @@ use crate::clock::{Clock, Pendulum};
 use crate::compact;
 use crate::disk::Disk;
 use crate::election::{self, Silence};
+use crate::formation;
 use crate::identity::{self, Identities};
 use crate::journal::Directory;
 use crate::leadership::{self, Leadership};
@@ -128,6 +128,23 @@ impl<M: Machine> Inner<M> {
     }
 }
 
+/// Checks that the log and the snapshot, which reaches to `kept`, hold every committed entry. openraft would wait for ever for
+/// the missing ones.
+fn check_log(disk: &Arc<dyn Disk>, store: &Store, kept: Option<LogId<u64>>) -> Result<(), StartError> {
+    let path = PathBuf::from(disk.name());
+    if let Some(purged) = store.purged().filter(|purged| Some(*purged) > kept) {
+        return Err(StartError::NoSnapshot { path, purged: purged.index, kept: kept.map(|id| id.index) });
+    }
+    let end = store.last().map(|id| id.index).max(kept.map(|id| id.index));
+    let Some(committed) = store.committed().filter(|committed| Some(committed.index) > end) else { return Ok(()) };
+    let why = format!(
+        "entries up to {} were committed, and the log ends before them. Remove this voter from the quorum, delete this \
+         directory, and add the voter again",
+        committed.index
+    );
+    Err(StartError::Io { path, error: std::io::Error::other(why) })
+}
+
 impl<M: Machine> Quorum<M> {
     /// Opens the files in the directory and takes part in the quorum, on the current tokio runtime. It should be one that
     /// nothing blocks, since a leader that is late with its heartbeats is given up.
@@ -140,12 +157,37 @@ impl<M: Machine> Quorum<M> {
         Quorum::start_on(Arc::new(disk), options, machine, transport).await
     }
 
-    /// The same on a disk of a simulation.
+    /// Like [`Quorum::start`], for a founder that has state to import into a new quorum. When all other founders have reported
+    /// empty logs, it forms the quorum alone. The application then proposes its state and calls [`Quorum::add_founders`].
+    ///
+    /// # Errors
+    /// As [`Quorum::start`].
+    pub async fn start_as_seed(
+        options: Options,
+        machine: M,
+        transport: Arc<dyn Transport>,
+    ) -> Result<Quorum<M>, StartError> {
+        let disk = Directory::open(&options.directory);
+        let disk = disk.map_err(|error| StartError::Io { path: options.directory.clone(), error })?;
+        Quorum::launch(Arc::new(disk), options, machine, transport, true).await
+    }
+
+    /// Like [`Quorum::start`], on a disk of a simulation.
     pub async fn start_on(
         disk: Arc<dyn Disk>,
         options: Options,
         machine: M,
         transport: Arc<dyn Transport>,
+    ) -> Result<Quorum<M>, StartError> {
+        Quorum::launch(disk, options, machine, transport, false).await
+    }
+
+    async fn launch(
+        disk: Arc<dyn Disk>,
+        options: Options,
+        machine: M,
+        transport: Arc<dyn Transport>,
+        seeds: bool,
     ) -> Result<Quorum<M>, StartError> {
         let config = options.config()?;
         identity::check_options(&options)?;
@@ -154,10 +196,7 @@ impl<M: Machine> Quorum<M> {
         let io = |error| StartError::Io { path: PathBuf::from(disk.name()), error };
         let machine = StateMachine::on(Arc::clone(&disk), machine, Arc::clone(store.room())).map_err(io)?;
         let kept = machine.kept().borrow().upto;
-        if let Some(purged) = store.purged().filter(|purged| Some(*purged) > kept) {
-            let path = PathBuf::from(disk.name());
-            return Err(StartError::NoSnapshot { path, purged: purged.index, kept: kept.map(|id| id.index) });
-        }
+        check_log(&disk, &store, kept)?;
         store.keep_what_is_in_no_snapshot(machine.kept());
         let membership = store.last_membership().unwrap_or_else(|| machine.membership());
         store.lead_no_more(options.id, &membership);
@@ -166,8 +205,11 @@ impl<M: Machine> Quorum<M> {
         let identities = match identities {
             Some(identities) => identities,
             None if !store.is_fresh() => return Err(StartError::NoIdentity { path: PathBuf::from(disk.name()) }),
-            None => Identities::make(&disk, &options)?,
+            None => Identities::make(&disk, &options, seeds)?,
         };
+        if store.last().or(kept).is_some() {
+            identities.join(identities.generation()).map_err(io)?;
+        }
         let identities = Arc::new(identities);
         let network = Network::new(&options, &identities, transport);
         let fatal = |error: &dyn std::fmt::Display| StartError::Raft { error: error.to_string() };
@@ -179,11 +221,11 @@ impl<M: Machine> Quorum<M> {
         let (own, metrics) = (identities.own(), raft.metrics());
         network.tell_where_named(move || identity::named_at(&metrics.borrow().membership_config, own));
         if let Voters::Founding(voters) = &options.voters
+            && voters.len() == 1
             && !raft.is_initialized().await.map_err(|error| fatal(&error))?
         {
-            let peer = |address: &String| Peer { address: address.clone(), directory: None };
-            let founders: BTreeMap<u64, Peer> = voters.iter().map(|(id, address)| (*id, peer(address))).collect();
-            raft.initialize(founders).await.map_err(|error| fatal(&error))?;
+            identities.join(identities.generation()).map_err(io)?;
+            raft.initialize(formation::peers(voters)).await.map_err(|error| fatal(&error))?;
         }
         let silence = Arc::new(Silence::new(options.election_timeout));
         let watched = leadership::watch(&raft, &options, network.clone(), Arc::clone(&silence), pendulum);
@@ -206,6 +248,7 @@ impl<M: Machine> Quorum<M> {
         leadership::tend(&inner);
         leadership::leave_to_those_who_follow(&inner);
         election::watch(&inner);
+        formation::watch(&inner, membership);
         compact::as_it_grows(&inner);
         Ok(Quorum { inner })
     }
@@ -263,6 +306,16 @@ impl<M: Machine> Quorum<M> {
         receiver.recv().unwrap_or_else(|_| Err(ProposeError::Fatal("its runtime has ended".to_owned())))
     }
 
+    /// Whether this node's log is empty: it waits for the quorum to form, or to be added to it.
+    pub fn is_empty(&self) -> bool {
+        self.inner.store.last().is_none()
+    }
+
+    /// Why this node has left the quorum although its files are intact: they do not go with those of the other voters.
+    pub fn halted(&self) -> Option<String> {
+        self.inner.identities.halted().borrow().clone()
+    }
+
     /// Who leads, and whether decisions here are safe.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.inner.leadership.clone()
@@ -318,7 +371,7 @@ impl<M: Machine> Quorum<M> {
         let metrics = self.inner.raft.metrics();
         let is_gone = metrics.has_changed().is_err();
         let why = match metrics.borrow().running_state.clone() {
-            Err(Fatal::Stopped) => None,
+            Err(Fatal::Stopped) => self.halted(),
             Err(fatal) => Some(fatal.to_string()),
             // Who panics leaves no word.
             Ok(()) => is_gone.then(|| "it panicked".to_owned()),

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use crate::leadership::Leadership;
 use crate::machine::{At, Machine};
-use crate::wire::{self, Answer, Ask, News, Piece, Pull, Refusal, Request, Response, Route, WireError};
+use crate::wire::{self, Answer, Ask, Generation, News, Piece, Pull, Refusal, Request, Response, Route, WireError};
 
 /// Why an answer could not be taken.
 #[derive(Debug, Error)]
@@ -45,6 +45,10 @@ struct State<M> {
     /// A snapshot that is not whole yet, and its bytes so far.
     partial: Option<(Piece, Vec<u8>)>,
     voters: BTreeMap<u64, String>,
+    /// The generation of the quorum that the state comes from.
+    generation: Generation,
+    /// A voter has reported a later generation.
+    is_superseded: bool,
 }
 
 /// Follows the quorum without a vote. Clones are the same observer.
@@ -65,7 +69,8 @@ impl<M> Clone for Observer<M> {
 impl<M: Machine> Observer<M> {
     /// An observer that knows nothing yet.
     pub fn new(cluster_id: &str, machine: M) -> Observer<M> {
-        let state = State { machine, at: At::default(), partial: None, voters: BTreeMap::new() };
+        let (at, generation) = (At::default(), Generation::default());
+        let state = State { machine, at, partial: None, voters: BTreeMap::new(), generation, is_superseded: false };
         Observer {
             state: Arc::new(Mutex::new(state)),
             cluster_id: cluster_id.into(),
@@ -82,7 +87,8 @@ impl<M: Machine> Observer<M> {
         let known = (known.leader, known.term);
         let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let pull = Pull { after: state.at, max_bytes, wait_ms, partial, known };
-        let route = Route { cluster: self.cluster_id.to_string(), from: None, to: None, named: None };
+        let (cluster, generation) = (self.cluster_id.to_string(), state.generation);
+        let route = Route { cluster, from: None, to: None, named: None, expects: None, generation };
         wire::encode(&Request { route, ask: Ask::Pull(pull) }, &[])
     }
 
@@ -92,11 +98,19 @@ impl<M: Machine> Observer<M> {
         let pulled = match response.answer {
             Answer::Pulled(pulled) => pulled,
             Answer::Refused(refusal) => return Err(refusal.into()),
+            Answer::OtherGeneration => {
+                let mut state = self.state.lock();
+                state.is_superseded |= response.generation > state.generation;
+                return Err(Refusal::Diverged { index: state.at.index, term: state.at.term }.into());
+            }
             _ => return Err(WireError::Malformed("an answer to something else".to_owned()).into()),
         };
         let leadership = pulled.leadership();
         let mut state = self.state.lock();
         let before = state.at;
+        if before == At::default() {
+            state.generation = response.generation;
+        }
         match pulled.news {
             News::Commands { commands, upto } => state.follow(commands, upto)?,
             News::Snapshot { of, offset } => state.piece(of, offset, &body)?,
@@ -123,6 +137,12 @@ impl<M: Machine> Observer<M> {
     /// Looks at the application's machine, between two commands.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.state.lock().machine)
+    }
+
+    /// Whether a [`Recovery`](crate::Recovery) has replaced the quorum that this observer's state comes from. It cannot follow
+    /// the new one.
+    pub fn is_superseded(&self) -> bool {
+        self.state.lock().is_superseded
     }
 
     /// The last entry that is applied here.

@@ -36,13 +36,19 @@ pub(crate) async fn handle<M: Machine>(inner: &Arc<Inner<M>>, request: Bytes) ->
             (Answer::Refused(refusal), Bytes::new())
         }
     };
-    wire::encode(&Response { from: inner.identities.own(), reads: inner.options.reads, answer }, &body)
+    let (from, generation) = (inner.identities.own(), inner.identities.generation());
+    wire::encode(&Response { from, reads: inner.options.reads, generation, answer }, &body)
 }
 
 async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(Answer, Bytes), Refusal> {
     let (request, body): (Request, Bytes) =
         wire::decode(request).map_err(|error| Refusal::NotUnderstood(error.to_string()))?;
-    check_route(inner, &request.route, &request.ask)?;
+    check_receiver(inner, &request.route)?;
+    if is_of_other_generation(inner, &request) {
+        return Ok((Answer::OtherGeneration, Bytes::new()));
+    }
+    check_sender(inner, &request.route, &request.ask)?;
+    check_admission(inner, &request.route, &request.ask)?;
     // What observers ask for is committed, and is read. Where another one leads, the others know more of it.
     let is_led = inner.leadership.borrow().leader.is_some_and(|leader| leader != inner.options.id);
     let is_told = matches!(request.ask, Ask::Pull(_)) && !is_led;
@@ -68,24 +74,74 @@ async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(A
             Answer::Vote(answer)
         }
         Ask::Install { vote, meta, offset, total } => install(inner, vote, meta, (offset, total), &body).await?,
-        Ask::Hello => {
-            let (id, directory) = inner.identities.own();
-            let (voters, is_led) = (inner.effective().voter_ids().collect(), election::is_led(inner));
-            Answer::Hello(Hello { id, directory, voters, is_led, last: inner.store.last() })
-        }
+        Ask::Hello => Answer::Hello(hello(inner, &request.route)),
         Ask::Pull(pull) => return pulled(inner, pull).await,
     };
     Ok((answer, Bytes::new()))
 }
 
-fn check_route<M: Machine>(inner: &Inner<M>, route: &Route, ask: &Ask) -> Result<(), Refusal> {
+fn hello<M: Machine>(inner: &Inner<M>, route: &Route) -> Hello {
+    let (identities, membership) = (&inner.identities, inner.effective());
+    let (id, directory) = identities.own();
+    let known_by = |(caller, _)| identities.directory_of(caller, membership.get_node(&caller)?.directory);
+    Hello {
+        id,
+        directory,
+        voters: membership.voter_ids().collect(),
+        is_led: election::is_led(inner),
+        last: inner.store.last(),
+        knows_caller_by: route.from.and_then(known_by),
+        seeds: identities.seeds(),
+        generation: identities.generation(),
+    }
+}
+
+fn is_of_other_generation<M: Machine>(inner: &Inner<M>, request: &Request) -> bool {
+    let sender_has_metadata = match &request.ask {
+        Ask::Hello => false,
+        Ask::Pull(pull) => pull.after != At::default(),
+        Ask::Append(_) | Ask::Vote(_) | Ask::Install { .. } => true,
+    };
+    sender_has_metadata && inner.identities.has_joined() && request.route.generation != inner.identities.generation()
+}
+
+/// Checks that this node may vote or store entries for the sender. With an empty log it may have lost a vote or committed
+/// entries, and only the other members can know.
+fn check_admission<M: Machine>(inner: &Inner<M>, route: &Route, ask: &Ask) -> Result<(), Refusal> {
+    if matches!(ask, Ask::Hello | Ask::Pull(_)) {
+        return Ok(());
+    }
+    let identities = &inner.identities;
+    let (id, own) = identities.own();
+    if let Some(reason) = identities.halted().borrow().clone() {
+        return Err(Refusal::Ended(reason));
+    }
+    if let Some(known) = route.expects.filter(|known| *known != own) {
+        return Err(Refusal::OtherDirectory { id, known, other: own });
+    }
+    match ask {
+        _ if identities.seeds() && !identities.has_joined() => {
+            Err(Refusal::Ended("it has imported metadata, which another quorum would discard".to_owned()))
+        }
+        Ask::Vote(_) if route.expects.is_none() && inner.store.last().is_none() => {
+            Err(Refusal::Ended("its log is empty, and the candidate does not know its directory".to_owned()))
+        }
+        Ask::Append(_) | Ask::Install { .. } if !identities.has_joined() => {
+            identities.join(route.generation).map_err(|error| Refusal::Ended(error.to_string()))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_receiver<M: Machine>(inner: &Inner<M>, route: &Route) -> Result<(), Refusal> {
     let own = inner.options.id;
     if route.cluster != inner.options.cluster_id {
         return Err(Refusal::OtherCluster { own: inner.options.cluster_id.clone(), other: route.cluster.clone() });
     }
-    if let Some(asked) = route.to.filter(|asked| *asked != own) {
-        return Err(Refusal::OtherNode { own, asked });
-    }
+    route.to.filter(|asked| *asked != own).map_or(Ok(()), |asked| Err(Refusal::OtherNode { own, asked }))
+}
+
+fn check_sender<M: Machine>(inner: &Inner<M>, route: &Route, ask: &Ask) -> Result<(), Refusal> {
     let from = match (route.from, ask) {
         (_, Ask::Hello) | (None, Ask::Pull(_)) => return Ok(()),
         (None, _) => return Err(Refusal::NotUnderstood("an observer asks as a member".to_owned())),

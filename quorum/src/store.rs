@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io::{self, Cursor};
-use std::ops::RangeBounds;
+use std::ops::{Bound, RangeBounds};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -195,6 +195,28 @@ impl Store {
         state.entries.last_key_value().map(|(_, entry)| entry.log_id).or(state.purged)
     }
 
+    /// The last entry that is known to be committed.
+    pub(crate) fn committed(&self) -> Option<LogId<u64>> {
+        self.shared.state.lock().committed
+    }
+
+    /// The latest term that this node has voted in or followed.
+    pub(crate) fn term(&self) -> u64 {
+        self.shared.state.lock().vote.map_or(0, |vote| vote.leader_id.term)
+    }
+
+    /// The entries from this index on.
+    pub(crate) fn entries_from(&self, index: u64) -> Vec<Entry<TypeConfig>> {
+        self.shared.state.lock().entries.range(index..).map(|(_, entry)| entry.clone()).collect()
+    }
+
+    /// Writes records, and blocks the thread until they are synced.
+    pub(crate) fn record_blocking(&self, records: Vec<Record>) -> io::Result<()> {
+        let (sender, synced) = std::sync::mpsc::channel();
+        self.record(records, Box::new(move |result| drop(sender.send(result))))?;
+        synced.recv().unwrap_or_else(|_| Err(io::Error::other("the journal's thread has ended")))
+    }
+
     /// The last entry that is gone.
     pub(crate) fn purged(&self) -> Option<LogId<u64>> {
         self.shared.state.lock().purged
@@ -351,7 +373,10 @@ impl RaftLogReader<TypeConfig> for Store {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry<TypeConfig>>> {
-        Ok(self.shared.state.lock().entries.range(range).map(|(_, entry)| entry.clone()).collect())
+        // `BTreeMap::range` panics if a range ends before it starts.
+        let state = self.shared.state.lock();
+        let entries = state.entries.range((range.start_bound().cloned(), Bound::Unbounded));
+        Ok(entries.take_while(|(index, _)| range.contains(*index)).map(|(_, entry)| entry.clone()).collect())
     }
 }
 
@@ -401,6 +426,14 @@ impl RaftLogStorage<TypeConfig> for Store {
     }
 
     async fn truncate(&mut self, log_id: LogId<u64>) -> Result<()> {
+        if let Some(committed) = self.committed().filter(|committed| committed.index >= log_id.index) {
+            let (from, upto) = (log_id.index, committed.index);
+            let why = format!(
+                "the leader's log diverges at entry {from}, but entries up to {upto} are committed here: other voters have lost \
+                 their data. This node keeps its log"
+            );
+            return Err(logs(io::Error::other(why)));
+        }
         self.record_durably(Record::Truncate(log_id.index)).await.map_err(logs)
     }
 
@@ -470,6 +503,32 @@ mod tests {
         machine.install_snapshot(&meta, Box::default()).await.unwrap();
         purged.await.unwrap().unwrap();
         assert_eq!(store.purged(), Some(log_id(1, 7, 100)));
+    }
+
+    #[tokio::test]
+    async fn committed_entries_are_never_truncated() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut store = Store::open(directory.path()).unwrap();
+        store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
+        store.save_committed(Some(log_id(1, 7, 3))).await.unwrap();
+        assert!(store.truncate(log_id(1, 7, 3)).await.is_err());
+        store.truncate(log_id(1, 7, 4)).await.unwrap();
+        assert_eq!(store.last(), Some(log_id(1, 7, 3)));
+        let reversed = (Bound::Included(3), Bound::Excluded(1));
+        assert!(store.try_get_log_entries(reversed).await.unwrap().is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_log_that_lacks_committed_entries_fails_startup() {
+        let directory = tempfile::tempdir().unwrap();
+        let options = crate::Options::new(1, directory.path(), "c", crate::Voters::AsStored);
+        let disk: Arc<dyn Disk> = Arc::new(Directory::open(directory.path()).unwrap());
+        crate::identity::Identities::make(&disk, &options, false).unwrap();
+        let entry = Record::Entry(blank_ent::<TypeConfig>(1, 7, 0));
+        Store::on(&disk).unwrap().record_blocking(vec![entry, Record::Committed(Some(log_id(1, 7, 9)))]).unwrap();
+        let started = crate::Quorum::start(options, Nothing, Arc::new(crate::NoTransport));
+        let error = tokio::time::timeout(Duration::from_secs(20), started).await.unwrap().err().unwrap();
+        assert!(error.to_string().contains("entries up to 9 were committed"), "{error}");
     }
 
     /// Takes nothing while it is full.

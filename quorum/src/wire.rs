@@ -28,6 +28,10 @@ const HEAD: usize = 5;
 /// The largest request or answer that is read.
 pub const MESSAGE_MAX: usize = 64 << 20;
 
+/// Distinguishes a recovered quorum from the quorums that it replaces: 0 before any recovery, and larger after each.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Generation(pub(crate) u64);
+
 /// Who asks whom.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Route {
@@ -40,6 +44,12 @@ pub(crate) struct Route {
     /// name it with one that it had before.
     #[serde(default)]
     pub(crate) named: Option<At>,
+    /// The directory that the sender knows the receiver by, if it knows one.
+    #[serde(default)]
+    pub(crate) expects: Option<DirectoryId>,
+    /// The sender's generation of the quorum.
+    #[serde(default)]
+    pub(crate) generation: Generation,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -84,6 +94,9 @@ pub(crate) struct Response {
     /// The generation of commands that the answering node can read.
     #[serde(default)]
     pub(crate) reads: u16,
+    /// The responding node's generation of the quorum.
+    #[serde(default)]
+    pub(crate) generation: Generation,
     pub(crate) answer: Answer,
 }
 
@@ -100,6 +113,8 @@ pub(crate) enum Answer {
     Hello(Hello),
     Pulled(Pulled),
     Refused(Refusal),
+    /// The request is rejected, because the sender belongs to another generation of the quorum.
+    OtherGeneration,
 }
 
 /// Who a node says it is.
@@ -117,6 +132,15 @@ pub(crate) struct Hello {
     /// The last entry of its log: it votes for nobody who has less.
     #[serde(default)]
     pub(crate) last: Option<LogId<u64>>,
+    /// The directory that it knows the caller by, if the caller is a member.
+    #[serde(default)]
+    pub(crate) knows_caller_by: Option<DirectoryId>,
+    /// It has imported metadata, so it forms the quorum and adds the other founders.
+    #[serde(default)]
+    pub(crate) seeds: bool,
+    /// Its generation of the quorum.
+    #[serde(default)]
+    pub(crate) generation: Generation,
 }
 
 /// What an observer gets.

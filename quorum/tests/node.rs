@@ -219,11 +219,14 @@ async fn a_node_that_stops_leaves_a_snapshot_where_its_journal_is_long_and_none_
 }
 
 /// Keeps what is sent.
-#[derive(Default)]
-struct Tap(Mutex<Vec<Bytes>>);
+struct Tap(Mutex<Vec<Bytes>>, Quorum<Words>);
 
 impl Transport for Tap {
     fn call(&self, _: Target, request: Bytes, _: Duration) -> Call<'_> {
+        // A founder stands for election only after the others have responded to its hello.
+        if request.windows(7).any(|window| window == b"\"hello\"") {
+            return Box::pin(async move { Ok(self.1.handle(request).await) });
+        }
         self.0.lock().push(request);
         Box::pin(async { Err(CallError::Unreachable("only looked at".to_owned())) })
     }
@@ -233,7 +236,9 @@ impl Transport for Tap {
 async fn bytes_that_are_no_request_are_answered_and_do_no_harm() {
     let directory = in_memory();
     let voters = |ids: &[u64]| Voters::Founding(ids.iter().map(|id| (*id, format!("node{id}:1"))).collect());
-    let tap = Arc::new(Tap::default());
+    let node = Options::new(1, directory.path().join("node"), "a cluster", voters(&[1, 2]));
+    let node = Quorum::start(node, Words::default(), Arc::new(NoTransport)).await.unwrap();
+    let tap = Arc::new(Tap(Mutex::default(), node.clone()));
     let other = Options::new(2, directory.path().join("other"), "a cluster", voters(&[1, 2]));
     let other = Quorum::start(other, Words::default(), Arc::clone(&tap) as Arc<dyn Transport>).await.unwrap();
     let asked = async {
@@ -246,8 +251,6 @@ async fn bytes_that_are_no_request_are_answered_and_do_no_harm() {
     let vote = tap.0.lock()[0].clone();
     let pull = Observer::new("a cluster", Words::default()).request(100, Duration::ZERO);
 
-    let node = Options::new(1, directory.path().join("node"), "a cluster", voters(&[1, 2]));
-    let node = Quorum::start(node, Words::default(), Arc::new(NoTransport)).await.unwrap();
     let mut rng = StdRng::seed_from_u64(7);
     let refusals = {
         let mut refusals = 0;

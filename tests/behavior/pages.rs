@@ -126,6 +126,10 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
         "## Upgrade",
         "node 2 broker --override controller.quorum.voters=1@127.0.0.1:9093,3@127.0.0.1:9293",
     ),
+    ("docs/cluster.md", "## Back up and restore", "settle; end data/2; end data/3; end data/1"),
+    ("docs/cluster.md", "4. Start that node", "node 1 broker,controller"),
+    ("docs/cluster.md", "6. Start each other controller", "node 3 broker,controller"),
+    ("docs/cluster.md", "7. Start the brokers", "begin data/2 \"${commands[data/2]}\""),
 ];
 
 /// These ask whether they may begin.
@@ -139,6 +143,7 @@ const ASKING: &[&str] = &[
     "jackdaw acl remove",
     "jackdaw broker drain",
     "jackdaw cluster rebalance",
+    "jackdaw cluster recover",
     "jackdaw cluster remove-voter",
 ];
 

@@ -1,5 +1,7 @@
 //! Processes become a cluster.
 
+mod recovery;
+
 use jackdaw_test_support::{Cluster, ClusterOptions};
 
 #[test]
@@ -81,4 +83,33 @@ fn a_stopped_cluster_starts_again_with_all_it_had() {
     ids.iter().for_each(|id| cluster.wait_ready(*id));
     cluster.wait_isr("kept", 1, &[1, 2, 3]);
     assert_eq!(crate::texts(&cluster.read_all("kept", 1)), crate::expected(10));
+}
+
+#[test]
+fn two_voters_with_unmounted_disks_wait_and_nothing_is_lost() {
+    let mut cluster = Cluster::start(3);
+    cluster.create_topic("kept", 1, 3, &[]);
+    cluster.produce("kept", 0, &crate::numbered(0, 10));
+    cluster.kill_all(&[2, 3]);
+    let disk = |cluster: &Cluster, id| cluster.data_dir(id).with_extension("unmounted");
+    for id in [2, 3] {
+        std::fs::rename(cluster.data_dir(id), disk(&cluster, id)).unwrap();
+        cluster.launch(id);
+    }
+    for id in [2, 3] {
+        cluster.wait_for("the empty voter to log why it waits", |cluster| {
+            let log = cluster.said(id);
+            assert!(!log.contains("ready: "), "node {id} serves an empty cluster");
+            log.contains("node 1 knows this node with directory").then_some(())
+        });
+    }
+    cluster.kill_all(&[2, 3]);
+    for id in [2, 3] {
+        cluster.wipe(id);
+        std::fs::rename(disk(&cluster, id), cluster.data_dir(id)).unwrap();
+        cluster.launch(id);
+    }
+    [2, 3].into_iter().for_each(|id| cluster.wait_ready(id));
+    cluster.wait_isr("kept", 0, &[1, 2, 3]);
+    assert_eq!(crate::texts(&cluster.read_all("kept", 0)), crate::expected(10));
 }

@@ -26,7 +26,10 @@ impl QuorumRequest {
 
 /// This node's answer to who it is.
 fn who(broker: &Broker) -> Bytes {
-    let (active, cluster) = (broker.cluster.is_active_controller(), Some(broker.cluster_id().to_owned()));
+    // Other nodes wait until imported metadata is in the quorum: a registration must not become the first record.
+    let is_seeding = broker.topics.quorum().as_voter().is_some_and(jackdaw_quorum::Quorum::is_seeding);
+    let (active, cluster) =
+        (broker.cluster.is_active_controller() && !is_seeding, Some(broker.cluster_id().to_owned()));
     // Read behind that: who starts takes the version of the active controller for that of all that is committed.
     let version = broker.topics.quorum().version();
     let (listed, voters) = (broker.config().listed_voters(), broker.cluster.voters());

@@ -11,7 +11,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_protocol::extensions::{CONTROLLER_TAG, QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerId};
-use jackdaw_quorum::{Call, CallError, DirectoryId, Options, Target, Transport, Voters};
+use jackdaw_quorum::{Call, CallError, DirectoryId, Options, Quorum, Target, Transport, Voters};
 use parking_lot::Mutex;
 
 use super::call::call_controller;
@@ -186,7 +186,7 @@ pub(crate) fn join(
     }
     let quorum = Options { directory_id, ..quorum_options(config, folder, cluster_id) };
     let transport = Arc::new(Wire::new(config, tls));
-    MetadataQuorum::voter(threads, VoterOptions { quorum, transport })
+    MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds: false })
 }
 
 /// What the settings say of a controller's part in the quorum.
@@ -275,6 +275,10 @@ pub(crate) async fn observe(broker: Arc<Broker>) {
         loop {
             let answer = wire.pull(address, observer.request(PULL_BYTES, LONG_POLL)).await;
             let taken = answer.and_then(|answer| observer.take(&answer).map_err(|error| error.to_string()));
+            if observer.is_superseded() {
+                let reason = "the metadata quorum was replaced by `jackdaw cluster recover`: restart this broker";
+                return broker.lifecycle.give_up(reason.to_owned());
+            }
             if let Err(error) = taken {
                 tracing::debug!(address, error, "a controller does not tell of the metadata");
                 break;
@@ -309,7 +313,9 @@ pub(crate) async fn watch_leader(broker: Arc<Broker>) {
         };
         if changed.is_err() {
             // The quorum has ended here: with a reason, unless this node stops.
-            if let Some(why) = quorum.failure() {
+            if let Some(reason) = quorum.halted() {
+                broker.lifecycle.give_up(reason);
+            } else if let Some(why) = quorum.failure() {
                 without_vote(&broker, &why);
             }
             return;
@@ -349,10 +355,14 @@ fn without_vote(broker: &Broker, why: &str) {
 }
 
 /// Waits until this node knows what the active controller knew when it was asked.
+/// Also returns when this node has left the quorum; hosting its logs then fails with the reason.
 pub(crate) async fn catch_up(broker: &Arc<Broker>) {
     let knows = |version: u64| broker.topics.quorum().catalog().image().version >= version;
     let mut target = None;
     for round in 0u32.. {
+        if broker.topics.quorum().as_voter().and_then(Quorum::failure).is_some() {
+            return;
+        }
         if target.is_none() {
             if broker.cluster.is_active_controller() {
                 return;
@@ -371,7 +381,7 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
         }
         if round % ROUNDS_A_REPORT == ROUNDS_A_REPORT / 5 {
             match target {
-                None if broker.cluster.quorum().is_stranger() => tracing::info!(
+                None if broker.cluster.quorum().is_stranger() && !is_forming(broker) => tracing::info!(
                     "this controller waits to be added to the quorum: jackdaw cluster add-voter, asked of one that is in it"
                 ),
                 None => tracing::info!("waits for a majority of the controllers to elect one that decides"),
@@ -387,6 +397,12 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
         }
         tokio::time::sleep(PAUSE / 4).await;
     }
+}
+
+/// Whether this node is a configured voter with an empty log. The quorum logs what it waits for.
+fn is_forming(broker: &Broker) -> bool {
+    let is_listed = broker.config().listed_voters().contains(&broker.node_id());
+    is_listed && broker.topics.quorum().as_voter().is_some_and(Quorum::is_empty)
 }
 
 /// Says why this node may wait for the metadata in vain, as the controllers tell it, or why they tell nothing.

@@ -33,6 +33,8 @@ enum Node {
 pub(crate) struct VoterOptions {
     pub(crate) quorum: Options,
     pub(crate) transport: Arc<dyn Transport>,
+    /// The node has imported metadata, with which it forms the quorum.
+    pub(crate) seeds: bool,
 }
 
 /// This node's part in the quorum.
@@ -77,7 +79,7 @@ impl MetadataQuorum {
         let voters = Voters::Founding([(id, String::new())].into());
         let quorum = Options::new(id, directory, cluster_id, voters);
         let threads = Threads::start().map_err(MetadataError::Thread)?;
-        MetadataQuorum::voter(threads, VoterOptions { quorum, transport: Arc::new(NoTransport) })
+        MetadataQuorum::voter(threads, VoterOptions { quorum, transport: Arc::new(NoTransport), seeds: false })
     }
 
     /// A voter, or one that waits to be made one.
@@ -87,11 +89,17 @@ impl MetadataQuorum {
         let (id, handle) = (options.quorum.id, threads.handle());
         let machine = MetadataMachine::new(news.clone());
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
-        let founds = matches!(options.quorum.voters, Voters::Founding(_));
         handle.spawn(async move {
-            let started = Quorum::start(options.quorum, machine, options.transport).await;
-            // The members are in its files by now, and told of a moment later.
-            while founds && started.as_ref().is_ok_and(|quorum: &Quorum<_>| quorum.members().is_empty()) {
+            let is_alone = matches!(&options.quorum.voters, Voters::Founding(voters) if voters.len() == 1);
+            let started = match options.seeds {
+                true => Quorum::start_as_seed(options.quorum, machine, options.transport).await,
+                false => Quorum::start(options.quorum, machine, options.transport).await,
+            };
+            // The members of a log are reported a moment after startup.
+            let is_pending = |quorum: &Quorum<_>| {
+                (is_alone || !quorum.is_empty()) && quorum.members().is_empty() && quorum.failure().is_none()
+            };
+            while started.as_ref().is_ok_and(is_pending) {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             let _ = sender.send(started);
@@ -207,8 +215,11 @@ impl MetadataQuorum {
         }
     }
 
-    /// On a node alone, waits until its own state is whole.
+    /// On a node alone, waits until its own state is whole. Fails on any node that has left the quorum, whose state is stale.
     pub(super) fn wait_alone(&self) -> Result<(), MetadataError> {
+        if let Some(error) = self.as_voter().and_then(Quorum::failure) {
+            return Err(MetadataError::Quorum(Box::new(jackdaw_quorum::StartError::Raft { error })));
+        }
         if !self.is_alone() {
             return Ok(());
         }

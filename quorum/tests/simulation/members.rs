@@ -170,10 +170,11 @@ async fn a_voter_that_lost_its_directory_has_no_say_until_it_is_added_again() {
         world.start(others[1]).await;
         world.pass(Duration::from_secs(20)).await;
         assert!(world.ready().is_none(), "two voters, of which one has forgotten, elect nobody");
-        let refused = world.node(others[1]).status().members[&others[0]].refused.clone().unwrap();
-        assert!(refused.contains("it lost its directory"), "{refused}");
+        assert!(world.node(others[1]).is_empty());
         world.start(leader).await;
         world.verify(&[leader, others[0]]).await;
+        let refused = world.leader().await.1.status().members[&others[1]].refused.clone().unwrap();
+        assert!(refused.contains("it lost its directory"), "{refused}");
         world.must(async |leader| leader.remove(others[1]).await).await;
         world.founders.remove(&others[1]);
         world.wipe(others[1]);

@@ -6,6 +6,7 @@
 
 mod disk;
 mod faults;
+mod formation;
 mod members;
 mod network;
 mod oracle;

@@ -4,6 +4,7 @@ pub(crate) mod health;
 pub(crate) mod moves;
 pub(crate) mod plan;
 mod quorum;
+mod recover;
 pub(crate) mod state;
 mod status;
 pub(crate) mod topic;
@@ -40,6 +41,7 @@ enum ClusterCommand {
     AddVoter(quorum::AddVoterArgs),
     /// Take a voter out of the metadata quorum
     RemoveVoter(quorum::RemoveVoterArgs),
+    Recover(recover::RecoverArgs),
     /// Move replicas so that every broker carries the same
     Rebalance(RebalanceArgs),
     /// Forget a broker that will not come back
@@ -87,13 +89,18 @@ struct UnregisterArgs {
 
 /// Runs a `cluster` command.
 pub(crate) async fn run(args: ClusterArgs) -> Result<(), CliError> {
+    if let ClusterCommand::Recover(recover) = &args.command {
+        let mut report = Report::new(args.output);
+        let result = recover::run(recover, &mut report).await;
+        return report.end(result);
+    }
     let client = args.connect.client().await?;
     if let ClusterCommand::Status = args.command {
         return status::show(&client, args.output).await;
     }
     let mut report = Report::new(args.output);
     let result = match &args.command {
-        ClusterCommand::Status => Ok(()),
+        ClusterCommand::Status | ClusterCommand::Recover(_) => Ok(()),
         ClusterCommand::AddVoter(args) => quorum::add_voter(&client, args, &mut report).await,
         ClusterCommand::RemoveVoter(args) => quorum::remove_voter(&client, args, &mut report).await,
         ClusterCommand::Rebalance(args) if args.cancel => cancel(&client, &args.moving, None, &mut report).await,

@@ -8,12 +8,14 @@
 //! - `size_rule`: every broker can fetch what any broker or topic accepts.
 //! - `reassign`: partitions move to other brokers, and back.
 //! - `leaders`: elections that were asked for, and preferred leaders.
+//! - `recovery`: what changes when a new quorum is formed from one surviving controller.
 
 pub mod disks;
 pub mod isr;
 pub mod leaders;
 pub mod liveness;
 pub mod reassign;
+pub mod recovery;
 pub mod registration;
 pub mod size_rule;
 

@@ -1,0 +1,79 @@
+//! The metadata changes of `jackdaw cluster recover`, which continues from a copy of the metadata that may be out of date. Pure.
+
+use crate::metadata::image::{Image, PartitionImage};
+use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
+
+/// Added to every leader epoch. The logs may hold epochs from elections that the surviving metadata does not know, and two
+/// histories in one epoch would diverge unnoticed.
+const LEADER_EPOCH_MARGIN: i32 = 100_000;
+/// Producer ids that are skipped, because the lost quorum may have allocated them.
+const PRODUCER_ID_MARGIN: i64 = 1_000_000_000;
+
+/// The records that take every partition offline, in a new leader epoch.
+///
+/// The ISR becomes the ELR, so the first of its members that returns with its data leads. Fencing the brokers one by one would
+/// leave only the last of them eligible, and those may be the lost ones.
+pub fn partition_records(image: &Image) -> Vec<Record> {
+    let mut records = Vec::with_capacity(image.partition_count());
+    for topic in image.topics() {
+        for (partition, before) in (0..).zip(&topic.partitions) {
+            let state = PartitionState {
+                leader: PartitionImage::NO_LEADER,
+                leader_epoch: before.leader_epoch.saturating_add(LEADER_EPOCH_MARGIN),
+                partition_epoch: before.partition_epoch.saturating_add(1),
+                isr: Vec::new(),
+                elr: eligible(before),
+                ..before.state()
+            };
+            records.push(Record::PartitionChanged { id: topic.id, partition, state });
+        }
+    }
+    records
+}
+
+/// The records that follow [`partition_records`]: all brokers are fenced, and no producer id is allocated twice.
+pub fn cluster_records(image: &Image, node: i32) -> Vec<Record> {
+    // No partition has a leader or an ISR now, so these decide nothing.
+    let defaults = ElectionDefaults { min_insync_replicas: 1, unclean: false };
+    let unfenced = image.brokers.iter().filter(|(_, known)| !known.fenced);
+    let fenced =
+        unfenced.map(|(id, known)| Record::BrokerFenced { broker: *id, epoch: known.registration.epoch, defaults });
+    let next = image.next_producer_id.saturating_add(PRODUCER_ID_MARGIN);
+    fenced.chain([Record::ProducerIdsAllocated { broker: node, next }]).collect()
+}
+
+/// The replicas that had every acknowledged record of the partition, as far as this metadata knows.
+pub fn eligible(partition: &PartitionImage) -> Vec<i32> {
+    partition.isr.iter().chain(partition.elr()).copied().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::testing::Cluster;
+
+    fn recovered() -> Cluster {
+        let mut cluster = Cluster::of(3);
+        cluster.topic("t", &[&[1, 2, 3], &[1, 2, 3]]);
+        cluster.isr("t", 1, &[1, 2]);
+        let records = [partition_records(cluster.image()), cluster_records(cluster.image(), 3)].concat();
+        records.iter().for_each(|record| cluster.apply(record));
+        cluster
+    }
+
+    #[test]
+    fn any_former_in_sync_replica_leads_and_no_other() {
+        for (survivor, leaders) in [(1, [1, 1]), (2, [2, 2]), (3, [3, PartitionImage::NO_LEADER])] {
+            let mut cluster = recovered();
+            cluster.unfence(survivor);
+            assert_eq!([0, 1].map(|index| cluster.partition("t", index).leader), leaders);
+        }
+    }
+
+    #[test]
+    fn leader_epochs_and_producer_ids_of_the_lost_quorum_are_skipped() {
+        let cluster = recovered();
+        assert_eq!(cluster.partition("t", 0).leader_epoch, LEADER_EPOCH_MARGIN);
+        assert_eq!(cluster.image().next_producer_id, PRODUCER_ID_MARGIN);
+    }
+}

@@ -1,0 +1,205 @@
+//! When a founder with an empty log may form the quorum, and how a node finds out that its quorum was replaced.
+//!
+//! An empty directory looks the same on the first day as on a day when its disk is not mounted. A majority of such voters must
+//! not elect a leader, so a founder writes the first entry only after every other founder has reported that no quorum exists.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use openraft::Membership;
+use thiserror::Error;
+use tokio::task::JoinSet;
+
+use crate::directory::DirectoryId;
+use crate::election;
+use crate::machine::Machine;
+use crate::network::{Network, now};
+use crate::node::Inner;
+use crate::options::Voters;
+use crate::store::Peer;
+use crate::transport::Target;
+use crate::wire::Hello;
+
+/// The first pause between two polls. It doubles up to the heartbeat interval.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+/// Founders that start together find each other within this time, so nothing is logged before it.
+const QUIET: Duration = Duration::from_secs(2);
+/// How often the reason for waiting is logged again.
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
+/// A poll waits this many election timeouts for responses.
+const POLL_TIMEOUTS: u32 = 3;
+
+/// The responses of the other voters, by node id.
+type Responses = BTreeMap<u64, Result<Hello, String>>;
+
+/// Why a founder does not form the quorum. The most informative reason comes first.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Error)]
+enum Obstacle {
+    #[error(
+        "node {peer} knows this node with directory {known}, but its directory is {own}. If the disk is not mounted, stop this \
+         node and mount it. If the disk is lost, remove this voter from the quorum and add it again. If a majority of the \
+         voters is lost, see `jackdaw cluster recover --help`"
+    )]
+    OtherDirectory { peer: u64, known: DirectoryId, own: DirectoryId },
+    #[error("node {peer} has imported metadata: it forms the quorum and adds the other voters")]
+    Seeded { peer: u64 },
+    #[error(
+        "node {peer} already belongs to a quorum, and its leader has not contacted this node. If this node was removed from \
+         the quorum, run `jackdaw cluster add-voter`"
+    )]
+    QuorumExists { peer: u64 },
+    #[error("a new quorum forms only when all voters are running, and node {peer} does not respond: {error}")]
+    Unreachable { peer: u64, error: String },
+}
+
+/// The directories of the other founders, if no quorum exists yet. `own` is this node's directory.
+fn decide(own: DirectoryId, responses: &Responses) -> Result<BTreeMap<u64, DirectoryId>, Obstacle> {
+    let obstacle = |(&peer, response): (&u64, &Result<Hello, String>)| {
+        let hello = match response {
+            Ok(hello) => hello,
+            Err(error) => return Some(Obstacle::Unreachable { peer, error: error.clone() }),
+        };
+        // Entry 0 only lists the founders, and each of them writes it.
+        let has_history = hello.last.is_some_and(|last| last.index > 0);
+        match hello.knows_caller_by {
+            Some(known) if known != own => Some(Obstacle::OtherDirectory { peer, known, own }),
+            _ if hello.seeds => Some(Obstacle::Seeded { peer }),
+            _ if has_history || hello.voters == [peer] => Some(Obstacle::QuorumExists { peer }),
+            _ => None,
+        }
+    };
+    match responses.iter().filter_map(obstacle).min() {
+        Some(obstacle) => Err(obstacle),
+        None => Ok(responses.iter().filter_map(|(id, hello)| Some((*id, hello.as_ref().ok()?.directory))).collect()),
+    }
+}
+
+/// The members of the first entry.
+pub(crate) fn peers(founders: &BTreeMap<u64, String>) -> BTreeMap<u64, Peer> {
+    founders.iter().map(|(id, address)| (*id, Peer { address: address.clone(), directory: None })).collect()
+}
+
+/// Spawns the tasks of this module. `stored` is the membership that the node had at startup.
+pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>, stored: Membership<u64, Peer>) {
+    let node = Arc::downgrade(inner);
+    match &inner.options.voters {
+        _ if inner.identities.has_joined() => drop(inner.runtime.spawn(check_generation(node.clone(), stored))),
+        Voters::Founding(founders) => drop(inner.runtime.spawn(form(node.clone(), founders.clone()))),
+        Voters::AsStored => {}
+    }
+    let mut halted = inner.identities.halted();
+    inner.runtime.spawn(async move {
+        let is_halted = halted.wait_for(Option::is_some).await.is_ok();
+        if let Some(node) = node.upgrade().filter(|_| is_halted)
+            && let Err(error) = node.raft.shutdown().await
+        {
+            tracing::warn!(%error, "the metadata quorum did not shut down cleanly");
+        }
+    });
+}
+
+/// The node, unless it has shut down.
+fn running<M: Machine>(node: &Weak<Inner<M>>) -> Option<Arc<Inner<M>>> {
+    node.upgrade().filter(|node| node.raft.metrics().borrow().running_state.is_ok())
+}
+
+/// Sends a hello to each target concurrently. The requests end when the set is dropped.
+fn greet(network: &Network, targets: Vec<Target>, within: Duration) -> JoinSet<(u64, Result<Hello, String>)> {
+    let mut requests = JoinSet::new();
+    for target in targets {
+        let network = network.clone();
+        requests.spawn(async move {
+            let id = target.id;
+            let response = tokio::time::timeout(within, network.hello(target)).await;
+            (id, response.unwrap_or_else(|_| Err(format!("timed out after {} ms", within.as_millis()))))
+        });
+    }
+    requests
+}
+
+/// Polls the other founders until this node has a log: its own first entry, or a leader's entries.
+async fn form<M: Machine>(node: Weak<Inner<M>>, founders: BTreeMap<u64, String>) {
+    let (started, mut pause) = (now(), FIRST_PAUSE);
+    let mut logged: Option<(std::mem::Discriminant<Obstacle>, Duration)> = None;
+    while let Some(inner) = running(&node).filter(|inner| inner.store.last().is_none()) {
+        let (id, directory) = inner.identities.own();
+        let others = founders.iter().filter(|(other, _)| **other != id);
+        let targets = others.map(|(id, address)| Target { id: *id, address: address.clone() }).collect();
+        let requests = greet(&inner.network, targets, inner.options.election_timeout * POLL_TIMEOUTS);
+        drop(inner);
+        let responses: Responses = requests.join_all().await.into_iter().collect();
+        let Some(inner) = running(&node).filter(|inner| inner.store.last().is_none()) else { return };
+        match decide(directory, &responses) {
+            Ok(directories) => {
+                if let Err(error) = initialize(&inner, &founders, directories).await {
+                    tracing::warn!(error, "cannot form the metadata quorum; retrying");
+                }
+            }
+            Err(
+                Obstacle::OtherDirectory { peer, .. } | Obstacle::Seeded { peer } | Obstacle::QuorumExists { peer },
+            ) if inner.identities.seeds() => {
+                return inner.identities.halt(format!(
+                    "this node has imported metadata in __cluster_metadata-0, but node {peer} has metadata too. Import into one \
+                     node only, and start the other voters with empty directories. To join the cluster of node {peer} and \
+                     discard the imported metadata, delete __cluster_metadata-0 and quorum/ here"
+                ));
+            }
+            Err(obstacle) => {
+                let (kind, waited) = (std::mem::discriminant(&obstacle), started.elapsed());
+                let is_new = logged.is_none_or(|(last, at)| last != kind || waited >= at + LOG_INTERVAL);
+                if is_new && (waited >= QUIET || matches!(obstacle, Obstacle::OtherDirectory { .. })) {
+                    tracing::warn!(reason = %obstacle, "this voter has an empty metadata log and does not vote");
+                    logged = Some((kind, waited));
+                }
+            }
+        }
+        pause = (pause * 2).min(inner.options.heartbeat);
+        drop(inner);
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Writes the first entry and starts an election.
+async fn initialize<M: Machine>(
+    inner: &Inner<M>,
+    founders: &BTreeMap<u64, String>,
+    directories: BTreeMap<u64, DirectoryId>,
+) -> Result<(), String> {
+    let (identities, mut members) = (&inner.identities, peers(founders));
+    if identities.seeds() {
+        members.retain(|id, _| *id == inner.options.id);
+    } else {
+        identities.remember(directories).map_err(|error| error.to_string())?;
+    }
+    identities.join(identities.generation()).map_err(|error| error.to_string())?;
+    match inner.raft.initialize(members).await {
+        // It has voted for another founder meanwhile, which will send the first entry.
+        Err(error) if error.api_error().is_some() => Ok(()),
+        initialized => initialized.map_err(|error| error.to_string()),
+    }
+}
+
+/// Polls the voters for a later generation, at startup and then until this node has a leader. Otherwise former voters that
+/// restart together would elect one of themselves before they notice the recovered quorum.
+async fn check_generation<M: Machine>(node: Weak<Inner<M>>, stored: Membership<u64, Peer>) {
+    while let Some(inner) = running(&node) {
+        let target = |id| Some(Target { id, address: inner.network.address(id, stored.get_node(&id)?) });
+        let targets: Vec<Target> = stored.voter_ids().filter(|id| *id != inner.options.id).filter_map(target).collect();
+        if targets.is_empty() {
+            return;
+        }
+        let (identities, timeout) = (Arc::clone(&inner.identities), inner.options.election_timeout);
+        let mut requests = greet(&inner.network, targets, timeout * POLL_TIMEOUTS);
+        drop(inner);
+        while let Some(Ok((_, response))) = requests.join_next().await {
+            if let Ok(hello) = response {
+                identities.compare_generation(hello.generation);
+            }
+        }
+        tokio::time::sleep(timeout).await;
+        if running(&node).is_none_or(|inner| election::is_led(&inner)) {
+            return;
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! Backup, restore and `jackdaw cluster recover`, by the steps of docs/cluster.md.
+
+use std::path::Path;
+use std::process::Command;
+
+use jackdaw_test_support::{Cluster, ClusterOptions};
+
+use crate::{Producer, expected, numbered, texts};
+
+/// Runs `jackdaw cluster recover` on a node's directory.
+fn recover(cluster: &Cluster, id: i32, flag: &str) -> Result<String, String> {
+    cluster.try_jackdaw(&["cluster", "recover", "--data-dir", cluster.data_dir(id).to_str().unwrap(), flag])
+}
+
+/// Copies a directory with tar, as the manual does.
+fn copy(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).unwrap();
+    let script = r#"set -o pipefail; tar -cSf - -C "$0" . | tar -xf - -C "$1""#;
+    assert!(Command::new("bash").args(["-c", script]).args([from, to]).status().unwrap().success());
+}
+
+fn add_voter(cluster: &mut Cluster, id: i32) {
+    cluster.launch(id);
+    let (node, address) = (id.to_string(), cluster.controller_address(id).to_string());
+    cluster.wait_for("the node to be added", |cluster| {
+        cluster.try_jackdaw(&["cluster", "add-voter", &node, &address]).ok()
+    });
+    cluster.wait_ready(id);
+}
+
+fn cluster_with_records() -> Cluster {
+    let cluster = ClusterOptions::nodes(3).set("min.insync.replicas", 2).start();
+    cluster.create_topic("orders", 3, 3, &[]);
+    for index in 0..3 {
+        cluster.produce("orders", index, &numbered(0, 10));
+        cluster.wait_isr("orders", index, &[1, 2, 3]);
+    }
+    cluster
+}
+
+#[test]
+fn one_survivor_forms_a_new_quorum_with_all_records() {
+    let mut cluster = cluster_with_records();
+    let producer = Producer::new(&cluster);
+    assert!(recover(&cluster, 1, "--yes").unwrap_err().contains("stop the node that is running on it"));
+    cluster.kill_all(&[1, 2, 3]);
+    cluster.wipe(2);
+    assert!(recover(&cluster, 2, "--yes").unwrap_err().contains("quorum does not exist"));
+    cluster.wipe(3);
+
+    let identity = std::fs::read(cluster.data_dir(1).join("quorum/quorum.json")).unwrap();
+    let shown = recover(&cluster, 1, "--dry-run").unwrap();
+    assert!(shown.contains("removed voters  2,3") && shown.contains("What may be lost"), "{shown}");
+    assert!(recover(&cluster, 1, "--force").unwrap_err().contains("--yes"));
+    cluster.launch(2);
+    cluster.wait_for("node 2 to listen", |cluster| std::net::TcpStream::connect(cluster.controller_address(2)).ok());
+    assert!(recover(&cluster, 1, "--yes").unwrap_err().contains("voter 2 accepts connections"));
+    cluster.kill(2);
+    assert_eq!(std::fs::read(cluster.data_dir(1).join("quorum/quorum.json")).unwrap(), identity);
+
+    recover(&cluster, 1, "--yes").unwrap();
+    cluster.start_node(1);
+    add_voter(&mut cluster, 2);
+    add_voter(&mut cluster, 3);
+    assert!(Producer::new(&cluster).0 > producer.0 + 1_000_000, "the lost quorum may have allocated more ids");
+    (0..3).for_each(|index| cluster.wait_isr("orders", index, &[1, 2, 3]));
+    // The new voters are a majority without the survivor.
+    cluster.kill(1);
+    cluster.wait_for("node 1 to be fenced", |cluster| (cluster.metadata(None)?.brokers.len() == 2).then_some(()));
+    cluster.create_topic("later", 1, 2, &[]);
+    for index in 0..3 {
+        cluster.wait_leader("orders", index, |leader| leader > 1);
+        cluster.produce("orders", index, &numbered(10, 10));
+        assert_eq!(texts(&cluster.read_all("orders", index)), expected(20));
+    }
+}
+
+#[test]
+fn former_voters_rejoin_only_without_their_old_metadata() {
+    let mut cluster = cluster_with_records();
+    cluster.jackdaw(&["topic", "create", "single", "--partitions", "3", "--replication-factor", "1"]);
+    for index in 0..3 {
+        cluster.produce("single", index, &numbered(0, 5));
+    }
+    cluster.kill_all(&[1, 2, 3]);
+    let shown = recover(&cluster, 1, "--yes").unwrap();
+    assert!(shown.contains("Records of 2 partitions") && shown.contains("single"), "{shown}");
+    cluster.start_node(1);
+    for id in [2, 3] {
+        let log = cluster.refused(id);
+        assert!(log.contains("was replaced by `jackdaw cluster recover`"), "{log}");
+    }
+    // They remember it, so they do not revive the former quorum while the new one is down.
+    cluster.kill(1);
+    assert!(cluster.refused(2).contains("was replaced by `jackdaw cluster recover`"));
+    cluster.start_node(1);
+    for id in [2, 3] {
+        std::fs::remove_dir_all(cluster.data_dir(id).join("quorum")).unwrap();
+        add_voter(&mut cluster, id);
+    }
+    for index in 0..3 {
+        cluster.wait_isr("orders", index, &[1, 2, 3]);
+        assert_eq!(texts(&cluster.read_all("orders", index)), expected(10));
+        assert_eq!(texts(&cluster.read_all("single", index)), expected(5));
+    }
+}
+
+#[test]
+fn a_running_broker_exits_when_its_quorum_is_replaced() {
+    let mut cluster = ClusterOptions::nodes(1).and_brokers(1).start();
+    cluster.start_node(2);
+    cluster.kill(1);
+    recover(&cluster, 1, "--yes").unwrap();
+    cluster.start_node(1);
+    let has_exited = |cluster: &Cluster| cluster.said(2).contains("restart this broker").then_some(());
+    cluster.wait_for("the broker to exit", has_exited);
+    cluster.kill(2);
+    cluster.start_node(2);
+    cluster.create_topic("both", 1, 2, &[]);
+}
+
+#[test]
+fn a_whole_cluster_is_restored_from_a_backup() {
+    let mut cluster = cluster_with_records();
+    let (ids, backup) = (cluster.ids(), tempfile::tempdir().unwrap());
+    cluster.jackdaw(&["group", "reset", "billing", "orders", "--offset", "7", "--yes"]);
+    let start = |cluster: &mut Cluster| {
+        ids.iter().for_each(|id| cluster.launch(*id));
+        ids.iter().for_each(|id| cluster.wait_ready(*id));
+    };
+    ids.iter().for_each(|id| assert!(cluster.stop(*id).success()));
+    ids.iter().for_each(|id| copy(cluster.data_dir(*id), &backup.path().join(id.to_string())));
+    start(&mut cluster);
+    cluster.produce("orders", 0, &numbered(10, 10));
+    cluster.create_topic("later", 1, 3, &[]);
+
+    cluster.kill_all(&ids);
+    for id in &ids {
+        cluster.wipe(*id);
+        copy(&backup.path().join(id.to_string()), cluster.data_dir(*id));
+    }
+    start(&mut cluster);
+    for index in 0..3 {
+        cluster.wait_isr("orders", index, &[1, 2, 3]);
+        assert_eq!(texts(&cluster.read_all("orders", index)), expected(10));
+    }
+    assert!(!cluster.jackdaw(&["topic", "list"]).contains("later"));
+    let group = cluster.wait_for("the group", |cluster| cluster.try_jackdaw(&["group", "describe", "billing"]).ok());
+    assert!(group.lines().any(|line| line.contains("orders") && line.contains(" 7 ")), "{group}");
+}

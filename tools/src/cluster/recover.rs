@@ -1,0 +1,224 @@
+//! `jackdaw cluster recover`: forms a new metadata quorum from the files of one stopped controller.
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use clap::Args;
+use jackdaw_broker::net::{Peer, PeerConfig};
+use jackdaw_broker_core::config::quorum::host_and_port;
+use jackdaw_broker_core::controller::recovery;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine};
+use jackdaw_quorum::{At, Command, Machine, Recovery, Survivor};
+use rustix::fs::FlockOperation;
+use serde::Serialize;
+
+use super::id_list;
+use crate::output::{self, CliError};
+use crate::report::Report;
+
+/// How long a former voter may take to accept a connection.
+const PROBE: Duration = Duration::from_secs(2);
+/// The table lists this many partitions; `--json` lists all.
+const LISTED: usize = 20;
+
+/// Form a new metadata quorum from one surviving controller, after a majority of the voters is lost for good
+///
+/// Works on files: run it where the data directory is. If the voters' disks still exist, start the voters instead.
+///
+/// 1. Stop all nodes of the cluster, including the brokers.
+/// 2. Run this command with --dry-run on each surviving controller, and choose the one with the highest term, then index.
+/// 3. Run it on that controller only, and start that node. It is now the only voter.
+/// 4. On each other controller, delete quorum/ in the data directory, start it, and run `jackdaw cluster add-voter`.
+/// 5. Start the brokers.
+///
+/// Metadata changes that had not reached the chosen controller are lost.
+#[derive(Debug, Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct RecoverArgs {
+    /// The controller's directory that contains quorum/: metadata.log.dir, or else one of log.dirs
+    #[arg(long, value_name = "DIR")]
+    data_dir: PathBuf,
+    /// Only show what may be lost
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// Continue although the address of a former voter accepts connections, as that of a proxy does
+    #[arg(long)]
+    force: bool,
+}
+
+/// What the command found, and what it did.
+#[derive(Serialize)]
+struct Summary {
+    cluster_id: String,
+    node: i32,
+    term: u64,
+    index: u64,
+    /// The other voters of the former quorum.
+    removed_voters: Vec<i32>,
+    topics: usize,
+    partitions: usize,
+    at_risk: Vec<AtRisk>,
+    result: &'static str,
+}
+
+/// A partition whose complete replicas are all on removed voters.
+#[derive(Serialize)]
+struct AtRisk {
+    topic: String,
+    partition: i32,
+    replicas: Vec<i32>,
+    /// The ISR and the ELR.
+    eligible: Vec<i32>,
+}
+
+pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), CliError> {
+    let directory = args.data_dir.join("quorum");
+    if !directory.try_exists().map_err(CliError::io(directory.display().to_string()))? {
+        return Err(CliError::Failed(format!(
+            "{} does not exist: pass the metadata.log.dir of a controller, or the one of its log.dirs that contains quorum/",
+            directory.display()
+        )));
+    }
+    let _lock = lock(&args.data_dir)?;
+    let failed = |error: jackdaw_quorum::StartError| CliError::Failed(error.to_string());
+    let mut metadata = MetadataMachine::new(Arc::default());
+    let recovery = Recovery::open(&directory, &mut metadata).map_err(failed)?;
+    let summary = summarize(recovery.survivor(), metadata.catalog().image());
+    show(&summary, report)?;
+    if args.dry_run {
+        return report.done("nothing was changed (--dry-run)", summary);
+    }
+    if !args.force {
+        check_stopped(recovery.survivor()).await?;
+    }
+    let node = summary.node;
+    if !args.yes && !output::confirmed(&format!("Make node {node} the only voter? This cannot be undone [y/N] "))? {
+        return Err(CliError::Failed("nothing was changed".to_owned()));
+    }
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now_ms = u64::try_from(now.as_millis()).unwrap_or_default();
+    recovery.finish(commands(&mut metadata, node)?, now_ms).map_err(failed)?;
+    let done = format!(
+        "node {node} is now the only voter. Start it. Then, on each other controller, delete quorum/, start it, and run \
+         `jackdaw cluster add-voter`"
+    );
+    report.done(done, Summary { result: "recovered", ..summary })
+}
+
+/// Takes the lock that a running node holds. A separate `metadata.log.dir` has none; [`check_stopped`] covers that case.
+fn lock(data_dir: &Path) -> Result<Option<File>, CliError> {
+    let path = data_dir.join(".lock");
+    let file = match File::options().write(true).open(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        opened => opened.map_err(CliError::io(path.display().to_string()))?,
+    };
+    rustix::fs::fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
+        CliError::Failed(format!("cannot lock {} ({error}): stop the node that is running on it", data_dir.display()))
+    })?;
+    Ok(Some(file))
+}
+
+/// Fails if a former voter is still running: the former quorum may be alive, and the recovered node would shut it down.
+async fn check_stopped(survivor: &Survivor) -> Result<(), CliError> {
+    for (id, address) in &survivor.voters {
+        let Some((host, port)) = host_and_port(address) else { continue };
+        if Peer::new(host, port, PeerConfig::new("jackdaw")).connect(PROBE).await.is_ok() {
+            return Err(CliError::Failed(format!(
+                "voter {id} accepts connections at {address}: stop all nodes first, or pass --force if that is not the node"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The commands to append, each checked against the recovered metadata.
+fn commands(metadata: &mut MetadataMachine, node: i32) -> Result<Vec<Command>, CliError> {
+    let catalog = metadata.catalog();
+    let image = catalog.image();
+    let (partitions, cluster) = (recovery::partition_records(image), recovery::cluster_records(image, node));
+    let (mut version, mut commands) = (image.version, Vec::new());
+    if version == 0 {
+        // The first record has to be that of the first broker.
+        return Ok(commands);
+    }
+    for records in machine::by_command(&partitions).chain([&cluster[..]]) {
+        let command = machine::command(version, records);
+        match machine::result_of(&metadata.apply(At::default(), command.clone())) {
+            CommandResult::Applied(next) => version = next,
+            rejected => return Err(CliError::Failed(format!("cannot update the recovered metadata: {rejected:?}"))),
+        }
+        commands.push(command);
+    }
+    Ok(commands)
+}
+
+fn summarize(survivor: &Survivor, image: &Image) -> Summary {
+    let node_id = |id: u64| i32::try_from(id).unwrap_or(i32::MAX);
+    let removed_voters: Vec<i32> =
+        survivor.voters.keys().copied().filter(|id| *id != survivor.node).map(node_id).collect();
+    let mut at_risk = Vec::new();
+    for topic in image.topics() {
+        for (partition, state) in (0..).zip(&topic.partitions) {
+            let eligible = recovery::eligible(state);
+            if eligible.iter().all(|replica| removed_voters.contains(replica)) {
+                at_risk.push(AtRisk {
+                    topic: topic.name.to_string(),
+                    partition,
+                    replicas: state.replicas.to_vec(),
+                    eligible,
+                });
+            }
+        }
+    }
+    Summary {
+        cluster_id: survivor.cluster.clone(),
+        node: node_id(survivor.node),
+        term: survivor.last.term,
+        index: survivor.last.index,
+        removed_voters,
+        topics: image.topics().len(),
+        partitions: image.partition_count(),
+        at_risk,
+        result: "would recover",
+    }
+}
+
+fn show(summary: &Summary, report: &Report) -> Result<(), CliError> {
+    let Summary { cluster_id, node, term, index, topics, partitions, at_risk, .. } = summary;
+    let removed = if summary.removed_voters.is_empty() { "none".to_owned() } else { id_list(&summary.removed_voters) };
+    report.say(format!("cluster         {cluster_id}"))?;
+    report.say(format!("survivor        node {node}, metadata up to term {term}, index {index}"))?;
+    report.say(format!("topics          {topics} with {partitions} partitions"))?;
+    report.say(format!("removed voters  {removed}"))?;
+    report.say("")?;
+    report.say("What may be lost:")?;
+    report.say(format!(
+        "- Metadata changes after index {index}: topics, configs, ACLs, users and quotas, including deletions."
+    ))?;
+    report.say(
+        "- Records acknowledged after this node stopped receiving metadata, if a replica that lacks them leads.",
+    )?;
+    if at_risk.is_empty() {
+        return Ok(());
+    }
+    report.say(format!(
+        "- Records of {} partitions whose in-sync replicas are all on removed voters. These stay offline until one of those \
+         returns with its data, or until `jackdaw topic elect --unclean`:",
+        at_risk.len()
+    ))?;
+    let row =
+        |it: &AtRisk| vec![it.topic.clone(), it.partition.to_string(), id_list(&it.replicas), id_list(&it.eligible)];
+    let rows: Vec<Vec<String>> = at_risk.iter().take(LISTED).map(row).collect();
+    report.table(&["TOPIC", "PARTITION", "REPLICAS", "IN-SYNC"], &rows)?;
+    match at_risk.len().saturating_sub(LISTED) {
+        0 => Ok(()),
+        more => report.say(format!("and {more} more; --json lists all")),
+    }
+}
