@@ -84,6 +84,8 @@ pub(super) enum Kind {
     MoveThrottled,
     /// A topic is deleted and made again, again and again, while a group reads it
     MakeAgain,
+    /// A majority of the voters restarts with empty directories, and gets its disks back later
+    EmptyMajority,
 }
 
 /// What a kind needs to be possible.
@@ -115,7 +117,7 @@ impl Kind {
             Kind::Disorder => Need::Packets,
             Kind::PowerCut | Kind::PowerCutAll | Kind::FullDisk | Kind::SlowDisk | Kind::ReplaceDisk => Need::Volumes,
             Kind::ClockJump => Need::Clock,
-            Kind::Membership => Need::DynamicQuorum,
+            Kind::Membership | Kind::EmptyMajority => Need::DynamicQuorum,
             _ => Need::Nothing,
         }
     }

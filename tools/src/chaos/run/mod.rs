@@ -49,6 +49,7 @@ mod system;
 mod throttled;
 mod timeline;
 mod transactor;
+mod unmounted;
 mod verdict;
 mod victim;
 mod volume;

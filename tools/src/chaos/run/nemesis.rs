@@ -114,7 +114,7 @@ impl Nemesis {
         let node = victim.unwrap_or(fault.node);
         let all: Vec<usize> = (1..=self.nodes.len()).collect();
         let nodes = match fault.kind {
-            Kind::KillMajority => self.majority(node),
+            Kind::KillMajority | Kind::EmptyMajority => self.majority(node),
             Kind::KillAll | Kind::PowerCutAll | Kind::ClockJump => all,
             Kind::Ring | Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets => Vec::new(),
             Kind::Reassign | Kind::Elections | Kind::RollingRestart => Vec::new(),
@@ -162,6 +162,7 @@ impl Nemesis {
             | Kind::MoveThrottled
             | Kind::MakeAgain
             | Kind::KillInstalling
+            | Kind::EmptyMajority
             | Kind::FewFiles => {}
         }
         Ok(done)
@@ -180,6 +181,11 @@ impl Nemesis {
             Kind::MoveThrottled => done.tell(self.move_throttled(lasts).await),
             Kind::MakeAgain => done.tell(self.make_again(lasts).await),
             Kind::KillInstalling => done.tell(self.kill_installing(fault.node, lasts).await),
+            Kind::EmptyMajority => {
+                let waited = self.start_empty(&done.nodes, lasts).await?;
+                let note = format!("{waited} of {} empty voters waited", done.nodes.len());
+                done.tell(if waited > 0 { Ok(note) } else { Err(Missed(note)) });
+            }
             Kind::FullDisk => done.tell(self.want_room(fault.node, lasts).await),
             Kind::FewFiles => done.tell(self.want_files(fault.node, lasts).await),
             _ => {

@@ -129,6 +129,16 @@ impl Plan {
     }
 }
 
+/// Renames a log directory. One that is missing, on a disk that was just replaced, stays missing.
+fn rename(from: &Path, to: &Path) -> Result<(), RunError> {
+    match fs::rename(from, to) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(RunError::system(&from.display().to_string(), error))
+        }
+        _ => Ok(()),
+    }
+}
+
 fn loopback(port: u16) -> String {
     format!("127.0.0.1:{port}")
 }
@@ -317,6 +327,17 @@ impl Node {
             self.deaths.push(format!("node {} ended by itself ({how}) during {now}", self.id));
         }
         true
+    }
+
+    /// Moves its log directories aside, as if its disks were not mounted.
+    pub(super) fn hide_data(&self) -> Result<(), RunError> {
+        self.data().iter().try_for_each(|data| rename(data, &data.with_extension("hidden")))
+    }
+
+    /// Undoes [`Node::hide_data`], and discards what the node has written since.
+    pub(super) fn restore_data(&self) -> Result<(), RunError> {
+        self.wipe()?;
+        self.data().iter().try_for_each(|data| rename(&data.with_extension("hidden"), data))
     }
 
     /// Empties its disks.
