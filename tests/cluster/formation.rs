@@ -2,7 +2,7 @@
 
 mod recovery;
 
-use jackdaw_test_support::{Cluster, ClusterOptions};
+use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
 #[test]
 fn three_nodes_started_from_the_properties_of_kafkas_example_are_one_cluster() {
@@ -112,4 +112,23 @@ fn two_voters_with_unmounted_disks_wait_and_nothing_is_lost() {
     [2, 3].into_iter().for_each(|id| cluster.wait_ready(id));
     cluster.wait_isr("kept", 0, &[1, 2, 3]);
     assert_eq!(crate::texts(&cluster.read_all("kept", 0)), crate::expected(10));
+}
+
+#[test]
+fn internal_topics_grow_when_brokers_join_a_single_node() {
+    let options = ClusterOptions::nodes(1).and_brokers(2).set("offsets.topic.replication.factor", 3);
+    let options = options.set("transaction.state.log.replication.factor", 3).set("transaction.state.log.min.isr", 2);
+    let mut cluster = options.set("transaction.state.log.num.partitions", 3).start();
+    cluster.create_topic("orders", 1, 1, &[]);
+    cluster.jackdaw(&["group", "reset", "billing", "orders", "--offset", "end", "--yes"]);
+    let find = jackdaw_test_support::messages::FindCoordinatorRequest::default()
+        .with_key_type(1)
+        .with_key(requests::text("id"));
+    cluster.wait_for("a transaction coordinator", |cluster| (cluster.ask(1, 3, &find)?.error_code == 0).then_some(()));
+    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
+    for topic in ["__consumer_offsets", "__transaction_state"] {
+        (0..3).for_each(|index| cluster.wait_isr(topic, index, &[1, 2, 3]));
+    }
+    let min_isr = cluster.jackdaw(&["config", "get", "min.insync.replicas", "--topic", "__transaction_state"]);
+    assert!(min_isr.contains("value    2"), "{min_isr}");
 }

@@ -18,6 +18,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
 
+use super::growth;
 use super::state::Observer;
 use crate::broker::Broker;
 use crate::net::{Peer, PeerConfig, PeerError};
@@ -183,8 +184,12 @@ pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpoc
     Ok(done)
 }
 
-/// Watches over the brokers while this node is the active controller. Runs until its task is dropped.
+/// Looks after the cluster's members while this node is the active controller. Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
+    tokio::join!(watch_brokers(broker.clone()), growth::run(broker));
+}
+
+async fn watch_brokers(broker: Arc<Broker>) {
     let mut leadership = broker.cluster.leadership();
     let (mut term, mut led_before) = (None, None);
     loop {

@@ -5,6 +5,7 @@ pub mod channel;
 pub mod confirm;
 pub mod creation;
 pub mod fit;
+mod growth;
 pub mod lifecycle;
 pub mod members;
 pub(crate) mod node;

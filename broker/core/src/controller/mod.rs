@@ -8,9 +8,11 @@
 //! - `size_rule`: every broker can fetch what any broker or topic accepts.
 //! - `reassign`: partitions move to other brokers, and back.
 //! - `leaders`: elections that were asked for, and preferred leaders.
+//! - `internal_topics`: the coordinators' topics grow to their replication factor.
 //! - `recovery`: what changes when a new quorum is formed from one surviving controller.
 
 pub mod disks;
+pub mod internal_topics;
 pub mod isr;
 pub mod leaders;
 pub mod liveness;

@@ -1,0 +1,148 @@
+//! Adds replicas to `__consumer_offsets` and `__transaction_state` when the cluster has grown. Pure.
+//!
+//! A single broker creates these topics with one replica, and so does an import, whatever the configured replication factor is.
+
+use std::collections::BTreeMap;
+
+use super::reassign::{Reassign, is_in_progress, reassign};
+use crate::config::Config;
+use crate::metadata::image::{Image, PartitionImage, TopicImage};
+use crate::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use crate::metadata::placement::{self, Broker, State};
+use crate::metadata::record::{ElectionDefaults, Record};
+
+const MIN_ISR: &str = "min.insync.replicas";
+
+/// What the configuration requires of an internal topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Required {
+    /// The topic's name.
+    pub topic: &'static str,
+    /// The name of the setting that gives `replicas`.
+    pub setting: &'static str,
+    /// The replication factor.
+    pub replicas: usize,
+    /// The topic's own `min.insync.replicas`, if it has one.
+    pub min_isr: Option<i32>,
+}
+
+/// The requirements of both internal topics.
+pub fn required(config: &Config) -> [Required; 2] {
+    let replicas = |factor: i16| usize::try_from(factor).unwrap_or(1);
+    [
+        Required {
+            topic: CONSUMER_OFFSETS,
+            setting: "offsets.topic.replication.factor",
+            replicas: replicas(config.offsets_topic_replication_factor),
+            min_isr: None,
+        },
+        Required {
+            topic: TRANSACTION_STATE,
+            setting: "transaction.state.log.replication.factor",
+            replicas: replicas(config.transactions.replication_factor),
+            min_isr: Some(config.transactions.min_isr),
+        },
+    ]
+}
+
+/// Whether a partition of the topic has too few replicas.
+pub fn lacks_replicas(image: &Image, required: &Required) -> bool {
+    let is_short = |partition: &PartitionImage| partition.replicas.len() < required.replicas;
+    image.topic(required.topic).is_some_and(|topic| topic.partitions.iter().any(is_short))
+}
+
+/// The records that start reassignments to the full replication factor. A partition is left alone while it is offline, is being
+/// reassigned, or too few brokers can take a replica.
+pub fn grow(image: &Image, required: &Required, defaults: ElectionDefaults) -> Vec<Record> {
+    let Some(topic) = image.topic(required.topic) else { return Vec::new() };
+    let brokers = placement::brokers(image);
+    let is_open = |broker: &&Broker<'_>| {
+        broker.state == State::Active && image.brokers.get(&broker.id).is_some_and(|known| !known.cordoned)
+    };
+    let mut load: BTreeMap<i32, usize> = brokers.iter().filter(is_open).map(|broker| (broker.id, 0)).collect();
+    for replica in topic.partitions.iter().flat_map(|partition| partition.replicas.iter()) {
+        load.entry(*replica).and_modify(|count| *count += 1);
+    }
+    let mut records = Vec::new();
+    for (index, partition) in (0..).zip(&topic.partitions) {
+        let is_steady = partition.leader != PartitionImage::NO_LEADER && !is_in_progress(partition);
+        if !is_steady || partition.replicas.len() >= required.replicas {
+            continue;
+        }
+        let Some(target) = extend(&partition.replicas, required.replicas, &brokers, &mut load) else { continue };
+        let command =
+            Reassign { topic: required.topic.to_owned(), partition: index, target: Some(target), other_factor: true };
+        // It is rejected if a replica is on an unregistered broker, which the operator has to replace.
+        records.extend(reassign(image, &brokers, &command, defaults).ok().flatten());
+    }
+    if !records.is_empty() {
+        records.extend(raise_min_isr(topic, required));
+    }
+    records
+}
+
+/// `replicas` followed by brokers of `load`: first those in an unused rack, then those with the fewest replicas of the topic.
+fn extend(replicas: &[i32], count: usize, brokers: &[Broker<'_>], load: &mut BTreeMap<i32, usize>) -> Option<Vec<i32>> {
+    let rack = |id: i32| brokers.iter().find(|broker| broker.id == id).and_then(|broker| broker.rack);
+    let mut target = replicas.to_vec();
+    while target.len() < count {
+        let in_rack = |id: i32| target.iter().filter(|other| rack(**other) == rack(id)).count();
+        let free = load.iter().filter(|(id, _)| !target.contains(id));
+        let (next, _) = free.min_by_key(|(id, held)| (in_rack(**id), **held))?;
+        target.push(*next);
+    }
+    for added in &target[replicas.len()..] {
+        load.entry(*added).and_modify(|held| *held += 1);
+    }
+    Some(target)
+}
+
+/// A single broker also lowers `min.insync.replicas` to 1, and an import may leave it unset.
+fn raise_min_isr(topic: &TopicImage, required: &Required) -> Option<Record> {
+    let is_lowered = topic.configs.get(MIN_ISR).is_none_or(|value| value == "1");
+    let min_isr = required.min_isr.filter(|min_isr| is_lowered && *min_isr > 1)?;
+    let mut configs = topic.configs.clone();
+    configs.insert(MIN_ISR.to_owned(), min_isr.to_string());
+    Some(Record::TopicConfigsChanged { id: topic.id, configs })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::testing::{Cluster, DEFAULTS};
+
+    const THREE: Required = Required { topic: TRANSACTION_STATE, setting: "", replicas: 3, min_isr: Some(2) };
+
+    fn grown(cluster: &mut Cluster) -> usize {
+        let records = grow(cluster.image(), &THREE, DEFAULTS);
+        records.iter().for_each(|record| cluster.apply(record));
+        records.len()
+    }
+
+    #[test]
+    fn partitions_grow_once_across_racks_and_keep_their_leader() {
+        let mut cluster = Cluster::in_racks(&[Some("a"), Some("a"), Some("b"), Some("c"), Some("c")]);
+        cluster.topic(TRANSACTION_STATE, &[&[1], &[1]]);
+        cluster.configure(TRANSACTION_STATE, MIN_ISR, "1");
+        assert!(lacks_replicas(cluster.image(), &THREE));
+        assert_eq!(grown(&mut cluster), 3);
+        let partitions = [0, 1].map(|index| cluster.partition(TRANSACTION_STATE, index));
+        assert_eq!([&*partitions[0].replicas, &*partitions[1].replicas], [[1, 3, 4], [1, 5, 3]]);
+        assert!(partitions.iter().all(|partition| partition.leader == 1 && *partition.isr == [1]));
+        assert_eq!(cluster.image().topic(TRANSACTION_STATE).unwrap().configs[MIN_ISR], "2");
+        assert_eq!(grown(&mut cluster), 0);
+        assert!(!lacks_replicas(cluster.image(), &THREE));
+    }
+
+    #[test]
+    fn fenced_and_cordoned_brokers_get_no_replica() {
+        let mut cluster = Cluster::of(4);
+        cluster.topic(TRANSACTION_STATE, &[&[1]]);
+        cluster.fence(2);
+        cluster.apply(&Record::BrokerCordoned { broker: 3, epoch: 3, cordoned: true });
+        assert_eq!(grown(&mut cluster), 0);
+        cluster.unfence(2);
+        grown(&mut cluster);
+        assert_eq!(*cluster.partition(TRANSACTION_STATE, 0).replicas, [1, 2, 4]);
+    }
+}

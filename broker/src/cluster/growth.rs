@@ -1,0 +1,70 @@
+//! What the active controller does when a cluster grows from one node: it adds the other voters after an import, and replicas
+//! to the internal topics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::controller::election_defaults;
+use jackdaw_broker_core::controller::internal_topics::{self, Required};
+
+use crate::broker::Broker;
+use crate::topics::ChangeError;
+
+/// The time between two checks of the internal topics, and between two attempts to add the voters.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Brokers often start one after the other, so missing replicas are logged only after this many checks.
+const CHECKS_BEFORE_WARNING: u32 = 30;
+
+/// Runs until its task is dropped. It must start after the imported metadata is in the quorum.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    add_founders(&broker).await;
+    let mut lacking = [0_u32; 2];
+    loop {
+        broker.pause(INTERVAL).await;
+        let image = broker.topics.image();
+        let may_grow = image.brokers.len() > 1 && broker.cluster.is_active_controller();
+        for (required, checks) in internal_topics::required(&broker.config()).into_iter().zip(&mut lacking) {
+            if !may_grow || !internal_topics::lacks_replicas(&image, &required) {
+                *checks = 0;
+                continue;
+            }
+            *checks = checks.saturating_add(1);
+            if *checks == CHECKS_BEFORE_WARNING {
+                let Required { topic, setting, replicas, .. } = required;
+                tracing::warn!(
+                    "{topic} has fewer replicas than {setting}={replicas}: it grows when that many brokers are active"
+                );
+            }
+            if !internal_topics::grow(&image, &required, election_defaults(&broker.config())).is_empty() {
+                let broker = broker.clone();
+                // The panic hook reports a panic, and the next check retries.
+                let _ = tokio::task::spawn_blocking(move || grow(&broker, &required)).await;
+            }
+        }
+    }
+}
+
+fn grow(broker: &Broker, required: &Required) {
+    let defaults = election_defaults(&broker.config());
+    let grown = broker.topics.change(|catalog| {
+        let records = internal_topics::grow(catalog.image(), required, defaults);
+        let is_growing = !records.is_empty();
+        (records, is_growing)
+    });
+    let Required { topic, setting, replicas, .. } = *required;
+    match grown {
+        Ok(true) => tracing::info!("adding replicas to {topic} to reach {setting}={replicas}"),
+        Ok(false) | Err(ChangeError::NotController { .. }) => {}
+        Err(error) => tracing::warn!(%error, "cannot add replicas to {topic}; retrying"),
+    }
+}
+
+/// On a node that formed the quorum with imported metadata, adds the other nodes of `controller.quorum.voters`.
+async fn add_founders(broker: &Broker) {
+    let Some(quorum) = broker.topics.quorum().as_voter().filter(|quorum| quorum.is_seeding()) else { return };
+    while let Err(error) = quorum.add_founders().await {
+        tracing::warn!(%error, "cannot add the other nodes of controller.quorum.voters to the quorum; retrying");
+        tokio::time::sleep(INTERVAL).await;
+    }
+    tracing::info!("replicated the imported metadata and added the other voters");
+}
