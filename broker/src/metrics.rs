@@ -1,5 +1,6 @@
 //! What the broker counts for Prometheus. Counters are kept as things happen; [`text`] looks up the state of logs and directories
 //! when somebody asks. Series are bounded by [`limits::METRIC_SERIES`] and [`limits::METRIC_TOPICS`].
+//! Labels that clients choose go through [`escape`]: the text format escapes no control character except the newline.
 
 pub mod text;
 
@@ -7,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use jackdaw_broker_core::limits;
+use jackdaw_security::text::escape;
 use jackdaw_storage::Reason;
 use parking_lot::Mutex;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
@@ -91,7 +93,7 @@ impl Metrics {
     /// Retention deleted records that a group had not consumed.
     pub fn records_lost(&self, group: &str, topic: &str, partition: i32, records: i64) {
         let records = u64::try_from(records).unwrap_or(0);
-        let labels = GroupPartition { group: group.to_owned(), topic: topic.to_owned(), partition };
+        let labels = GroupPartition { group: escape(group), topic: topic.to_owned(), partition };
         if let Some(counter) = self.lost_records.get(&labels) {
             counter.inc_by(records);
             return;
@@ -133,7 +135,7 @@ impl Metrics {
         let state = self.retention.lock();
         for risk in &state.at_risk {
             let AtRisk { group, topic, partition, records } = risk;
-            let labels = GroupPartition { group: group.to_string(), topic: topic.to_string(), partition: *partition };
+            let labels = GroupPartition { group: escape(group), topic: topic.to_string(), partition: *partition };
             at_risk.get_or_create(&labels).set(*records);
         }
         for (topic, partition, bytes) in &state.held {

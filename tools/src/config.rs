@@ -199,8 +199,8 @@ fn source(setting: &Setting) -> String {
 fn print(setting: &Setting) -> Result<(), CliError> {
     let shown = value(setting);
     let words = human::in_words(&setting.key, &shown).map(|words| format!(" ({words})")).unwrap_or_default();
-    output::line(&format!("setting  {} of {}", setting.key, output::visible(&setting.of)))?;
-    output::line(&format!("value    {}{words}", output::visible(&shown)))?;
-    output::line(&format!("source   {}", source(setting)))?;
-    output::line(&format!("meaning  {}", setting.meaning.as_deref().unwrap_or("not told by this broker")))
+    output::field("setting  ", format!("{} of {}", setting.key, setting.of))?;
+    output::field("value    ", format!("{shown}{words}"))?;
+    output::field("source   ", source(setting))?;
+    output::field("meaning  ", setting.meaning.as_deref().unwrap_or("not told by this broker"))
 }

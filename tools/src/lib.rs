@@ -9,6 +9,7 @@ mod client;
 mod cluster;
 mod config;
 mod consume;
+mod escape;
 mod group;
 mod human;
 mod log;

@@ -1,4 +1,6 @@
 //! How results are printed, and how errors end the process.
+//!
+//! Names and messages come from clients, so every function here that prints escapes what it prints.
 
 use std::io::{self, IsTerminal, Write};
 use std::net::Ipv6Addr;
@@ -8,10 +10,12 @@ use std::process::ExitCode;
 use clap::{Args, ValueEnum};
 use comfy_table::presets::UTF8_BORDERS_ONLY;
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width};
+pub(crate) use jackdaw_security::text::escape as visible;
 use serde::Serialize;
 use thiserror::Error;
 
 use crate::client::{self, Client, ClientError};
+use crate::escape;
 
 /// Where the cluster is.
 #[derive(Debug, Clone, Args)]
@@ -121,25 +125,39 @@ pub(crate) fn finish(result: Result<(), CliError>) -> ExitCode {
         // The reader has seen enough, as `head` does.
         Err(CliError::Io { error, .. }) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         Err(error) => {
-            complain(&error);
+            complain(&visible(&error.to_string()));
             if matches!(error, CliError::Usage(_)) { ExitCode::from(2) } else { ExitCode::FAILURE }
         }
     }
 }
 
-/// Prints to standard error.
+/// Prints a message to standard error, escaped as by [`line`].
 pub(crate) fn complain(message: &dyn std::fmt::Display) {
-    // Nobody can be told if standard error is gone.
-    let _ = writeln!(io::stderr(), "jackdaw: {message}");
+    // There is nowhere to report that standard error is closed.
+    let _ = writeln!(io::stderr(), "jackdaw: {}", indented(&message.to_string()));
 }
 
-/// Prints a line of text. A reader that has seen enough, as `head` has, ends no command in the middle of its work.
+/// Prints escaped text. After a line break it continues indented, so that the rest cannot pass for another line.
 pub(crate) fn line(text: &str) -> Result<(), CliError> {
-    write_line(text).map_err(CliError::stdout)
+    print(&indented(text)).map_err(CliError::stdout)
 }
 
-/// The same, for commands with errors of their own.
+/// Prints a label, which includes its padding, and a value on exactly one line.
+pub(crate) fn field(label: &str, value: impl std::fmt::Display) -> Result<(), CliError> {
+    line(&visible(&format!("{label}{value}")))
+}
+
+/// Like [`line`], for commands with their own error type. The text may be a line of JSON: the escapes are JSON's.
 pub(crate) fn write_line(text: &str) -> io::Result<()> {
+    print(&indented(&escape::json(text)))
+}
+
+fn indented(text: &str) -> String {
+    text.split('\n').map(visible).collect::<Vec<_>>().join("\n  ")
+}
+
+/// Prints text that is already escaped. A reader that has exited, such as `head`, does not interrupt the command.
+fn print(text: &str) -> io::Result<()> {
     match writeln!(io::stdout(), "{text}") {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written,
@@ -149,13 +167,14 @@ pub(crate) fn write_line(text: &str) -> io::Result<()> {
 /// Prints one JSON document.
 pub(crate) fn json(value: &impl Serialize) -> Result<(), CliError> {
     let text = serde_json::to_string_pretty(value).map_err(|error| CliError::Failed(error.to_string()))?;
-    line(&text)
+    print(&escape::json(&text)).map_err(CliError::stdout)
 }
 
 /// Prints rows under headings.
 pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> Result<(), CliError> {
     let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(|cell| visible(cell)).collect()).collect();
-    if io::stdout().is_terminal() { line(&framed(headings, &rows, None)) } else { line(&columns(headings, &rows)) }
+    let text = if io::stdout().is_terminal() { framed(headings, &rows, None) } else { columns(headings, &rows) };
+    print(&text).map_err(CliError::stdout)
 }
 
 /// With lines around it, as wide as the terminal or as told. Text is wrapped where it must be, numbers never, and headings only where
@@ -194,16 +213,6 @@ fn framed(headings: &[&str], rows: &[Vec<String>], width: Option<u16>) -> String
     table.to_string()
 }
 
-/// Names come from clients: characters that would move the cursor, forge a row or colour the terminal are shown as they are
-/// written in code.
-pub(crate) fn visible(text: &str) -> String {
-    let shown = |letter: char| match letter.is_control() {
-        true => letter.escape_default().to_string(),
-        false => letter.to_string(),
-    };
-    text.chars().map(shown).collect()
-}
-
 /// Left-aligned columns with two spaces between; an empty cell is a dash, so that columns can be counted.
 fn columns(headings: &[&str], rows: &[Vec<String>]) -> String {
     let heading: Vec<String> = headings.iter().map(|text| (*text).to_owned()).collect();
@@ -229,10 +238,15 @@ pub(crate) fn confirmed(question: &str) -> Result<bool, CliError> {
         return Err(CliError::Usage("there is no terminal to ask on: pass --yes to go on".to_owned()));
     }
     let mut err = io::stderr();
-    write!(err, "{question}").and_then(|()| err.flush()).map_err(CliError::io("standard error"))?;
+    write!(err, "{}", visible(question)).and_then(|()| err.flush()).map_err(CliError::io("standard error"))?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(CliError::io("standard input"))?;
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
+}
+
+/// Asks on a terminal, and is `true` elsewhere: for commands that scripts may run without `--yes`.
+pub(crate) fn confirmed_if_interactive(question: &str) -> Result<bool, CliError> {
+    if io::stdin().is_terminal() { confirmed(question) } else { Ok(true) }
 }
 
 /// Counts what failed; each failure is told when it happens.
@@ -243,7 +257,7 @@ pub(crate) struct Tally {
 
 impl Tally {
     pub(crate) fn failed(&mut self, error: &dyn std::fmt::Display) {
-        complain(error);
+        complain(&visible(&error.to_string()));
         self.failures += 1;
     }
 
@@ -285,6 +299,9 @@ mod tests {
     #[test]
     fn names_cannot_forge_rows_or_reach_the_terminal() {
         assert_eq!(visible("a\nb\u{1b}[31m ü"), "a\\nb\\u{1b}[31m ü");
+        assert_eq!(visible("\u{9b}\u{202e}\u{2066}\u{2028}"), r"\u{9b}\u{202e}\u{2066}\u{2028}");
+        assert_eq!(visible("👩\u{200d}💻"), "👩\u{200d}💻");
+        assert_eq!(indented("a\r\nb\u{1b}"), "a\\r\n  b\\u{1b}");
     }
 
     #[test]

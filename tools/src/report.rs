@@ -34,7 +34,7 @@ impl Report {
 
     /// What only people need to read.
     pub(crate) fn say(&self, line: impl Display) -> Result<(), CliError> {
-        if self.json.is_some() { Ok(()) } else { output::line(&line.to_string()) }
+        if self.json.is_some() { Ok(()) } else { output::line(&output::visible(&line.to_string())) }
     }
 
     /// Rows for people to read, before anything is done.

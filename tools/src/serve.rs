@@ -72,8 +72,9 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
 }
 
 fn fail(error: &dyn std::fmt::Display) -> ExitCode {
+    let lines: Vec<String> = error.to_string().split('\n').map(crate::output::visible).collect();
     // The terminal may be gone; then there is nobody to tell.
-    let _ = writeln!(std::io::stderr(), "jackdaw serve: {error}");
+    let _ = writeln!(std::io::stderr(), "jackdaw serve: {}", lines.join("\n"));
     ExitCode::FAILURE
 }
 
@@ -173,7 +174,7 @@ fn announce(running: &Running) {
     if let Some((name, _)) = running.listening.first()
         && let Some((host, port)) = broker.advertised(name)
     {
-        let address = to_try(&host, port);
+        let address = crate::escape::shell_word(&to_try(&host, port));
         lines.push(format!("try:   echo hello | jackdaw produce greetings -b {address}"));
         lines.push(format!("       jackdaw consume greetings --from-beginning --exit -b {address}"));
     }

@@ -210,8 +210,8 @@ fn described(coordinator: i32, state: &TransactionState) -> Described {
 
 fn print(it: &Described) -> Result<(), CliError> {
     let open = it.open_for_ms.map(|ms| format!(", for {}", human::duration(ms))).unwrap_or_default();
-    output::line(&format!("transactional id  {}", output::visible(&it.transactional_id)))?;
-    output::line(&format!("state             {}{open}", it.state))?;
+    output::field("transactional id  ", &it.transactional_id)?;
+    output::field("state             ", format!("{}{open}", it.state))?;
     output::line(&format!("timeout           {}", human::duration(it.timeout_ms.into())))?;
     output::line(&format!("producer          {} in epoch {}", it.producer_id, it.producer_epoch))?;
     output::line(&format!("coordinator       broker {}", it.coordinator))?;
@@ -220,8 +220,5 @@ fn print(it: &Described) -> Result<(), CliError> {
         .iter()
         .flat_map(|(topic, all)| all.iter().map(move |index| format!("{topic}[{index}]")))
         .collect();
-    output::line(&format!(
-        "partitions        {}",
-        if partitions.is_empty() { "none".to_owned() } else { partitions.join(" ") }
-    ))
+    output::field("partitions        ", if partitions.is_empty() { "none".to_owned() } else { partitions.join(" ") })
 }

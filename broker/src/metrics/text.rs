@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use jackdaw_broker_core::limits;
+use jackdaw_security::text::escape;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -123,7 +124,8 @@ fn register_quotas(registry: &mut Registry, broker: &Broker) {
     let throttled = Family::<OfQuota, Counter<f64, AtomicU64>>::default();
     let now_ms = broker.clock.monotonic().as_millis() as u64;
     for used in broker.quotas.used(now_ms).into_iter().take(limits::METRIC_SERIES) {
-        let labels = OfQuota { quota: used.kind.key().to_owned(), user: used.user, client_id: used.client_id };
+        let labels =
+            OfQuota { quota: used.kind.key().to_owned(), user: escape(&used.user), client_id: escape(&used.client_id) };
         if let Some(rate) = used.rate {
             rates.get_or_create(&labels).set(rate);
         }

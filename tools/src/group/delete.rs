@@ -8,8 +8,8 @@ use serde_json::json;
 use super::{GroupState, Offsets};
 use crate::client::{Client, ClientError, group_id, topic_name};
 use crate::output::{self, CliError};
-use crate::pattern;
 use crate::report::Report;
+use crate::{escape, pattern};
 
 #[derive(Debug, Args)]
 pub(super) struct DeleteArgs {
@@ -94,7 +94,8 @@ pub(super) async fn delete_offsets(
     let due: Offsets = committed.into_iter().filter(|((topic, partition), _)| is_meant(topic, partition)).collect();
     if due.is_empty() {
         return Err(CliError::Failed(format!(
-            "group {name} has no such offsets; `jackdaw group describe {name}` shows them"
+            "group {name} has no such offsets; `jackdaw group describe {}` shows them",
+            escape::last_argument(name)
         )));
     }
     let entry = |topic: &str, partition: i32, result| {

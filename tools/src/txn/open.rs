@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::client::{Client, ClientError, Topic, topic_name};
 use crate::output::{self, CliError, OutputArgs, Tally};
 use crate::report::Report;
-use crate::{human, pattern, place};
+use crate::{escape, human, pattern, place};
 
 /// Partitions asked for at a time.
 const AT_ONCE: usize = 500;
@@ -250,7 +250,8 @@ pub(super) async fn abort(client: &Client, args: &AbortArgs, report: &mut Report
     let Some(producer) = found.into_iter().find(|it| it.start_offset == Some(args.start_offset)) else {
         return Err(CliError::Failed(format!(
             "{what}: no open transaction begins at offset {}; `jackdaw txn producers {}` shows those there are",
-            args.start_offset, args.name
+            args.start_offset,
+            escape::last_argument(&args.name)
         )));
     };
     let line = |verb: &str| {

@@ -8,6 +8,7 @@ use thiserror::Error;
 
 use crate::log::Format;
 use crate::log::files::FileError;
+use crate::{escape, output};
 
 /// Why a file was not shown.
 #[derive(Debug, Error)]
@@ -100,14 +101,14 @@ impl Printer {
     /// A file of a directory that cannot be read; the others are shown all the same.
     pub(super) fn cannot_read(&mut self, error: &FileError) {
         self.unread += 1;
-        crate::output::complain(error);
+        output::complain(error);
     }
 
     fn line(&mut self, text: &str) -> Printed {
         if std::mem::take(&mut self.pending) {
-            writeln!(self.out, "{}", self.file)?;
+            writeln!(self.out, "{}", output::visible(&self.file))?;
         }
-        writeln!(self.out, "  {text}")?;
+        writeln!(self.out, "  {}", output::visible(text))?;
         Ok(())
     }
 
@@ -119,8 +120,8 @@ impl Printer {
         if let Value::Object(fields) = fields {
             map.extend(fields);
         }
-        serde_json::to_writer(&mut self.out, &map).map_err(io::Error::from)?;
-        self.out.write_all(b"\n")?;
+        let line = serde_json::to_string(&map).map_err(io::Error::from)?;
+        writeln!(self.out, "{}", escape::json(&line))?;
         Ok(())
     }
 }
