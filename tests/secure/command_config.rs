@@ -1,7 +1,10 @@
 //! The commands of `jackdaw` at listeners with TLS or a login, by the client properties that `--command-config` names.
 
-use std::io::Write;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use jackdaw_test_support::broker::binary;
@@ -15,6 +18,10 @@ const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 
 /// A broker with a listener of each kind, and what a client needs to be let in, but for the protocol.
 fn with_all_listeners(files: &Files) -> (Broker, String) {
+    with_all_listeners_and(files, &[])
+}
+
+fn with_all_listeners_and(files: &Files, more: &[(&str, &str)]) -> (Broker, String) {
     let authority = Authority::new("test");
     let keystore = files.write("keystore.pem", authority.issue("broker").pem());
     let truststore = files.write("truststore.pem", authority.pem());
@@ -30,13 +37,17 @@ fn with_all_listeners(files: &Files) -> (Broker, String) {
         "ssl.truststore.type=PEM\nssl.truststore.location={truststore}\nsasl.mechanism=PLAIN\n\
          sasl.jaas.config={MODULE} required \\\n    username=\"alice\" password=\"geheim\";\n"
     );
-    (start(&listeners, &settings), properties)
+    (start(&listeners, &[&settings[..], more].concat()), properties)
 }
 
 /// Starts a command with these properties at the broker's listener of that name.
 fn spawn(files: &Files, broker: &Broker, listener: &str, properties: &str, arguments: &[&str]) -> Child {
+    spawn_at(files, address_of(broker, listener), properties, arguments)
+}
+
+fn spawn_at(files: &Files, address: SocketAddr, properties: &str, arguments: &[&str]) -> Child {
     let path = files.write("client.properties", properties);
-    let address = address_of(broker, listener).to_string();
+    let address = address.to_string();
     let mut command = Command::new(binary());
     command.args(arguments).args(["--bootstrap-server", &address, "--command-config", &path]);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
@@ -142,4 +153,84 @@ fn a_command_that_stays_logs_in_again_before_its_login_ends() {
     broker.wait_for("the record behind the end of the login", || {
         requests::read_all(&mut broker.client(), "t", 0).len() >= 2
     });
+}
+
+/// A TCP relay that behaves like a restarting broker on demand.
+#[derive(Default)]
+struct Relay {
+    /// How many of the next connections are closed after their first bytes.
+    to_interrupt: AtomicU32,
+    open: Mutex<Vec<TcpStream>>,
+}
+
+impl Relay {
+    fn start(listener: TcpListener, broker: SocketAddr) -> Arc<Relay> {
+        let relay = Arc::new(Relay::default());
+        let shared = Arc::clone(&relay);
+        std::thread::spawn(move || listener.incoming().for_each(|client| shared.accept(client.unwrap(), broker)));
+        relay
+    }
+
+    fn accept(&self, mut client: TcpStream, broker: SocketAddr) {
+        if self.to_interrupt.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
+            let _ = client.read_exact(&mut [0; 4]);
+            return;
+        }
+        let Ok(broker) = TcpStream::connect(broker) else { return };
+        self.open.lock().unwrap().push(client.try_clone().unwrap());
+        for (mut from, mut to) in [(client.try_clone().unwrap(), broker.try_clone().unwrap()), (broker, client)] {
+            std::thread::spawn(move || {
+                let _ = std::io::copy(&mut from, &mut to);
+                let _ = to.shutdown(Shutdown::Both);
+            });
+        }
+    }
+
+    fn restart(&self, interruptions: u32) {
+        self.to_interrupt.store(interruptions, SeqCst);
+        for client in self.open.lock().unwrap().drain(..) {
+            let _ = client.shutdown(Shutdown::Both);
+        }
+    }
+}
+
+fn commands_survive_a_restart(protocol: &str) {
+    let (files, listener) = (Files::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let front = listener.local_addr().unwrap();
+    let advertised = format!("PLAINTEXT://127.0.0.1:0,{protocol}://{front}");
+    let (broker, properties) = with_all_listeners_and(&files, &[("advertised.listeners", &advertised)]);
+    requests::create_topic(&mut broker.client(), "t", 1);
+    let relay = Relay::start(listener, address_of(&broker, protocol));
+    let properties = format!("security.protocol={protocol}\n{properties}");
+    let spawn = |arguments: &[&str]| spawn_at(&files, front, &properties, arguments);
+    let succeeds = |child: Child| {
+        let output = child.wait_with_output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    let (mut producer, mut consumer) =
+        (spawn(&["produce", "t"]), spawn(&["consume", "t", "--from-beginning", "-n", "2"]));
+    let (mut input, mut lines) =
+        (producer.stdin.take().unwrap(), BufReader::new(consumer.stdout.take().unwrap()).lines());
+    input.write_all(b"one\n").unwrap();
+    assert_eq!(lines.next().unwrap().unwrap(), "one");
+    relay.restart(8);
+    input.write_all(b"two\n").unwrap();
+    drop(input);
+    succeeds(producer);
+    succeeds(consumer);
+    assert_eq!(lines.next().unwrap().unwrap(), "two");
+
+    // The first connection of a command is retried too.
+    relay.restart(1);
+    succeeds(spawn(&["topic", "list"]));
+}
+
+#[test]
+fn a_connection_that_ends_during_the_tls_handshake_is_retried() {
+    commands_survive_a_restart("SSL");
+}
+
+#[test]
+fn a_connection_that_ends_during_authentication_is_retried() {
+    commands_survive_a_restart("SASL_PLAINTEXT");
 }

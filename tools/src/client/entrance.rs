@@ -9,10 +9,12 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{self, pki_types::ServerName};
+use tokio_rustls::rustls::{self, AlertDescription, pki_types::ServerName};
 
 use super::error::ClientError;
 use super::login::{Fresh, log_in};
+
+const NO_TLS_HINT: &str = "if the listener does not use TLS, set security.protocol to PLAINTEXT or SASL_PLAINTEXT";
 
 /// The two ends of a connection.
 pub(crate) type Reader = Box<dyn AsyncRead + Send + Sync + Unpin>;
@@ -41,8 +43,15 @@ pub(crate) async fn enter(address: &str, client_id: &str, entrance: &Entrance) -
     let (mut read, mut write) = dial(address, entrance).await?;
     let mut renew_at = None;
     if let Some(login) = &entrance.login {
-        let entered = log_in(&mut Fresh::new(&mut read, &mut write, client_id), login).await;
-        renew_at = entered.map_err(|reason| ClientError::NoEntry { address: address.to_owned(), reason })?;
+        let mut fresh = Fresh::new(&mut read, &mut write, client_id);
+        let entered = log_in(&mut fresh, login).await;
+        let address = address.to_owned();
+        renew_at = entered.map_err(|reason| match fresh.lost {
+            Some(error) if is_disconnect(&error) => ClientError::Closed { address, api: None, reason },
+            // With TLS 1.3, the alert about a rejected client certificate arrives after the handshake.
+            Some(error) => ClientError::NoEntry { address, reason: explain(&error) },
+            None => ClientError::NoEntry { address, reason },
+        })?;
     }
     Ok(Entered { read, write, renew_at })
 }
@@ -59,15 +68,28 @@ async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), Cl
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(|_| insecure(format!("{host:?} is no name of a host")))?;
     let stream = TlsConnector::from(tls.config.clone()).connect(name, stream).await;
-    let (read, write) = tokio::io::split(stream.map_err(|error| insecure(no_handshake(&error)))?);
+    let stream = stream.map_err(|error| {
+        if !is_disconnect(&error) {
+            return insecure(no_handshake(&error));
+        }
+        let reason = format!("the TLS handshake was interrupted ({error}); {NO_TLS_HINT}");
+        ClientError::Closed { address: address.to_owned(), api: None, reason }
+    })?;
+    let (read, write) = tokio::io::split(stream);
     Ok((Box::new(read), Box::new(write)))
 }
 
-/// A server that speaks no TLS answers with something else, or hangs up.
+/// Whether the connection ended without a rejection, as it does when a broker shuts down. A retry may succeed.
+fn is_disconnect(error: &io::Error) -> bool {
+    use AlertDescription::{CloseNotify, UserCanceled};
+    matches!(of_tls(error), None | Some(rustls::Error::AlertReceived(CloseNotify | UserCanceled)))
+}
+
+/// Why a handshake failed. A listener without TLS may respond with bytes that are no TLS message.
 fn no_handshake(error: &io::Error) -> String {
     match of_tls(error) {
         Some(error) if !matches!(error, rustls::Error::InvalidMessage(_)) => tls::explain(error),
-        _ => format!("{error}; if its listener speaks none, set security.protocol to PLAINTEXT or SASL_PLAINTEXT"),
+        _ => format!("{error}; {NO_TLS_HINT}"),
     }
 }
 

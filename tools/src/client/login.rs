@@ -1,5 +1,6 @@
 //! A client logs in, before it asks anything else on a connection, and again before that login ends (KIP-368).
 
+use std::io;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -29,26 +30,34 @@ pub(super) struct Fresh<'a> {
     client_id: &'a str,
     input: BytesMut,
     asked: i32,
+    /// The error that ended the connection, if one did.
+    pub(super) lost: Option<io::Error>,
 }
 
 impl<'a> Fresh<'a> {
     pub(super) fn new(read: &'a mut Reader, write: &'a mut Writer, client_id: &'a str) -> Fresh<'a> {
-        Fresh { read, write, client_id, input: BytesMut::new(), asked: 0 }
+        Fresh { read, write, client_id, input: BytesMut::new(), asked: 0, lost: None }
+    }
+
+    fn lose(&mut self, error: io::Error) -> String {
+        let reason =
+            format!("authentication was interrupted ({error}); check that security.protocol matches the listener's");
+        self.lost = Some(error);
+        reason
     }
 }
 
 impl Way for Fresh<'_> {
     async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
-        let gone = |error: std::io::Error| format!("the connection ended during the login: {error}");
         self.asked += 1;
-        self.write.write_all(&ask.frame(self.asked, self.client_id)).await.map_err(gone)?;
-        self.write.flush().await.map_err(gone)?;
+        self.write.write_all(&ask.frame(self.asked, self.client_id)).await.map_err(|error| self.lose(error))?;
+        self.write.flush().await.map_err(|error| self.lose(error))?;
         loop {
             if let Some(answer) = login::answer(&mut self.input, MAX_ANSWER, self.asked).map_err(explain)? {
                 return Ok(answer);
             }
-            if self.read.read_buf(&mut self.input).await.map_err(gone)? == 0 {
-                return Err("it closed the connection during the login: does its listener ask for one?".to_owned());
+            if self.read.read_buf(&mut self.input).await.map_err(|error| self.lose(error))? == 0 {
+                return Err(self.lose(io::ErrorKind::UnexpectedEof.into()));
             }
         }
     }

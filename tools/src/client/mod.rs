@@ -22,6 +22,7 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::escape;
 pub(crate) use committed::Committed;
 pub(crate) use connection::{ANSWER_TIMEOUT, Connection};
 pub(crate) use entrance::{enter, read as read_entrance};
@@ -31,6 +32,8 @@ pub(crate) use offsets::{EARLIEST, LATEST, Offsets, committed};
 
 const CLIENT_ID: &str = "jackdaw";
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+/// How often the first connection is retried if it ends during the TLS handshake or authentication.
+const HANDSHAKE_RETRIES: u32 = 2;
 /// How long one broker is waited for where another one can be asked.
 const QUICK: Duration = Duration::from_secs(3);
 /// Before the next broker is dialled too.
@@ -111,10 +114,18 @@ impl Client {
 
     /// The same, over TLS or after a login.
     pub(crate) async fn connect_by(bootstrap: &[String], entrance: Entrance) -> Result<Client, ClientError> {
+        // Few retries, because a listener of another security protocol also closes the connection.
+        let mut retries = if entrance.tls.is_some() || entrance.login.is_some() { HANDSHAKE_RETRIES } else { 0 };
         let (bootstrap, entrance, state) = (bootstrap.to_vec(), Arc::new(entrance), Mutex::default());
         let client = Client { bootstrap, roams: true, entrance, state };
-        client.any().await?;
-        Ok(client)
+        loop {
+            let connected = client.any().await;
+            match connected {
+                Err(ClientError::Closed { .. }) if retries > 0 => retries -= 1,
+                _ => return connected.map(|_| client),
+            }
+            tokio::time::sleep(RETRY_BACKOFF).await;
+        }
     }
 
     /// The same client, for which any broker is one of its bootstrap servers from now on, whomever they tell of.
@@ -252,7 +263,7 @@ impl Client {
         }
         match self.broker(controller).await {
             // It may have died just now, and who is asked may not have heard of it.
-            Err(ClientError::Connect { .. }) => self.any().await,
+            Err(ClientError::Connect { .. } | ClientError::Closed { .. }) => self.any().await,
             answer => answer,
         }
     }
@@ -506,7 +517,10 @@ fn missing(name: &str) -> ClientError {
     ClientError::Kafka {
         what: format!("topic {name}"),
         code: ResponseError::UnknownTopicOrPartition.code(),
-        message: Some(format!("it does not exist; create it with `jackdaw topic create {name}`")),
+        message: Some(format!(
+            "it does not exist; create it with `jackdaw topic create {}`",
+            escape::last_argument(name)
+        )),
     }
 }
 
