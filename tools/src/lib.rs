@@ -24,6 +24,7 @@ mod repeats;
 mod report;
 mod serve;
 mod stop;
+mod timestamp;
 mod topic;
 mod txn;
 mod user;

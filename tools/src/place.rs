@@ -6,8 +6,8 @@ use clap::Args;
 
 use crate::client::{Client, ClientError, READ_UNCOMMITTED, Topic};
 use crate::consume::start::{self, Bounds, Start};
-use crate::human;
-use crate::output::CliError;
+use crate::output::{self, CliError};
+use crate::{human, timestamp};
 
 /// Where, in each partition.
 #[derive(Debug, Args)]
@@ -17,11 +17,18 @@ pub(crate) struct Place {
     #[arg(short, long, value_name = "N|-N|beginning|end", allow_hyphen_values = true, value_parser = start::parse_offset)]
     offset: Option<Start>,
     /// The first record of this time or later: 2026-01-31, 2026-01-31T12:00:00Z, -5m for five minutes ago, ms since 1970
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = human::time)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = timestamp::parse_unambiguous)]
     timestamp: Option<i64>,
 }
 
 impl Place {
+    /// Prints the date that `--timestamp` means. It goes to standard error, so that it also appears with `--json`.
+    pub(crate) fn print_date(&self) {
+        if let Some(ms) = self.timestamp {
+            output::complain(&format_args!("--timestamp is {}", human::time_text(ms)));
+        }
+    }
+
     /// The offset in each of these partitions, within the records there are, and where those begin and end.
     pub(crate) async fn find(
         &self,

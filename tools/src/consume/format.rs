@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use base64::Engine;
 use serde::Serialize;
 
+use crate::escape;
+
 /// A record with all that can be printed of it.
 #[derive(Debug, Clone)]
 pub(super) struct Message<'a> {
@@ -113,7 +115,7 @@ fn escape(letters: &mut std::str::Chars<'_>) -> Result<u8, String> {
 }
 
 impl Printer {
-    /// Prints one record.
+    /// Prints one record, byte for byte.
     pub(super) fn print(&self, message: &Message<'_>, out: &mut impl Write) -> io::Result<()> {
         match self {
             Printer::Json => {
@@ -122,6 +124,23 @@ impl Printer {
             }
             Printer::Pieces(pieces) => pieces.iter().try_for_each(|piece| piece.print(message, out)),
         }
+    }
+
+    /// Prints one record to a terminal: the record's data is escaped, and the text of the format is not.
+    pub(super) fn print_escaped(&self, message: &Message<'_>, out: &mut impl Write) -> io::Result<()> {
+        let Printer::Pieces(pieces) = self else {
+            return writeln!(out, "{}", escape::json(&serde_json::to_string(&Envelope::from(message))?));
+        };
+        for piece in pieces {
+            if let Piece::Text(text) = piece {
+                out.write_all(text)?;
+            } else {
+                let mut data = Vec::new();
+                piece.print(message, &mut data)?;
+                escape::write_record_data(&data, out)?;
+            }
+        }
+        Ok(())
     }
 }
 

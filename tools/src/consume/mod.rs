@@ -12,7 +12,7 @@ mod range;
 pub(crate) mod start;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufWriter, Stdout, Write};
+use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,9 +21,9 @@ use jackdaw_protocol::records::{Batch, records};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::client::{ClientError, Committed, READ_COMMITTED, READ_UNCOMMITTED, Topic};
-use crate::human;
 use crate::output::{self, CliError, ConnectArgs};
 use crate::stop::Stop;
+use crate::timestamp::{self, TimeArgument};
 use fetcher::{Fetched, Fetcher, News, REFRESH, Scope};
 use format::{Message, Printer};
 use member::{HEARTBEAT_INTERVAL, Member, MemberState};
@@ -38,6 +38,8 @@ const WRITE_BUFFER: usize = 256 << 10;
 ///
 /// Format tokens, as in kcat: %s value, %S its length, %R its length as 4 binary bytes, %k key, %K its length, %t topic,
 /// %p partition, %o offset, %T timestamp in ms, %h headers; and \n \r \t \0 \xHH.
+///
+/// On a terminal, control characters in records are escaped. A pipe or a file gets the exact bytes.
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
     topic: String,
@@ -50,8 +52,8 @@ pub(crate) struct ConsumeArgs {
     #[arg(short, long, value_name = "N|-N|beginning|end", allow_hyphen_values = true, value_parser = start::parse_offset)]
     offset: Option<Start>,
     /// Begin at the first record of this time or later: 2026-01-31, 2026-01-31T12:00:00Z, -5m for five minutes ago, ms since 1970
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = human::time, conflicts_with = "offset")]
-    timestamp: Option<i64>,
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = timestamp::parse, conflicts_with = "offset")]
+    timestamp: Option<TimeArgument>,
     /// Share the partitions with the other members of this group, and commit what was printed
     #[arg(short, long, conflicts_with_all = ["offset", "timestamp", "partition"])]
     group: Option<String>,
@@ -87,6 +89,9 @@ enum Isolation {
 
 /// Runs `jackdaw consume`.
 pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
+    if let Some(ambiguity) = args.timestamp.as_ref().and_then(|time| time.ambiguity.as_ref()) {
+        output::complain(&format_args!("--timestamp is read as milliseconds: {ambiguity}"));
+    }
     let mut stop = Stop::listen().map_err(CliError::io("signals"))?;
     let found = async {
         let client = Arc::new(args.connect.client().await?);
@@ -100,6 +105,7 @@ pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
     let isolation = if args.isolation == Isolation::Committed { READ_COMMITTED } else { READ_UNCOMMITTED };
     let session = Session {
         out: BufWriter::with_capacity(WRITE_BUFFER, io::stdout()),
+        is_terminal: io::stdout().is_terminal(),
         printer: if args.json { Printer::Json } else { args.format.clone() },
         start: chosen_start(&args),
         left: args.max_messages,
@@ -123,7 +129,7 @@ pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
 }
 
 fn chosen_start(args: &ConsumeArgs) -> Start {
-    let explicit = args.offset.or(args.timestamp.map(Start::Time));
+    let explicit = args.offset.or(args.timestamp.as_ref().map(|time| Start::Time(time.ms)));
     let otherwise = if args.from_beginning || args.exit { Start::Beginning } else { Start::End };
     explicit.unwrap_or(otherwise)
 }
@@ -150,6 +156,8 @@ struct Session {
     scope: Scope,
     printer: Printer,
     out: BufWriter<Stdout>,
+    /// Record data is escaped on a terminal only.
+    is_terminal: bool,
     start: Start,
     /// Records still to print, if there is a limit.
     left: Option<u64>,
@@ -368,7 +376,12 @@ impl Session {
                 value: record.value,
                 headers: record.headers().map(|header| (header.key, header.value)).collect(),
             };
-            self.printer.print(&message, &mut self.out).map_err(CliError::stdout)?;
+            let printed = if self.is_terminal {
+                self.printer.print_escaped(&message, &mut self.out)
+            } else {
+                self.printer.print(&message, &mut self.out)
+            };
+            printed.map_err(CliError::stdout)?;
             self.left = self.left.map(|left| left - 1);
             self.positions.insert(fetched.partition, offset + 1);
         }

@@ -50,6 +50,7 @@ struct Reset<'a> {
 }
 
 pub(super) async fn reset(client: &Client, args: &ResetArgs, report: &mut Report) -> Result<(), CliError> {
+    args.place.print_date();
     let GroupState { members, committed } = match super::state_of(client, &args.name).await {
         // Offsets may be there before the first member.
         Err(error) if error.code() == Some(ResponseError::GroupIdNotFound) && !args.topics.is_empty() => {
@@ -114,6 +115,15 @@ async fn plan<'a>(
             }
             Err(error) => return Err(error.into()),
         };
+        if args.topics.is_empty() {
+            let skipped = client.topic(topic).await?.partitions.len().saturating_sub(partitions.len());
+            if skipped > 0 {
+                output::complain(&format_args!(
+                    "{skipped} partitions of topic {topic} have no committed offset and are not reset: name the topic to \
+                     include them"
+                ));
+            }
+        }
         resets.extend(places.into_iter().map(|(partition, after)| Reset {
             group: &args.name,
             topic: topic.to_owned(),

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use tokio::sync::mpsc;
 
 use super::text::Text;
-use crate::output;
+use crate::{output, timestamp};
 
 /// A line longer than this is refused: no topic takes such a record, and memory must stay bounded.
 const MAX_LINE: u64 = 128 << 20;
@@ -60,6 +60,7 @@ pub(super) fn read_lines(
 ) {
     let mut number = 0;
     let mut position = 0;
+    let mut has_warned = false;
     loop {
         let mut lines = Vec::new();
         let mut bytes = 0;
@@ -79,7 +80,15 @@ pub(super) fn read_lines(
                 ));
             }
             if let Some(line) = text_of(line, number, layout) {
-                lines.push(Line { number, parsed: parse(line, layout, empty_is_null) });
+                let parsed = parse(line, layout, empty_is_null);
+                if !has_warned
+                    && let Ok(Input { timestamp: Some(ms), .. }) = &parsed
+                    && let Some(warning) = timestamp::record_warning(*ms)
+                {
+                    has_warned = true;
+                    output::complain(&format_args!("line {number}: {warning} (later lines are not reported)"));
+                }
+                lines.push(Line { number, parsed });
             }
             if bytes >= CHUNK_BYTES || !input.has_buffered() {
                 break None;

@@ -43,6 +43,7 @@ struct Trimmed<'a> {
 }
 
 pub(super) async fn trim(client: &Client, args: &TrimArgs, report: &mut Report) -> Result<(), CliError> {
+    args.place.print_date();
     let topic = client.topic(&args.name).await?;
     let partitions = place::partitions(&topic, &args.partitions)?;
     let (places, bounds) = args.place.find(client, &args.name, &partitions).await?;
