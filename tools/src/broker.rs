@@ -1,10 +1,13 @@
 //! `jackdaw broker`: what each broker carries, and how one is emptied.
 
+use std::collections::BTreeSet;
+
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
+use jackdaw_protocol::messages::{DescribeLogDirsRequest, ResponseError};
 use serde::Serialize;
 
-use crate::client::Client;
+use crate::client::{Client, ClientError};
 use crate::cluster::plan::{self, Move};
 use crate::cluster::{self, MovingArgs, health, state};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
@@ -61,7 +64,7 @@ struct ListedBroker {
     leading: usize,
     /// Partitions that it leads when all is well.
     preferred: usize,
-    /// Not known of one that does not answer.
+    /// Unknown if the broker is silent, or if no broker reports the size of one of its partitions.
     bytes: Option<u64>,
 }
 
@@ -69,6 +72,13 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
     let layout = state::layout(client).await?;
     let controller = health::controller(client, layout.silent.is_empty()).await;
     let loads = plan::loads(&layout.parts);
+    let reporting = reporting_sizes(client, &layout).await;
+    let is_size_known = |broker: &state::Broker| {
+        let mut held = layout.parts.iter().filter(|part| part.replicas.contains(&broker.id));
+        // The size of a fenced broker is estimated from the other replicas.
+        (broker.fenced || reporting.contains(&broker.id))
+            && held.all(|part| part.replicas.iter().any(|replica| reporting.contains(replica)))
+    };
     let partitions = || layout.topics.values().flat_map(|topic| topic.partitions.values());
     let broker = |broker: &state::Broker| {
         let load = loads.get(&broker.id).copied().unwrap_or_default();
@@ -81,7 +91,7 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
             replicas: load.replicas,
             leading: partitions().filter(|partition| partition.leader == broker.id).count(),
             preferred: load.leaders,
-            bytes: silent.is_none().then_some(load.bytes),
+            bytes: is_size_known(broker).then_some(load.bytes),
             silent,
         }
     };
@@ -97,6 +107,30 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
         tally.failed(&health::no_controller(&error));
     }
     tally.finish()
+}
+
+/// The brokers that report the sizes of all their logs. Prints why an active broker does not.
+async fn reporting_sizes(client: &Client, layout: &state::Layout) -> BTreeSet<i32> {
+    let mut reporting = BTreeSet::new();
+    let is_active = |broker: &&state::Broker| !broker.fenced && !layout.silent.contains_key(&broker.id);
+    for id in layout.members.brokers.iter().filter(is_active).map(|broker| broker.id) {
+        match check_log_dirs(client, id).await {
+            Ok(()) => drop(reporting.insert(id)),
+            Err(error) => output::complain(&format_args!("the size of broker {id} is unknown: {error}")),
+        }
+    }
+    reporting
+}
+
+async fn check_log_dirs(client: &Client, id: i32) -> Result<(), ClientError> {
+    let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
+    let response = client.broker(id).await?.send(&request).await?;
+    // Before version 3, a denied request gets no directories and no error code.
+    let is_denied = response.error_code == 0 && response.results.is_empty();
+    let code = if is_denied { ResponseError::ClusterAuthorizationFailed.code() } else { response.error_code };
+    ClientError::check("log directories", code, None)?;
+    let mut dirs = response.results.iter();
+    dirs.try_for_each(|dir| ClientError::check(format!("log directory {}", dir.log_dir.as_str()), dir.error_code, None))
 }
 
 fn print(listed: &[ListedBroker]) -> Result<(), CliError> {

@@ -1,21 +1,22 @@
 //! `jackdaw group`: list consumer groups, show how far each has come, and let them go on elsewhere.
 
 mod delete;
+mod lag;
 mod reset;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use jackdaw_protocol::messages::describe_groups_response::DescribedGroup;
 use jackdaw_protocol::messages::{DescribeGroupsRequest, ListGroupsRequest, ResponseError};
 use serde::Serialize;
-use tokio::time::Instant;
 
-use crate::client::{Client, ClientError, LATEST, Offsets, READ_UNCOMMITTED, committed, group_id};
+use crate::client::{Client, ClientError, Offsets, committed, group_id};
 use crate::consume::assignor;
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
+use lag::{Lookup, Owners, PartitionLag};
 
 /// What DescribeGroups below version 6 answers for a group that does not exist.
 const DEAD: &str = "Dead";
@@ -143,7 +144,7 @@ struct Described {
     /// Name of the assignor, of a consumer group.
     protocol: String,
     members: Vec<DescribedMember>,
-    offsets: Vec<DescribedOffset>,
+    offsets: Vec<PartitionLag>,
 }
 
 #[derive(Debug, Serialize)]
@@ -155,25 +156,14 @@ struct DescribedMember {
     partitions: BTreeMap<String, Vec<i32>>,
 }
 
-#[derive(Debug, PartialEq, Eq, Serialize)]
-struct DescribedOffset {
-    topic: String,
-    partition: i32,
-    /// Next offset to read, if one was committed.
-    current_offset: Option<i64>,
-    log_end_offset: Option<i64>,
-    lag: Option<i64>,
-    member: Option<String>,
-}
-
 async fn describe(client: &Client, names: &[String], output: OutputArgs) -> Result<(), CliError> {
     let mut described = Vec::new();
     let mut tally = Tally::default();
-    let mut patience = LEADERS_WITHIN;
+    let mut lookup = Lookup::new(client, LEADERS_WITHIN);
     for name in names {
-        match describe_one(client, name, &mut patience).await {
-            Ok((group, unknown)) => {
-                unknown.iter().for_each(|error| tally.failed(error));
+        match describe_one(client, name, &mut lookup).await {
+            Ok(group) => {
+                lookup.errors.drain(..).for_each(|error| tally.failed(&error));
                 described.push(group);
             }
             Err(error) => tally.failed(&error),
@@ -231,29 +221,23 @@ fn has_members(name: &str, members: &[DescribedMember]) -> Option<String> {
     Some(format!(
         "group {name} has {} members ({} at {}{more}), who would go on from where they are: stop them first",
         members.len(),
-        output::visible(&first.client),
+        first.client,
         first.host
     ))
 }
 
-/// The group, and why some of its partitions' ends are not known.
-async fn describe_one(
-    client: &Client,
-    name: &str,
-    patience: &mut Duration,
-) -> Result<(Described, Vec<ClientError>), ClientError> {
+async fn describe_one(client: &Client, name: &str, lookup: &mut Lookup<'_>) -> Result<Described, ClientError> {
     let (group, committed) = find(client, name).await?;
     let members = members(&group);
-    let (ends, unknown) = ends(client, &committed, &members, patience).await;
-    let described = Described {
+    let offsets = lookup.lags(&committed, &owners(&members)).await;
+    Ok(Described {
         group: name.to_owned(),
         state: group.group_state.to_string(),
         protocol_type: group.protocol_type.to_string(),
         protocol: group.protocol_data.to_string(),
-        offsets: offsets(&committed, &ends, &members),
         members,
-    };
-    Ok((described, unknown))
+        offsets,
+    })
 }
 
 fn members(group: &DescribedGroup) -> Vec<DescribedMember> {
@@ -273,84 +257,24 @@ fn members(group: &DescribedGroup) -> Vec<DescribedMember> {
     group.members.iter().map(member).collect()
 }
 
-/// Where the partitions end that the group has to do with. Those without a leader hide no other; after a wait in vain,
-/// nobody else is waited for.
-async fn ends(
-    client: &Client,
-    committed: &Offsets,
-    members: &[DescribedMember],
-    patience: &mut Duration,
-) -> (Offsets, Vec<ClientError>) {
-    let mut wanted: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
-    for (topic, partition) in committed.keys() {
-        wanted.entry(topic).or_default().insert(*partition);
-    }
-    for (topic, partitions) in members.iter().flat_map(|member| &member.partitions) {
-        wanted.entry(topic).or_default().extend(partitions);
-    }
-    let (mut ends, mut unknown) = (Offsets::new(), Vec::new());
-    for (topic, partitions) in wanted {
-        let latest: Vec<(i32, i64)> = partitions.into_iter().map(|partition| (partition, LATEST)).collect();
-        let (mut found, deadline) = (BTreeMap::new(), Instant::now() + *patience);
-        match client.list_offsets_until(deadline, topic, &latest, READ_UNCOMMITTED, &mut found).await {
-            Ok(()) => {}
-            // A topic that was deleted since has no end, and is shown without one.
-            Err(error) if error.code() == Some(ResponseError::UnknownTopicOrPartition) => {}
-            Err(error) => {
-                if error.is_retriable() {
-                    *patience = Duration::ZERO;
-                }
-                unknown.push(error);
-            }
-        }
-        ends.extend(found.into_iter().map(|(partition, end)| ((topic.to_owned(), partition), end)));
-    }
-    (ends, unknown)
-}
-
-/// One entry for each partition that has an offset or a member.
-fn offsets(committed: &Offsets, ends: &Offsets, members: &[DescribedMember]) -> Vec<DescribedOffset> {
-    let mut owners: BTreeMap<(String, i32), &str> = BTreeMap::new();
+fn owners(members: &[DescribedMember]) -> Owners<'_> {
+    let mut owners = Owners::new();
     for member in members {
         for (topic, partitions) in &member.partitions {
-            for &partition in partitions {
-                owners.insert((topic.clone(), partition), &member.member);
-            }
+            owners.extend(partitions.iter().map(|&partition| ((topic.clone(), partition), member.member.as_str())));
         }
     }
-    let all: BTreeSet<&(String, i32)> = committed.keys().chain(owners.keys()).collect();
-    let entry = |key: &(String, i32)| {
-        let (current_offset, log_end_offset) = (committed.get(key).copied(), ends.get(key).copied());
-        DescribedOffset {
-            topic: key.0.clone(),
-            partition: key.1,
-            current_offset,
-            log_end_offset,
-            lag: current_offset.zip(log_end_offset).map(|(current, end)| (end - current).max(0)),
-            member: owners.get(key).map(|owner| (*owner).to_owned()),
-        }
-    };
-    all.into_iter().map(entry).collect()
-}
-
-/// The sum of what is known, and how much of it is not.
-fn total_lag(offsets: &[DescribedOffset]) -> String {
-    let known: Vec<i64> = offsets.iter().filter_map(|offset| offset.lag).collect();
-    match offsets.len() - known.len() {
-        0 => known.iter().sum::<i64>().to_string(),
-        unknown if known.is_empty() => format!("unknown ({unknown} partitions)"),
-        unknown => format!("{}, and unknown of {unknown} partitions", known.iter().sum::<i64>()),
-    }
+    owners
 }
 
 fn print(group: &Described) -> Result<(), CliError> {
-    output::line(&format!("group     {}", output::visible(&group.group)))?;
-    output::line(&format!("state     {}", group.state))?;
+    output::field("group     ", &group.group)?;
+    output::field("state     ", &group.state)?;
     if !group.protocol.is_empty() {
-        output::line(&format!("protocol  {}", group.protocol))?;
+        output::field("protocol  ", &group.protocol)?;
     }
-    output::line(&format!("members   {}", group.members.len()))?;
-    output::line(&format!("lag       {}", total_lag(&group.offsets)))?;
+    output::field("members   ", group.members.len())?;
+    output::field("lag       ", lag::total(&group.offsets))?;
     let number = |value: Option<i64>| value.map(|value| value.to_string()).unwrap_or_default();
     let of_member = |id: &Option<String>| {
         let found = id.as_ref().and_then(|id| group.members.iter().find(|member| &member.member == id));
@@ -358,7 +282,7 @@ fn print(group: &Described) -> Result<(), CliError> {
             [member.member.clone(), member.host.clone(), member.client.clone()]
         })
     };
-    let row = |offset: &DescribedOffset| {
+    let row = |offset: &PartitionLag| {
         let mut row = vec![
             offset.topic.clone(),
             offset.partition.to_string(),
@@ -379,30 +303,4 @@ fn print(group: &Described) -> Result<(), CliError> {
         &["TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "MEMBER", "HOST", "CLIENT-ID"],
         &rows,
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lag_is_known_where_both_ends_are() {
-        let key = |partition| ("t".to_owned(), partition);
-        let committed = Offsets::from([(key(0), 5), (key(1), 9)]);
-        let ends = Offsets::from([(key(0), 12), (key(2), 3)]);
-        let member = DescribedMember {
-            member: "m".to_owned(),
-            instance: None,
-            client: String::new(),
-            host: String::new(),
-            partitions: BTreeMap::from([("t".to_owned(), vec![0, 2])]),
-        };
-        let described = offsets(&committed, &ends, &[member]);
-        let lags: Vec<_> =
-            described.iter().map(|offset| (offset.partition, offset.lag, offset.member.is_some())).collect();
-        assert_eq!(lags, [(0, Some(7), true), (1, None, false), (2, None, true)]);
-        assert_eq!(total_lag(&described), "7, and unknown of 2 partitions");
-        assert_eq!(total_lag(&described[1..]), "unknown (2 partitions)");
-        assert_eq!(total_lag(&[]), "0");
-    }
 }

@@ -269,7 +269,7 @@ fn records_that_wait_for_replicas_when_their_time_is_up_are_not_said_to_be_missi
 
 #[test]
 fn an_interrupt_is_heard_while_no_broker_answers() {
-    let topic = Topic::new("interrupted", 1);
+    let topic = Topic::new("interrupted-unanswered", 1);
     topic.write(&[], "a\n");
     let is_out = Arc::new(AtomicBool::new(false));
     let (out, produced) = (is_out.clone(), Arc::new(AtomicU32::new(0)));
@@ -595,4 +595,13 @@ fn a_coordinator_that_still_loads_hides_only_its_own_groups() {
     assert_eq!(outcome.code, 1);
     assert!(outcome.out.contains("listed-group"), "{}", outcome.out);
     assert!(outcome.err.contains("the groups of broker 2 are missing here"), "{}", outcome.err);
+}
+
+#[test]
+fn topic_describe_does_not_count_an_unavailable_partition_as_empty() {
+    let topic = Topic::new("half-known", 2);
+    topic.write(&["-p", "1"], "a\n");
+    let nodes = topic.behind(1, |partition| if partition == 0 { 1 } else { -1 }, |_, _| None);
+    let described = topic.ask(&nodes[0], &["topic", "describe", topic.name]);
+    assert!(described.out.contains("nothing to compact (not counting 1 unavailable partitions)"), "{described:?}");
 }

@@ -127,16 +127,16 @@ async fn changed_configs(client: &Client, name: &str) -> Result<BTreeMap<String,
 }
 
 fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
-    output::line(&format!("topic    {}", topic.name))?;
+    output::field("topic    ", &topic.name)?;
     output::line(&format!("id       {}", topic.id))?;
     let configs: Vec<String> =
         topic.configs.iter().map(|(key, value)| format!("{key}={}", value.as_deref().unwrap_or("null"))).collect();
-    output::line(&format!(
-        "configs  {}",
-        if configs.is_empty() { "all default".to_owned() } else { configs.join(" ") }
-    ))?;
+    output::field("configs  ", if configs.is_empty() { "all default".to_owned() } else { configs.join(" ") })?;
     if let Some(verdict) = LogDescription::sum(topic.partitions.iter().map(|partition| &partition.log)).verdict() {
-        output::line(&format!("compaction  {verdict}"))?;
+        let unknown = topic.partitions.iter().filter(|partition| partition.log.seen_records.is_none()).count();
+        let note =
+            if unknown > 0 { format!(" (not counting {unknown} unavailable partitions)") } else { String::new() };
+        output::line(&format!("compaction  {verdict}{note}"))?;
     }
     for partition in &topic.partitions {
         if let Some(offset) = partition.log.damaged_from {
