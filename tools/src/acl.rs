@@ -21,6 +21,10 @@ use crate::report::Report;
 
 /// Kafka's number for what does not matter.
 const ANY: i8 = 1;
+/// How many ACLs one request may create or delete, here and in Apache Kafka.
+const MAX_PER_REQUEST: usize = 10_000;
+/// A new ACL counts once more for each so many bytes of its names, to stay below the 10 MiB of one metadata change.
+const BYTES_PER_ACL: usize = 256;
 
 /// Show, add and remove access rules (ACLs), in the words of kafka-acls.sh
 ///
@@ -61,6 +65,9 @@ enum AclCommand {
         /// Do not ask
         #[arg(short, long, alias = "force")]
         yes: bool,
+        /// Only show what would be removed
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -117,7 +124,7 @@ impl Shown {
 
     /// In one line.
     fn line(&self) -> String {
-        output::visible(&self.row().join(" "))
+        self.row().join(" ")
     }
 
     fn row(&self) -> Vec<String> {
@@ -152,41 +159,71 @@ pub(crate) async fn run(args: AclArgs) -> Result<(), CliError> {
             let result = add(&client, &rules, &mut report).await;
             report.end(result)
         }
-        AclCommand::Remove { resources, entries, yes } => {
+        AclCommand::Remove { resources, entries, yes, dry_run } => {
             let filters = entries.filters(resources).map_err(CliError::Usage)?;
             let client = args.connect.client().await?;
             let mut report = Report::new(args.output);
-            let result = remove(&client, &filters, *yes, &mut report).await;
+            let result = remove(&client, &filters, *yes, *dry_run, &mut report).await;
             report.end(result)
         }
     }
 }
 
 /// The rules that any of the filters finds, in order, each once.
-async fn find(client: &Client, filters: &[Filter]) -> Result<Vec<Shown>, ClientError> {
-    let mut found = Vec::new();
+async fn find(client: &Client, filters: &[Filter]) -> Result<BTreeSet<Shown>, ClientError> {
+    let mut found = BTreeSet::new();
     for filter in filters {
-        let request = DescribeAclsRequest::default()
-            .with_resource_type_filter(filter.resource_type.map_or(ANY, ResourceType::code))
-            .with_resource_name_filter(filter.resource.as_deref().map(text))
-            .with_pattern_type_filter(filter.pattern.code())
-            .with_principal_filter(filter.principal.as_deref().map(text))
-            .with_host_filter(filter.host.as_deref().map(text))
-            .with_operation(filter.operation.map_or(ANY, Operation::code))
-            .with_permission_type(filter.permission.map_or(ANY, Permission::code));
-        let answer = client.ask(&request).await?;
-        ClientError::check("access rules", answer.error_code, answer.error_message.as_deref())?;
-        for resource in &answer.resources {
-            found.extend(resource.acls.iter().map(|acl| Shown::read(resource, acl)));
-        }
+        found.extend(each_acl(&describe(client, filter).await?).map(|(resource, acl)| Shown::read(resource, acl)));
     }
-    found.sort();
-    found.dedup();
     Ok(found)
 }
 
+async fn describe(client: &Client, filter: &Filter) -> Result<Vec<DescribeAclsResource>, ClientError> {
+    let request = DescribeAclsRequest::default()
+        .with_resource_type_filter(filter.resource_type.map_or(ANY, ResourceType::code))
+        .with_resource_name_filter(filter.resource.as_deref().map(text))
+        .with_pattern_type_filter(filter.pattern.code())
+        .with_principal_filter(filter.principal.as_deref().map(text))
+        .with_host_filter(filter.host.as_deref().map(text))
+        .with_operation(filter.operation.map_or(ANY, Operation::code))
+        .with_permission_type(filter.permission.map_or(ANY, Permission::code));
+    let response = client.ask(&request).await?;
+    ClientError::check("access rules", response.error_code, response.error_message.as_deref())?;
+    Ok(response.resources)
+}
+
+fn each_acl(resources: &[DescribeAclsResource]) -> impl Iterator<Item = (&DescribeAclsResource, &AclDescription)> {
+    resources.iter().flat_map(|resource| resource.acls.iter().map(move |acl| (resource, acl)))
+}
+
+/// Splits items into requests, in order. Each item comes with the number of ACLs that it counts for.
+fn split<T>(items: impl IntoIterator<Item = (T, usize)>) -> Vec<Vec<T>> {
+    let (mut requests, mut current, mut total) = (Vec::new(), Vec::new(), 0);
+    for (item, count) in items {
+        if total + count > MAX_PER_REQUEST && !current.is_empty() {
+            requests.push(std::mem::take(&mut current));
+            total = 0;
+        }
+        current.push(item);
+        total += count;
+    }
+    requests.extend((!current.is_empty()).then_some(current));
+    requests
+}
+
+/// The requests that create these ACLs. If there are several, the denials come first: until the last request is applied,
+/// no principal may have more permissions than afterwards.
+fn creation_requests(rules: &[Acl]) -> Vec<Vec<&Acl>> {
+    let count = |acl: &Acl| 1 + (acl.resource.len() + acl.principal.to_string().len() + acl.host.len()) / BYTES_PER_ACL;
+    let mut counted: Vec<(&Acl, usize)> = rules.iter().map(|acl| (acl, count(acl))).collect();
+    if counted.iter().map(|(_, count)| count).sum::<usize>() > MAX_PER_REQUEST {
+        counted.sort_by_key(|(acl, _)| acl.permission != Permission::Deny);
+    }
+    split(counted)
+}
+
 async fn add(client: &Client, rules: &[Acl], report: &mut Report) -> Result<(), CliError> {
-    let creation = |acl: &Acl| {
+    let creation = |acl: &&Acl| {
         AclCreation::default()
             .with_resource_type(acl.resource_type.code())
             .with_resource_name(text(&acl.resource))
@@ -196,22 +233,82 @@ async fn add(client: &Client, rules: &[Acl], report: &mut Report) -> Result<(), 
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code())
     };
-    let request = CreateAclsRequest::default().with_creations(rules.iter().map(creation).collect());
-    let answer = client.controller().await?.send(&request).await?;
-    for (acl, result) in rules.iter().zip(&answer.results) {
-        let shown = output::visible(&acl.to_string());
-        match ClientError::check(&shown, result.error_code, result.error_message.as_deref()) {
-            Ok(()) => report.done(format!("added {shown}"), Shown::of(acl))?,
-            Err(error) => report.failed(&error),
+    let mut unsent = rules.len();
+    for acls in creation_requests(rules) {
+        let request = CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect());
+        let response = client.controller().await?.send(&request).await?;
+        unsent -= acls.len();
+        for (acl, result) in acls.iter().zip(&response.results) {
+            match ClientError::check(acl.to_string(), result.error_code, result.error_message.as_deref()) {
+                Ok(()) => report.done(format!("added {acl}"), Shown::of(acl))?,
+                Err(error) => report.failed(&error),
+            }
+        }
+        if unsent > 0 && response.results.iter().any(|result| result.error_code != 0) {
+            return Err(CliError::Failed(format!("the remaining {unsent} ACLs were not sent")));
         }
     }
     Ok(())
 }
 
-async fn remove(client: &Client, filters: &[Filter], yes: bool, report: &mut Report) -> Result<(), CliError> {
-    let due = find(client, filters).await?;
+fn deletion_filter(filter: &Filter) -> DeleteAclsFilter {
+    DeleteAclsFilter::default()
+        .with_resource_type_filter(filter.resource_type.map_or(ANY, ResourceType::code))
+        .with_resource_name_filter(filter.resource.as_deref().map(text))
+        .with_pattern_type_filter(filter.pattern.code())
+        .with_principal_filter(filter.principal.as_deref().map(text))
+        .with_host_filter(filter.host.as_deref().map(text))
+        .with_operation(filter.operation.map_or(ANY, Operation::code))
+        .with_permission_type(filter.permission.map_or(ANY, Permission::code))
+}
+
+/// The filters that delete the ACLs which `filter` has `found`, each with the number of ACLs that it counts for. If they
+/// are too many for one request, each ACL gets a filter of its own.
+fn deletion_filters(filter: &Filter, found: &[DescribeAclsResource]) -> Vec<(DeleteAclsFilter, usize)> {
+    let count = each_acl(found).count();
+    if count <= MAX_PER_REQUEST {
+        return vec![(deletion_filter(filter), count.max(1))];
+    }
+    let exact = |(resource, acl): (&DescribeAclsResource, &AclDescription)| {
+        DeleteAclsFilter::default()
+            .with_resource_type_filter(resource.resource_type)
+            .with_resource_name_filter(Some(resource.resource_name.clone()))
+            .with_pattern_type_filter(resource.pattern_type)
+            .with_principal_filter(Some(acl.principal.clone()))
+            .with_host_filter(Some(acl.host.clone()))
+            .with_operation(acl.operation)
+            .with_permission_type(acl.permission_type)
+    };
+    each_acl(found).map(|acl| (exact(acl), 1)).collect()
+}
+
+/// The JSON entry of `acl remove --dry-run`.
+#[derive(Serialize)]
+struct Planned<'a> {
+    #[serde(flatten)]
+    rule: &'a Shown,
+    result: &'static str,
+}
+
+async fn remove(
+    client: &Client,
+    filters: &[Filter],
+    yes: bool,
+    dry_run: bool,
+    report: &mut Report,
+) -> Result<(), CliError> {
+    let (mut due, mut deletions) = (BTreeSet::new(), Vec::new());
+    for filter in filters {
+        let found = describe(client, filter).await?;
+        due.extend(each_acl(&found).map(|(resource, acl)| Shown::read(resource, acl)));
+        deletions.extend(deletion_filters(filter, &found));
+    }
     if due.is_empty() {
         return report.say("there is no such rule");
+    }
+    if dry_run {
+        let planned = |rule| Planned { rule, result: "would remove" };
+        return due.iter().try_for_each(|rule| report.done(format!("would remove {}", rule.line()), planned(rule)));
     }
     if !yes {
         report.table(&HEADINGS, &due.iter().map(Shown::row).collect::<Vec<_>>())?;
@@ -219,24 +316,61 @@ async fn remove(client: &Client, filters: &[Filter], yes: bool, report: &mut Rep
             return Err(CliError::Failed("nothing was removed".to_owned()));
         }
     }
-    let wire = |filter: &Filter| {
-        DeleteAclsFilter::default()
-            .with_resource_type_filter(filter.resource_type.map_or(ANY, ResourceType::code))
-            .with_resource_name_filter(filter.resource.as_deref().map(text))
-            .with_pattern_type_filter(filter.pattern.code())
-            .with_principal_filter(filter.principal.as_deref().map(text))
-            .with_host_filter(filter.host.as_deref().map(text))
-            .with_operation(filter.operation.map_or(ANY, Operation::code))
-            .with_permission_type(filter.permission.map_or(ANY, Permission::code))
-    };
-    let request = DeleteAclsRequest::default().with_filters(filters.iter().map(wire).collect());
-    let answer = client.controller().await?.send(&request).await?;
-    let mut gone = BTreeSet::new();
-    for result in &answer.filter_results {
-        match ClientError::check("access rules", result.error_code, result.error_message.as_deref()) {
-            Ok(()) => gone.extend(result.matching_acls.iter().map(Shown::removed)),
-            Err(error) => report.failed(&error),
+    for filters in split(deletions) {
+        let response = client.controller().await?.send(&DeleteAclsRequest::default().with_filters(filters)).await?;
+        let mut gone = BTreeSet::new();
+        for result in &response.filter_results {
+            match ClientError::check("access rules", result.error_code, result.error_message.as_deref()) {
+                Ok(()) => gone.extend(result.matching_acls.iter().map(Shown::removed)),
+                Err(error) => report.failed(&error),
+            }
+        }
+        gone.iter().try_for_each(|rule| report.done(format!("removed {}", rule.line()), rule))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+    use super::*;
+
+    fn acl(resource: &str, permission: Permission) -> Acl {
+        Acl {
+            resource_type: ResourceType::Topic,
+            resource: resource.to_owned(),
+            pattern: PatternType::Literal,
+            principal: "User:alice".parse().unwrap(),
+            host: "*".to_owned(),
+            operation: Operation::Read,
+            permission,
         }
     }
-    gone.iter().try_for_each(|rule| report.done(format!("removed {}", rule.line()), rule))
+
+    #[test]
+    fn many_or_large_acls_are_split_with_denials_first() {
+        let mut rules = vec![acl("t", Permission::Allow); MAX_PER_REQUEST];
+        assert_eq!(creation_requests(&rules).len(), 1);
+        rules.push(acl("t", Permission::Deny));
+        let requests = creation_requests(&rules);
+        assert_eq!(requests.iter().map(Vec::len).collect::<Vec<_>>(), [MAX_PER_REQUEST, 1]);
+        assert_eq!(requests[0][0].permission, Permission::Deny);
+
+        let large = vec![acl(&"t".repeat(30_000), Permission::Allow); 400];
+        assert!(creation_requests(&large).iter().all(|request| request.len() * 30_000 < 5 << 20));
+    }
+
+    #[test]
+    fn a_filter_that_matches_too_many_acls_becomes_exact_filters() {
+        let entry = |n: usize| AclDescription::default().with_principal(text(&format!("User:{n}")));
+        let found = |count| [DescribeAclsResource::default().with_acls((0..count).map(entry).collect())];
+        assert_eq!(
+            split(deletion_filters(&Filter::any(), &found(MAX_PER_REQUEST))),
+            [[deletion_filter(&Filter::any())]]
+        );
+        let requests = split(deletion_filters(&Filter::any(), &found(MAX_PER_REQUEST + 1)));
+        assert_eq!(requests.iter().map(Vec::len).collect::<Vec<_>>(), [MAX_PER_REQUEST, 1]);
+        assert_eq!(requests[1][0].principal_filter.as_deref(), Some("User:10000"));
+    }
 }

@@ -63,6 +63,12 @@ enum QuotaCommand {
         whose: Whose,
         #[arg(value_name = "KEY")]
         keys: Vec<String>,
+        /// Do not ask; without a terminal the command never asks
+        #[arg(short, long)]
+        yes: bool,
+        /// Only show what would be removed
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -134,20 +140,24 @@ pub(crate) async fn run(args: QuotaArgs) -> Result<(), CliError> {
             let result = alter(&client, &whose, changes, dry_run, &mut report).await;
             report.end(result)
         }
-        QuotaCommand::Remove { whose, keys } => {
+        QuotaCommand::Remove { whose, keys, yes, dry_run } => {
             let set = quotas(&client, &whose, true).await?;
             let set: Vec<String> = set.into_iter().flat_map(|listed| listed.quotas.into_keys()).collect();
             if let Some(key) = keys.iter().find(|key| !set.contains(key)) {
-                let (who, key) = (named(&whose.names()), output::visible(key));
+                let who = named(&whose.names());
                 return Err(CliError::Failed(format!("{who} has no quota {key}: nothing was removed")));
             }
             let keys = if keys.is_empty() { set } else { keys };
             if keys.is_empty() {
                 return Err(CliError::Failed(format!("{} has no quota", named(&whose.names()))));
             }
+            let question = format!("Remove {} of {}? [y/N] ", keys.join(", "), named(&whose.names()));
+            if !yes && !dry_run && !output::confirmed_if_interactive(&question)? {
+                return Err(CliError::Failed("nothing was removed".to_owned()));
+            }
             let changes = keys.into_iter().map(|key| (key, None)).collect();
             let mut report = Report::new(args.output);
-            let result = alter(&client, &whose, changes, false, &mut report).await;
+            let result = alter(&client, &whose, changes, dry_run, &mut report).await;
             report.end(result)
         }
     }
@@ -232,6 +242,7 @@ async fn alter(
         let (line, result) = match value {
             Some(value) if dry_run => (format!("would set {key}={value} for {who}"), "would set"),
             Some(value) => (format!("set {key}={value} for {who}"), "set"),
+            None if dry_run => (format!("would remove {key} of {who}"), "would remove"),
             None => (format!("removed {key} of {who}"), "removed"),
         };
         let entity: BTreeMap<&str, Option<&str>> = names.iter().copied().collect();
@@ -243,7 +254,7 @@ async fn alter(
 /// `user alice, client-id app`.
 fn named(names: &[(&str, Option<&str>)]) -> String {
     let one = |(kind, name): &(&str, Option<&str>)| match name {
-        Some(name) => format!("{kind} {}", output::visible(name)),
+        Some(name) => format!("{kind} {name}"),
         None => format!("default {kind}"),
     };
     names.iter().map(one).collect::<Vec<_>>().join(", ")

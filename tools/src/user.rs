@@ -22,6 +22,9 @@ use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 use crate::report::Report;
 
 const SALT_BYTES: usize = 32;
+/// The longest name that fits into the 1,024 bytes that a broker accepts as the first SCRAM message, with the 32-byte
+/// nonce of librdkafka.
+const MAX_NAME_BYTES: usize = 984;
 
 /// Show, add and remove users who log in with a password
 #[derive(Debug, Args)]
@@ -59,6 +62,12 @@ enum UserCommand {
         /// Only this way to log in
         #[arg(long, value_enum, value_name = "MECHANISM")]
         mechanism: Vec<Mechanism>,
+        /// Do not ask; without a terminal the command never asks
+        #[arg(short, long)]
+        yes: bool,
+        /// Only show what would be removed
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -119,6 +128,7 @@ pub(crate) async fn run(args: UserArgs) -> Result<(), CliError> {
             output::table(&["USER", "MECHANISM", "ITERATIONS"], &listed.iter().map(row).collect::<Vec<_>>())
         }
         UserCommand::Add { name, mechanism, iterations, password_file } => {
+            check_name(&name)?;
             let client = args.connect.client().await?;
             let password = password(&name, password_file.as_deref())?;
             let mechanisms = if mechanism.is_empty() { Mechanism::ALL.to_vec() } else { mechanism };
@@ -128,13 +138,23 @@ pub(crate) async fn run(args: UserArgs) -> Result<(), CliError> {
             };
             alter(&client, &name, &mechanisms, request, "added", args.output).await
         }
-        UserCommand::Remove { name, mechanism } => {
+        UserCommand::Remove { name, mechanism, yes, dry_run } => {
             let client = args.connect.client().await?;
             let known = credentials(&client, Some(&name)).await?;
             let is_meant = |it: &Mechanism| {
                 mechanism.contains(it) || mechanism.is_empty() && known.iter().any(|known| known.mechanism == it.name())
             };
             let mechanisms: Vec<Mechanism> = Mechanism::ALL.into_iter().filter(is_meant).collect();
+            if dry_run {
+                let mut report = Report::new(args.output);
+                let result = show_removal(&name, &mechanisms, &known, &mut report);
+                return report.end(result);
+            }
+            let names: Vec<&str> = mechanisms.iter().map(|mechanism| mechanism.name()).collect();
+            if !yes && !output::confirmed_if_interactive(&format!("Remove user {name} ({})? [y/N] ", names.join(", ")))?
+            {
+                return Err(CliError::Failed("nothing was removed".to_owned()));
+            }
             let request = |mechanism: Mechanism| {
                 let deletion =
                     ScramCredentialDeletion::default().with_name(text(&name)).with_mechanism(mechanism.code());
@@ -143,6 +163,31 @@ pub(crate) async fn run(args: UserArgs) -> Result<(), CliError> {
             alter(&client, &name, &mechanisms, request, "removed", args.output).await
         }
     }
+}
+
+/// Rejects a name with which no client could authenticate.
+fn check_name(name: &str) -> Result<(), CliError> {
+    // SCRAM writes `,` and `=` as three bytes each.
+    let bytes = name.len() + 2 * name.matches([',', '=']).count();
+    if bytes > MAX_NAME_BYTES {
+        return Err(CliError::Usage(format!(
+            "the name takes {bytes} bytes in a SCRAM message, and a user whose name takes more than {MAX_NAME_BYTES} \
+             cannot authenticate: choose a shorter name"
+        )));
+    }
+    Ok(())
+}
+
+/// Reports what `user remove` would do.
+fn show_removal(name: &str, mechanisms: &[Mechanism], known: &[Listed], report: &mut Report) -> Result<(), CliError> {
+    for mechanism in mechanisms.iter().map(|mechanism| mechanism.name()) {
+        if !known.iter().any(|known| known.mechanism == mechanism) {
+            return Err(CliError::Failed(format!("user {name} has no {mechanism} credential")));
+        }
+        let entry = json!({"user": name, "mechanism": mechanism, "result": "would remove"});
+        report.done(format!("would remove user {name}: {mechanism}"), entry)?;
+    }
+    Ok(())
 }
 
 fn credential(name: &str, mechanism: Mechanism, password: &str, iterations: i32) -> ScramCredentialUpsertion {
@@ -273,7 +318,20 @@ fn echo(is_on: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use jackdaw_security::sasl::scram::client::greet;
+    use jackdaw_security::sasl::scram::server::Hello;
+
     use super::*;
+
+    #[test]
+    fn a_name_is_accepted_exactly_if_the_broker_accepts_its_first_message() {
+        for (name, fits) in
+            [("x".repeat(984), true), ("x".repeat(985), false), (",=".repeat(164), true), (",".repeat(329), false)]
+        {
+            let (_, first) = greet(Hash::Sha256, &name, &"secret".into(), false, &"n".repeat(32));
+            assert_eq!((check_name(&name).is_ok(), Hello::parse(&first).is_ok()), (fits, fits), "{name}");
+        }
+    }
 
     #[test]
     fn a_password_is_the_first_line_of_a_file_as_editors_save_it() {
