@@ -1,6 +1,8 @@
 //! The commands that talk to a cluster, run as a user runs them: arguments and standard input in, text and exit code out.
 
+mod access;
 mod admin;
+mod escaping;
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -32,6 +34,12 @@ impl Cli {
 
     fn feed(&self, arguments: &[&str], input: &str) -> Ended {
         commands::run(&mut self.command(arguments), input)
+    }
+
+    /// Runs a shell command line of arguments on a pseudo-terminal. Both output streams are in `out`.
+    fn on_terminal(&self, arguments: &str, input: &str) -> Ended {
+        let line = format!("'{}' {arguments} -b {}", env!("CARGO_BIN_EXE_jackdaw"), self.broker.address());
+        commands::run(Command::new("script").args(["-qec", &line, "/dev/null"]), input)
     }
 
     /// Runs a command that must succeed, and returns what it printed.

@@ -184,3 +184,51 @@ fn an_address_that_nobody_can_reach_is_named_as_the_brokers_own() {
         assert!(said.contains("127.0.0.1:1") && said.contains("advertised.listeners"), "{command:?}: {said}");
     }
 }
+
+#[test]
+fn reset_and_trim_reject_an_ambiguous_time_and_print_the_date() {
+    let cli = Cli::new();
+    cli.numbered("dated", 3);
+    for command in [&["group", "reset", "dater", "dated"][..], &["topic", "trim", "dated"]] {
+        for (number, literal, other) in [
+            ("1700000000", "1970-01-20T16:13:20Z", "2023-11-14T22:13:20Z"),
+            ("20261218", "1970-01-01T05:37:41.218Z", "2026-12-18T00:00:00Z"),
+        ] {
+            let error = cli.refused(2, &[command, &["--yes", "--timestamp", number]].concat());
+            assert!([literal, other].iter().all(|date| error.contains(&format!("`--timestamp {date}`"))), "{error}");
+        }
+        let accepted = cli.run(&[command, &["--yes", "--json", "--timestamp", "1000"]].concat()).expect(0);
+        assert_eq!(accepted.err, "jackdaw: --timestamp is 1970-01-01T00:00:01Z\n");
+    }
+    assert_eq!(cli.ok(&["consume", "dated", "-e"]), "1\n2\n3\n");
+}
+
+#[test]
+fn produce_and_consume_warn_once_about_a_time_in_seconds() {
+    let cli = Cli::new();
+    cli.ok(&["topic", "create", "seconds", "-p", "1", "-c", "retention.ms=-1"]);
+    let produced = cli.feed(&["produce", "seconds", "--json"], &"{\"timestamp\":1700000000}\n".repeat(2)).expect(0);
+    assert!(produced.err.lines().count() == 1 && produced.err.contains("1700000000000"), "{}", produced.err);
+    let consumed = cli.run(&["consume", "seconds", "-e", "-f", "%T\\n", "--timestamp", "1700000000"]).expect(0);
+    assert_eq!(consumed.out, "1700000000\n".repeat(2));
+    assert!(consumed.err.contains("as seconds it is 2023-11-14T22:13:20Z"), "{}", consumed.err);
+}
+
+#[test]
+fn partitions_without_a_committed_offset_are_reported() {
+    let cli = Cli::new();
+    cli.ok(&["topic", "create", "partly", "-p", "3"]);
+    for partition in ["0", "1"] {
+        cli.write(&["produce", "partly", "-p", partition], &"x\n".repeat(100));
+    }
+    cli.ok(&["group", "reset", "partial", "partly", "-p", "0", "--offset", "90", "--yes"]);
+    let shown = cli.ok(&["group", "describe", "partial"]);
+    assert!(shown.contains("lag       10, and unknown of 1 partitions; at most 110 in total\n"), "{shown}");
+    let described = cli.json(&["group", "describe", "partial"]);
+    let columns = |it: &Value| json!([it["current_offset"], it["log_end_offset"], it["lag"], it["max_lag"]]);
+    let rows: Value = described[0]["offsets"].as_array().unwrap().iter().map(columns).collect();
+    assert_eq!(rows, json!([[90, 100, 10, 10], [null, 100, null, 100], [null, 0, 0, 0]]));
+
+    let reset = cli.run(&["group", "reset", "partial", "--offset", "beginning", "--yes"]).expect(0);
+    assert!(reset.err.contains("2 partitions of topic partly have no committed offset"), "{}", reset.err);
+}

@@ -1,0 +1,75 @@
+//! The commands that manage users, quotas and ACLs.
+
+use jackdaw_test_support::Options;
+
+use super::*;
+
+/// A broker with an authorizer. The commands run as `User:ANONYMOUS`.
+fn with_authorizer(super_user: &str) -> Cli {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let options = Options::new().set("authorizer.class.name", authorizer).set("super.users", super_user);
+    Cli { broker: Arc::new(options.start()) }
+}
+
+#[test]
+fn a_user_who_could_never_authenticate_is_not_added() {
+    let cli = Cli::new();
+    let error = cli.feed(&["user", "add", &"x".repeat(1100)], "secret\n").expect(2).err;
+    assert!(error.contains("1100 bytes") && error.contains("984"), "{error}");
+    assert!(!cli.ok(&["user", "list"]).contains("xxx"));
+}
+
+#[test]
+fn removing_a_user_or_quota_asks_on_a_terminal_only() {
+    let cli = Cli::new();
+    for (add, remove) in [
+        ("user add removable --mechanism SCRAM-SHA-256", "user remove removable"),
+        ("quota set --user removable producer_byte_rate=1000", "quota remove --user removable"),
+    ] {
+        let (add, words): (Vec<&str>, Vec<&str>) = (add.split(' ').collect(), remove.split(' ').collect());
+        let create = || drop(cli.feed(&add, "secret\n").expect(0));
+        let exists = || cli.ok(&[words[0], "list"]).contains("removable");
+        create();
+        assert!(cli.ok(&[&words[..], &["--dry-run"]].concat()).starts_with("would remove "));
+        assert!(cli.on_terminal(remove, "n\n").expect(1).out.contains("? [y/N]"));
+        assert!(exists(), "{remove}");
+        cli.on_terminal(remove, "y\n").expect(0);
+        assert!(!exists(), "{remove}");
+        create();
+        assert!(!cli.on_terminal(&format!("{remove} --yes"), "").expect(0).out.contains("[y/N]"));
+        assert!(!exists(), "{remove}");
+        create();
+        cli.ok(&words);
+        assert!(!exists(), "{remove}");
+    }
+}
+
+#[test]
+fn more_acls_than_one_request_takes_are_added_and_removed() {
+    let cli = with_authorizer("User:ANONYMOUS");
+    let topics: Vec<String> = (0..11).map(|n| format!("--topic=t{n}")).collect();
+    let users: Vec<String> = (0..910).map(|n| format!("--allow-principal=User:u{n}")).collect();
+    let (topics, users): (Vec<&str>, Vec<&str>) =
+        (topics.iter().map(String::as_str).collect(), users.iter().map(String::as_str).collect());
+    let lines = |words: &[&str], start: &str| {
+        let outcome = cli.run(&[words, &topics].concat());
+        assert_eq!(outcome.code, 0, "{:?}", outcome.err.lines().next());
+        outcome.out.lines().filter(|line| line.starts_with(start)).count()
+    };
+    assert_eq!(lines(&[&["acl", "add"], &users[..]].concat(), "added "), 10_010);
+    assert_eq!(lines(&["acl", "remove", "--dry-run"], "would remove "), 10_010);
+    assert_eq!(lines(&["acl", "remove", "--yes"], "removed "), 10_010);
+    assert_eq!(cli.ok(&["acl", "list", "--json"]).trim(), "[]");
+}
+
+#[test]
+fn broker_list_shows_no_size_without_permission() {
+    let cli = with_authorizer("User:admin");
+    let listed = cli.run(&["broker", "list"]);
+    assert!(listed.out.trim_end().ends_with(" -"), "{listed:?}");
+    assert!(listed.err.contains("is unknown: log directories: CLUSTER_AUTHORIZATION_FAILED"), "{listed:?}");
+    let listed: Value = serde_json::from_str(&cli.run(&["broker", "list", "--json"]).out).unwrap();
+    assert_eq!(listed[0].get("bytes"), Some(&Value::Null));
+    let permitted: Value = serde_json::from_str(&Cli::new().ok(&["broker", "list", "--json"])).unwrap();
+    assert!(permitted[0]["bytes"].is_u64(), "{permitted}");
+}
