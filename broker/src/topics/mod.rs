@@ -31,6 +31,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
+use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::{Config, TopicConfig};
 use jackdaw_broker_core::controller::size_rule;
@@ -505,7 +506,13 @@ impl Topics {
     /// Has the quorum agree on records that were decided on the writer's state. Afterwards they are durable, applied, and
     /// published here, unless this node stops.
     fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
-        growth::check(writer.catalog.image(), records, &self.config.load().memory)?;
+        // The response to CreateDelegationToken has no field for the reason.
+        static LOG: LogThrottle = LogThrottle::new();
+        growth::check(writer.catalog.image(), records, &self.config.load().memory).inspect_err(|error| {
+            if LOG.is_due(self.clock.coarse_ms()) {
+                tracing::warn!(%error, "rejected a metadata change");
+            }
+        })?;
         self.commit_unlimited(writer, records)
     }
 
