@@ -1,6 +1,8 @@
 //! Every `producer.id.expiration.check.interval.ms` the partitions forget producers that have been idle for
 //! `producer.id.expiration.ms`. Each idempotent producer has an id of its own, and most live shortly.
 
+mod eviction;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +12,11 @@ use crate::broker::Broker;
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    each_log(&broker, |log, now_ms| {
+    tokio::join!(expire(&broker), eviction::run(&broker));
+}
+
+async fn expire(broker: &Arc<Broker>) {
+    each_log(broker, |log, now_ms| {
         if let Err(error) = log.expire_producers_at_start(now_ms) {
             tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "its producers are looked at later");
         }
@@ -20,7 +26,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         // Also after a start: a producer that sends its requests in flight again is known by then.
         tokio::time::sleep(Duration::from_millis(broker.config().producer_id_expiration_check_interval_ms.max(1)))
             .await;
-        each_log(&broker, Log::expire_producers).await;
+        each_log(broker, Log::expire_producers).await;
     }
 }
 

@@ -1,5 +1,6 @@
-//! The limits on groups, transactional ids and list responses. Each broker runs under a memory cap.
+//! The limits on groups, transactional ids, producers and list responses. Each broker runs under a memory cap.
 
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::join_group_request::JoinGroupRequestProtocol;
 use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_test_support::messages::*;
@@ -189,5 +190,37 @@ fn unread_list_responses_are_limited_over_all_connections() {
     broker.wait_for("the whole list", || list_transactions(&mut client).transaction_states.len() == 301);
     set(&mut client, "admin.response.max.bytes", MIB);
     assert_eq!(list_transactions(&mut client).error_code, POLICY_VIOLATION);
+    serves(&mut broker);
+}
+
+#[test]
+fn the_oldest_producers_are_evicted_and_open_transactions_are_not() {
+    // The limit holds 170 producers.
+    let mut broker = start_capped(options().set("producer.state.max.bytes", 65_536));
+    let mut client = group_client(&broker);
+    requests::create_topic(&mut client, "u", 1);
+    let mut open = Producer::begin(&mut client, "open", Protocol::New, 600_000);
+    assert_eq!(open.write(&mut client, "t", "value"), 0);
+    let future_ms = jackdaw_test_support::batch::now_ms() + 1_800_000;
+    for id in 10_000..10_400 {
+        let batch = Batch::of(["value"]).producer(id, 0, 0).timestamp(future_ms);
+        requests::produce(&mut client, if id % 2 == 0 { "t" } else { "u" }, 0, &batch);
+    }
+    let newest = Batch::of(["value"]).producer(20_000, 0, 0);
+    let offset = requests::produce(&mut client, "u", 0, &newest);
+
+    let topic = |name| describe_producers_request::TopicRequest::default().with_name(requests::topic(name));
+    let topics = ["t", "u"].map(|name| topic(name).with_partition_indexes(vec![0]));
+    let mut ids = Vec::new();
+    broker.wait_for("the eviction", || {
+        let described = client.call(0, &DescribeProducersRequest::default().with_topics(topics.to_vec()));
+        let producers = described.topics.iter().flat_map(|topic| &topic.partitions[0].active_producers);
+        ids = producers.map(|producer| producer.producer_id.0).collect();
+        ids.len() <= 170
+    });
+    assert!(ids.contains(&open.identity.0) && !ids.contains(&10_000) && !ids.contains(&10_001), "{ids:?}");
+    assert_eq!(requests::produce(&mut client, "u", 0, &newest), offset, "a retry is still recognized");
+    assert_eq!(open.end(&mut client, true), 0);
+    broker.wait_for_log("raise producer.state.max.bytes");
     serves(&mut broker);
 }

@@ -17,6 +17,7 @@ mod journaled;
 mod keys;
 mod lookup;
 mod moving;
+mod producer_limit;
 mod read;
 mod replace;
 mod retain;

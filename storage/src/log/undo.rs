@@ -3,6 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
+use super::producer_limit::count_added_producer;
 use super::{Log, Writer};
 use crate::epochs::Epochs;
 use crate::error::StorageError;
@@ -25,6 +26,9 @@ impl Undo {
     }
 
     pub(super) fn keep_producer(&mut self, before: Before) {
+        if before.was_unknown() {
+            count_added_producer();
+        }
         self.producers.push(before);
     }
 

@@ -1,6 +1,7 @@
 //! Pure: what a log knows of its producers (sequence windows, open transactions), and what follows from it: whether a
 //! batch is new, repeated, out of order or fenced, and the first offset that is not stable yet.
 
+mod eviction;
 mod questions;
 mod snapshot;
 mod types;

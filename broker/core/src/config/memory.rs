@@ -2,7 +2,7 @@
 
 use super::values::Values;
 
-/// Limits on client-created state. They reject growth only; state that is already stored always loads.
+/// Limits on client-created state. State that is already stored always loads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemoryLimits {
     /// `group.state.max.bytes`
@@ -11,6 +11,8 @@ pub struct MemoryLimits {
     pub transaction_bytes: usize,
     /// `transactional.id.eviction.idle.ms`
     pub transactional_id_eviction_idle_ms: i64,
+    /// `producer.state.max.bytes`
+    pub producer_bytes: usize,
     /// `metadata.max.bytes.per.type`
     pub metadata_bytes_per_type: usize,
     /// `max.partitions.per.broker`
@@ -25,6 +27,7 @@ impl MemoryLimits {
             group_bytes: v.size("group.state.max.bytes"),
             transaction_bytes: v.size("transaction.state.max.bytes"),
             transactional_id_eviction_idle_ms: v.long("transactional.id.eviction.idle.ms"),
+            producer_bytes: v.size("producer.state.max.bytes"),
             metadata_bytes_per_type: v.size("metadata.max.bytes.per.type"),
             partitions_per_broker: v.size("max.partitions.per.broker"),
             response_bytes: v.size("admin.response.max.bytes"),

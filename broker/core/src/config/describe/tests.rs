@@ -47,6 +47,7 @@ const OWN: &[&str] = &[
     "max.partitions.per.broker",
     "metadata.max.bytes.per.type",
     "metrics.listener",
+    "producer.state.max.bytes",
     "retention.hold.groups",
     "retention.hold.max.bytes",
     "retention.hold.max.ms",

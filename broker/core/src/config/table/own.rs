@@ -152,6 +152,16 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          Changes that would add more are rejected.",
     ),
     row(
+        "producer.state.max.bytes",
+        Long,
+        Some("536870912"),
+        Check::Range(65_536, MAX_LONG),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. The memory for the sequence numbers of producers in all partitions of a broker. When it is full, \
+         the producers that have been idle longest are evicted before producer.id.expiration.ms.",
+    ),
+    row(
         "transaction.state.max.bytes",
         Long,
         Some("268435456"),

@@ -1,0 +1,31 @@
+//! What a broker needs to limit the producer state of all its logs together.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::Log;
+
+static ADDED: AtomicUsize = AtomicUsize::new(0);
+
+/// Counts an append by a producer that its log did not know.
+pub(super) fn count_added_producer() {
+    ADDED.fetch_add(1, Ordering::Relaxed);
+}
+
+impl Log {
+    /// How many producer entries appends have added to all logs of this process. It only grows, and it saves the caller
+    /// from scanning idle logs.
+    pub fn producers_added() -> usize {
+        ADDED.load(Ordering::Relaxed)
+    }
+
+    /// Adds to `times_ms` when each producer without an open transaction last wrote. Returns the number of all producers.
+    pub fn producer_last_writes(&self, now_ms: i64, times_ms: &mut Vec<i64>) -> usize {
+        self.writer.lock().producers.last_writes(now_ms, times_ms)
+    }
+
+    /// Evicts up to `most` producers without an open transaction that last wrote at or before `cutoff_ms`, and returns
+    /// their number. As after expiry, the log accepts any sequence number from them and does not recognize a retry.
+    pub fn evict_producers(&self, now_ms: i64, cutoff_ms: i64, most: usize) -> usize {
+        self.writer.lock().producers.evict(now_ms, cutoff_ms, most)
+    }
+}
