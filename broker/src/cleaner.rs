@@ -16,10 +16,13 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
 
-use crate::partition::Flusher;
+use crate::partition::{Flusher, RemovalLimits};
+use crate::topics::Topics;
 
 /// The longest sleep of the throttle before it looks around again.
 const NAP: Duration = Duration::from_millis(20);
+/// How long an expired tombstone or marker is kept for a replica that lacks it.
+const REPLICA_WAIT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// A rate above this is none: the setting's default is the largest number there is.
 const UNBOUNDED_RATE: f64 = 1e15;
 
@@ -57,6 +60,8 @@ pub struct Cleaner {
     config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
     flushers: Vec<Arc<Flusher>>,
+    /// Knows the other replicas of each log. Without it, no log has any.
+    topics: Option<Arc<Topics>>,
     work: Mutex<Work>,
     ended: Condvar,
     stopping: AtomicBool,
@@ -145,10 +150,25 @@ impl Cleaner {
             config,
             clock,
             flushers,
+            topics: None,
             work: Mutex::default(),
             ended: Condvar::new(),
             stopping: AtomicBool::new(false),
             paid_until: Mutex::default(),
+        }
+    }
+
+    /// Makes the cleaner keep the tombstones and markers that other replicas of these topics still need.
+    pub(crate) fn with_topics(self, topics: Arc<Topics>) -> Cleaner {
+        Cleaner { topics: Some(topics), ..self }
+    }
+
+    /// What the other replicas allow a round of this log to remove; none if there are no others.
+    fn removal_limits(&self, log: &Log) -> Option<RemovalLimits> {
+        let wait = REPLICA_WAIT;
+        match self.topics.as_ref()?.partition(log.topic(), log.partition()) {
+            Some(partition) => partition.removal_limits(wait),
+            None => Some(RemovalLimits::unknown(wait)),
         }
     }
 
@@ -229,8 +249,14 @@ impl Cleaner {
         let Due { log, dir, dirty } = due;
         let (topic, partition) = (log.topic(), log.partition());
         let begun = self.clock.monotonic();
-        let mut hooks = Throttle(self);
-        match log.compact(dirty, memory, &mut hooks, self.clock.now_ms()) {
+        let (mut hooks, now_ms) = (Throttle(self), self.clock.now_ms());
+        let result = match self.removal_limits(log) {
+            Some(limits) => {
+                log.compact_replica(dirty, &|offset, ms| limits.allow(offset, ms), memory, &mut hooks, now_ms)
+            }
+            None => log.compact(dirty, memory, &mut hooks, now_ms),
+        };
+        match result {
             Ok(done) => {
                 self.count(&done);
                 let Compacted { clean_until, bytes_in, bytes_out, records_in, records_out, keys, unreadable, .. } =

@@ -211,7 +211,9 @@ impl Broker {
             authorizer: Authorizer::of(&config.load()),
             tls,
             metrics: Metrics::default(),
-            cleaner: Arc::new(Cleaner::new(config.clone(), clock.clone(), flushers.clone())),
+            cleaner: Arc::new(
+                Cleaner::new(config.clone(), clock.clone(), flushers.clone()).with_topics(topics.clone()),
+            ),
             cluster,
             cluster_id,
             ports: ArcSwap::default(),

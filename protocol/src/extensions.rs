@@ -45,6 +45,16 @@ pub const MIN_ISR_TAG: i32 = FIRST_TAG;
 /// WriteTxnMarkers: the `transaction.version` of the transaction, 1 byte. In Kafka's protocol it comes with version 2.
 pub const TRANSACTION_VERSION_TAG: i32 = FIRST_TAG;
 
+/// A partition in the Fetch response to a follower: every assigned replica has the log below this offset, 8 bytes. Sent with
+/// the records of compacted topics.
+pub const REPLICATED_OFFSET_TAG: i32 = FIRST_TAG;
+/// A partition in the Fetch response to a follower: the leader's log may lack tombstones and markers below this offset, 8
+/// bytes. Sent if the fetch offset is below it.
+pub const REMOVAL_OFFSET_TAG: i32 = FIRST_TAG + 1;
+/// A partition in the Fetch response to a follower: the follower must discard its log and fetch from the leader's log start
+/// offset; empty. A follower of an earlier release ignores it and appends the records.
+pub const START_OVER_TAG: i32 = FIRST_TAG + 2;
+
 /// DescribeLogDirs: our tools ask for facts of logs with it, and each partition of the answer has them in it, see
 /// [`log_facts`](crate::log_facts). It is far from Kafka's tags, too.
 pub const LOG_FACTS_TAG: i32 = 10_000;

@@ -23,6 +23,8 @@ pub(crate) const HIGH_WATERMARK: &str = "replication-offset-checkpoint";
 pub(crate) const LOG_START: &str = "log-start-offset-checkpoint";
 /// Below which offset each compacted log has been cleaned.
 pub(crate) const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
+/// Below which offset each replicated log may lack tombstones and markers. Kafka has no such file, and ignores it.
+pub(crate) const REMOVAL_OFFSETS: &str = "removal-offset-checkpoint";
 /// Leader epochs of one partition.
 pub(crate) const LEADER_EPOCHS: &str = "leader-epoch-checkpoint";
 /// The topic id of one partition.

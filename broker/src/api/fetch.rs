@@ -286,7 +286,11 @@ impl Fetch {
                 Err(error) => return failed(wanted.partition, self.code(error)),
             }
         }
-        if self.reader == Reader::Replica && !slice.bytes.is_empty() {
+        if let Some(replica) = self.replica.filter(|_| !slice.bytes.is_empty()) {
+            if let Err(error) = fetch_replica::add_compaction_tags(&self.broker, partition, replica, params, &mut data)
+            {
+                return failed(wanted.partition, error);
+            }
             partition.sent_to_follower(bound);
             if self.is_throttled(partition) {
                 self.broker.topics.view().sent.spend(slice.bytes.len());

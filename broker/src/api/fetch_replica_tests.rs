@@ -7,6 +7,7 @@ use std::time::Duration;
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
+use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, START_OVER_TAG};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
@@ -59,6 +60,7 @@ impl Follower<'_> {
     /// The same in this leader epoch, with a last record of that one.
     async fn fetch_in(&mut self, epoch: i32, last: i32, offset: i64, wait_ms: i32) -> Option<PartitionData> {
         let partition = FetchPartition::default().with_fetch_offset(offset).with_partition_max_bytes(1 << 20);
+        let partition = partition.with_log_start_offset(0);
         let topic = FetchTopic::default()
             .with_topic_id(TOPIC)
             .with_partitions(vec![partition.with_current_leader_epoch(epoch).with_last_fetched_epoch(last)]);
@@ -205,4 +207,58 @@ async fn a_follower_may_receive_more_than_a_request_may_have() {
     let wanted = test.broker().config().replica_fetch_response_max_bytes;
     let taken = test.broker().channel.peer_config().max_answer_bytes;
     assert!(taken > 2 * wanted, "{taken} bytes of answers that may have {wanted}, and more for one batch");
+}
+
+/// Makes the test's broker the leader in epoch 9, with this ISR and ELR beside itself.
+fn lead_with(leader: &TestBroker, isr: &[i32], elr: &[i32]) {
+    let node = leader.broker().node_id();
+    let (replicas, isr) = (vec![node, 11, 12], [&[node], isr].concat());
+    let state = PartitionState { replicas, isr, elr: elr.to_vec(), leader: node, ..PartitionState::default() };
+    let state = PartitionState { leader_epoch: 9, partition_epoch: 9, ..state };
+    leader.broker().topics.change(|_| (vec![Record::PartitionChanged { id: TOPIC, partition: 0, state }], ())).unwrap();
+}
+
+/// A leader with four records whose removal offset is 3.
+async fn leader_after_removal() -> TestBroker {
+    let leader = leader().await;
+    (0..4).for_each(|_| leader.append("t", &[1]));
+    leader.broker().topics.find("t", 0).unwrap().log().raise_removal_offset(3).unwrap();
+    leader
+}
+
+/// Whether the response to a fetch in epoch 9 has the removal offset, and whether it makes the follower start over.
+async fn removal_tags(leader: &TestBroker, id: i32, offset: i64) -> (bool, bool) {
+    let data = Follower { leader, id, session: 0, epoch: 0 }.fetch_in(9, -1, offset, 0).await.unwrap();
+    assert!(has_records(&data), "a follower of an earlier release continues with them");
+    let has = |tag| data.unknown_tagged_fields.contains_key(&tag);
+    (has(REMOVAL_OFFSET_TAG), has(START_OVER_TAG))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_below_the_removal_offset_starts_over_once() {
+    let leader = leader_after_removal().await;
+    lead_with(&leader, &[], &[]);
+    assert_eq!(removal_tags(&leader, 12, 3).await, (false, false));
+    assert_eq!(removal_tags(&leader, 11, 2).await, (true, true));
+    for offset in [0, 1, 2] {
+        assert_eq!(removal_tags(&leader, 11, offset).await, (true, false), "copying at {offset}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn electable_replica_never_starts_over() {
+    let leader = leader_after_removal().await;
+    lead_with(&leader, &[11], &[12]);
+    for id in [11, 12] {
+        assert_eq!(removal_tags(&leader, id, 2).await, (true, false), "broker {id}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_with_a_corrupt_log_makes_no_follower_start_over() {
+    let leader = leader_after_removal().await.restart_after(&[], |data| damage(data, "t-0")).await;
+    lead_with(&leader, &[], &[]);
+    let data = Follower { leader: &leader, id: 11, session: 0, epoch: 0 }.fetch_in(9, -1, 1, 0).await.unwrap();
+    assert_eq!(data.error_code, ResponseError::KafkaStorageError.code());
+    assert!(data.unknown_tagged_fields.is_empty());
 }

@@ -62,6 +62,8 @@ pub struct Follower {
     is_stuck: bool,
     /// It has asked since it left the replicas in sync, if it did.
     asks: bool,
+    /// When it last made progress, if it is copying the log: it was empty in this leader epoch and has not caught up yet.
+    copied_at: Option<Duration>,
 }
 
 impl Follower {
@@ -80,7 +82,21 @@ impl Follower {
             stands_since: None,
             is_stuck: false,
             asks: true,
+            copied_at: None,
         }
+    }
+
+    /// Updates `copied_at` for a fetch at `offset` from a log that starts at `log_start`.
+    fn track_copy(&mut self, offset: i64, log_start: i64, leader_end: i64, now: Duration) {
+        let is_empty = log_start >= offset;
+        self.copied_at = match self.end {
+            _ if offset >= leader_end => None,
+            Some(end) if offset == end && self.copied_at.is_some() => self.copied_at,
+            _ if is_empty => Some(now),
+            Some(end) if offset > end => self.copied_at.map(|_| now),
+            // If it has lost records, compaction may have passed its new end.
+            _ => None,
+        };
     }
 
     fn is_caught_up(&self, around: &Surroundings<'_>) -> bool {
@@ -291,6 +307,7 @@ impl Leader {
             follower.is_stuck = false;
             follower.stands_since = (offset < leader_end).then_some(now);
         }
+        follower.track_copy(offset, log_start, leader_end, now);
         (follower.broker_epoch, follower.asks) = (broker_epoch, true);
         follower.end = Some(offset);
         follower.log_start = log_start;
@@ -342,6 +359,26 @@ impl Leader {
         let deleted = others.fold(own, i64::min);
         self.deleted = self.deleted.max(deleted);
         deleted
+    }
+
+    /// The offset below which every assigned replica has the log; 0 until each has fetched in this leader epoch.
+    pub(crate) fn replicated_offset(&self) -> i64 {
+        self.followers.iter().map(|follower| follower.end.unwrap_or(0)).min().unwrap_or(i64::MAX)
+    }
+
+    /// The lowest offset of the followers that are copying the log. A copy without progress for `max_pause` is abandoned.
+    pub(super) fn copy_offset(&mut self, now: Duration, max_pause: Duration) -> i64 {
+        for follower in &mut self.followers {
+            follower.copied_at = follower.copied_at.filter(|at| now.saturating_sub(*at) < max_pause);
+        }
+        let copying = self.followers.iter().filter(|follower| follower.copied_at.is_some());
+        copying.filter_map(|follower| follower.end).min().unwrap_or(i64::MAX)
+    }
+
+    /// Whether a follower keeps its log although it ends below the removal offset: it is copying the log, so that it has
+    /// missed nothing, or it is in the ISR, so that it may be elected at any moment.
+    pub(super) fn may_continue(&self, id: i32) -> bool {
+        self.counts(id) || self.followers.iter().any(|follower| follower.id == id && follower.copied_at.is_some())
     }
 
     /// Whether a replica is in sync, or will be if what is proposed is committed.

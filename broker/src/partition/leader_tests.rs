@@ -396,3 +396,33 @@ fn who_still_has_what_was_called_deleted_joins_only_after_deleting_it() {
     fetch(&mut leader, 3, 0);
     assert_eq!(leader.deleted_below(60, all_active), 0, "who is about to join may lead next");
 }
+
+#[test]
+fn replicated_offset_includes_replicas_outside_the_isr() {
+    let mut leader = leader(&[1, 2]);
+    fetch(&mut leader, 2, 120, 120, 1);
+    assert_eq!(leader.replicated_offset(), 0, "broker 3 has not fetched");
+    fetch(&mut leader, 3, 40, 120, 1);
+    assert_eq!(leader.replicated_offset(), 40);
+}
+
+#[test]
+fn copy_that_began_empty_continues_until_it_stalls_or_loses_records() {
+    let copying = || {
+        let mut leader = leader(&[1, 2]);
+        fetch(&mut leader, 3, 40, 120, 0);
+        assert!(leader.may_continue(2) && !leader.may_continue(3));
+        fetch(&mut leader, 3, 0, 120, 1);
+        fetch(&mut leader, 3, 30, 120, 2);
+        leader
+    };
+    let mut stalled = copying();
+    fetch(&mut stalled, 3, 30, 120, 50);
+    assert_eq!((stalled.copy_offset(at(61), at(60)), stalled.may_continue(3)), (30, true));
+    assert_eq!((stalled.copy_offset(at(62), at(60)), stalled.may_continue(3)), (i64::MAX, false));
+    for (offset, why) in [(20, "it has lost records"), (120, "it has caught up")] {
+        let mut leader = copying();
+        fetch(&mut leader, 3, offset, 120, 3);
+        assert_eq!((leader.copy_offset(at(3), at(60)), leader.may_continue(3)), (i64::MAX, false), "{why}");
+    }
+}

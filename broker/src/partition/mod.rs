@@ -2,6 +2,7 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure. What a leader concludes from its followers' fetches, and a follower from its
 //!   leader's answers. `role` joins them to the log.
+//! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
 //! - `view`: what partitions know of the cluster, and where they leave what is to be done.
 //!
 //! Where this broker has the only replica, the high watermark follows the log end; else it follows the replicas (`role`).
@@ -14,6 +15,7 @@ mod former_names;
 pub mod intake;
 pub mod leader;
 mod location;
+mod removal;
 mod role;
 pub mod throttle;
 mod turns;
@@ -36,6 +38,7 @@ use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
+pub(crate) use removal::RemovalLimits;
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use view::Followed;
@@ -98,6 +101,8 @@ pub struct Partition {
     flushes: AtomicBool,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
+    /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
+    replicated_offset: AtomicI64,
     /// Consumers, who wait for the high watermark.
     fetchers: FetchWaiters,
     /// Other brokers, who wait for the log end.
@@ -149,6 +154,7 @@ impl Partition {
             raising_alone: Mutex::new(()),
             flushes: AtomicBool::new(asks_for_flushes(&config)),
             config: ArcSwap::new(config),
+            replicated_offset: AtomicI64::new(0),
             fetchers: FetchWaiters::default(),
             replica_fetchers: FetchWaiters::default(),
             waits: Mutex::default(),

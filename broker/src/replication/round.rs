@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::Params;
+use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::records::Batch;
@@ -178,7 +178,15 @@ pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> Rou
     let verdict = judge(&answer, log.as_ref(), same);
     let (topic, index, end) = (partition.topic(), partition.index(), log.log_end_offset());
     let done = match verdict {
-        NextStep::Append => return append(followed, &answer, data.records.unwrap_or_default(), now_ms),
+        NextStep::Append if must_start_over(&data, &log) => {
+            tracing::warn!(
+                %topic, partition = index, end, removal_offset = offset_tag(&data, REMOVAL_OFFSET_TAG),
+                "the leader has compacted away tombstones or transaction markers that this replica lacks: discarding the \
+                 replica's log and copying it again"
+            );
+            partition.restart_at(*epoch, answer.log_start)
+        }
+        NextStep::Append => return append(followed, &answer, data, now_ms),
         NextStep::Truncate(offset) => {
             let (leader_epoch, leaders_end) = answer.diverging.unwrap_or_default();
             if offset < log.high_watermark() {
@@ -215,9 +223,26 @@ pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> Rou
     }
 }
 
-fn append(followed: &Followed, answer: &Answer, records: Bytes, now_ms: i64) -> RoundResult {
+fn offset_tag(data: &PartitionData, tag: i32) -> Option<i64> {
+    data.unknown_tagged_fields.get(&tag)?.first_chunk().map(|bytes| i64::from_be_bytes(*bytes))
+}
+
+/// Whether the log may depend on a tombstone or marker that the leader has removed. The leader considers an empty log safe,
+/// but one that retention has emptied can still have an open transaction.
+fn must_start_over(data: &PartitionData, log: &Log) -> bool {
+    let has_tag = |tag| data.unknown_tagged_fields.contains_key(&tag);
+    let is_empty = log.log_start_offset() == log.log_end_offset();
+    has_tag(START_OVER_TAG) || (has_tag(REMOVAL_OFFSET_TAG) && is_empty && log.first_unstable_offset().is_some())
+}
+
+fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
     let (topic, index) = (partition.topic(), partition.index());
+    if let Some(offset) = offset_tag(&data, REPLICATED_OFFSET_TAG) {
+        partition.set_replicated_offset(offset);
+    }
+    let removal_offset = offset_tag(&data, REMOVAL_OFFSET_TAG);
+    let records = data.records.unwrap_or_default();
     let bytes = records.len();
     let batches: Result<Vec<Batch>, _> = Batch::split_all(records).collect();
     let batches = match batches {
@@ -238,7 +263,9 @@ fn append(followed: &Followed, answer: &Answer, records: Bytes, now_ms: i64) -> 
     let end = if batches.is_empty() {
         Ok(partition.log().log_end_offset())
     } else {
-        partition.append_as_follower(*epoch, &batches, now_ms)
+        // This log inherits the leader's gaps, and may serve other followers one day.
+        let inherited = removal_offset.map_or(Ok(()), |offset| partition.log().raise_removal_offset(offset));
+        inherited.map_err(AppendError::from).and_then(|()| partition.append_as_follower(*epoch, &batches, now_ms))
     };
     match end {
         Ok(end) => {

@@ -11,6 +11,7 @@ use jackdaw_protocol::records::{
 };
 
 use super::map::{KeyHash, KeyMap};
+use super::removal::MayRemove;
 use super::transactions::{Control, Transactions};
 use crate::producers::{LastBatch, transaction_marker};
 
@@ -58,6 +59,8 @@ pub(crate) struct RetainRules<'a> {
     pub(crate) map: &'a KeyMap,
     /// What the log knows of a producer.
     pub(crate) last_batch: &'a dyn Fn(i64) -> Option<LastBatch>,
+    /// Whether the other replicas allow the removal of an expired tombstone or marker.
+    pub(crate) may_remove: MayRemove<'a>,
     /// Told the key of each record that stays.
     pub(crate) on_key: &'a mut dyn FnMut(Option<&[u8]>),
 }
@@ -74,12 +77,15 @@ pub(crate) struct Filter {
     pub(crate) records_out: u64,
     /// Records without a key, which a compacted topic should not have: dropped, as Kafka drops them.
     pub(crate) records_without_key: u64,
+    /// The offset after the last batch that lost an expired tombstone or marker, until the round takes it.
+    pub(crate) removed_below: Option<i64>,
 }
 
 impl Filter {
     /// Counts from 0 again.
     pub(crate) fn reset(&mut self) {
         (self.records_in, self.records_out, self.records_without_key) = (0, 0, 0);
+        self.removed_below = None;
     }
 
     /// Lets go of memory that only an uncommonly large batch needed.
@@ -108,14 +114,20 @@ impl Filter {
         let header = Header::parse(bytes).map_err(|e| e.to_string())?;
         let rules = retain.rules;
         let horizon = header.has_delete_horizon().then(|| header.base_timestamp());
-        let is_past_horizon = horizon.is_some_and(|horizon| horizon <= rules.now_ms);
+        let is_past_horizon = horizon.is_some_and(|horizon| {
+            horizon <= rules.now_ms && (retain.may_remove)(header.last_offset(), rules.now_ms.saturating_sub(horizon))
+        });
         let records = u64::try_from(header.record_count()).unwrap_or(0);
         self.records_in += records;
         let is_at_end = header.last_offset() + 1 == rules.first_uncleanable_offset;
         let keep_header = is_at_end || is_last_of_producer(&header, retain.last_batch);
         if header.is_control() {
             let useless = transactions.control(&header, control_of(bytes, &header)?);
-            if records == 0 || (useless && is_past_horizon) {
+            if records == 0 {
+                return Ok(without_records(&header, keep_header, out));
+            }
+            if useless && is_past_horizon {
+                self.removed_below = Some(header.last_offset() + 1);
                 return Ok(without_records(&header, keep_header, out));
             }
             self.records_out += records;
@@ -211,7 +223,11 @@ impl Filter {
                     Some(&last) => offset < last,
                     None => retain.map.superseded().contains(offset),
                 };
-                !is_superseded && (seen.has_value || !is_past_horizon)
+                let is_expired = !is_superseded && !seen.has_value && is_past_horizon;
+                if is_expired {
+                    self.removed_below = Some(header.last_offset() + 1);
+                }
+                !is_superseded && !is_expired
             } else {
                 self.records_without_key += 1;
                 false

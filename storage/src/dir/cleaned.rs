@@ -1,106 +1,168 @@
-//! How far each log has been compacted: `cleaner-offset-checkpoint`, in Kafka's text format.
+//! What compaction stores for each log, in Kafka's text format for offsets.
 //!
-//! Losing it costs one compaction of everything; an offset too high in it would leave duplicates of keys for ever. So a
-//! log that is cut or deleted is corrected here at once, and a file that cannot be understood counts as none.
+//! `cleaner-offset-checkpoint` has how far each log has been compacted. Losing it costs one compaction of everything; an
+//! offset too high in it would leave duplicates of keys for ever. So a log that is truncated or deleted is corrected here
+//! at once, and a file that cannot be parsed counts as missing.
+//!
+//! `removal-offset-checkpoint` has the [removal offsets](Log::removal_offset) of replicated logs, which only rise. Losing
+//! it can make a follower start over without need.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::shared::Shared;
-use crate::checkpoint::{CLEANER_OFFSETS, Offsets, decode_offsets, encode_offsets};
+use crate::checkpoint::{CLEANER_OFFSETS, Offsets, REMOVAL_OFFSETS, decode_offsets, encode_offsets};
+use crate::compaction::removal::RemovalOffsets;
 use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::Log;
 
 /// What is known of the logs of one directory.
-#[derive(Default)]
 pub(super) struct Cleaned {
-    offsets: Mutex<Offsets>,
-    /// Held while the file is written, so that the newest state is written last.
-    file: Mutex<()>,
-    /// The file may speak of logs that are gone.
-    is_behind: AtomicBool,
+    cleaned: OffsetFile,
+    removal: OffsetFile,
+}
+
+impl Default for Cleaned {
+    fn default() -> Cleaned {
+        Cleaned { cleaned: OffsetFile::new(CLEANER_OFFSETS), removal: OffsetFile::new(REMOVAL_OFFSETS) }
+    }
 }
 
 impl Cleaned {
     pub(super) fn offset_of(&self, log: &Log) -> Option<i64> {
+        self.cleaned.get(log)
+    }
+
+    fn files(&self) -> [&OffsetFile; 2] {
+        [&self.cleaned, &self.removal]
+    }
+}
+
+/// One checkpoint file, with its content in memory.
+struct OffsetFile {
+    name: &'static str,
+    offsets: Mutex<Offsets>,
+    /// Held while the file is written, so that the newest state is written last.
+    writing: Mutex<()>,
+    /// The file may list logs that are gone, or lack a change.
+    is_behind: AtomicBool,
+}
+
+impl OffsetFile {
+    fn new(name: &'static str) -> OffsetFile {
+        OffsetFile { name, offsets: Mutex::default(), writing: Mutex::default(), is_behind: AtomicBool::new(false) }
+    }
+
+    fn get(&self, log: &Log) -> Option<i64> {
         let offsets = self.offsets.lock();
         if offsets.is_empty() {
             return None;
         }
-        offsets.get(&(log.topic().to_owned(), log.partition())).copied()
+        offsets.get(&key_of(log)).copied()
+    }
+
+    fn forget(&self, disk: &Disk, logs: &[Arc<Log>]) -> Result<(), StorageError> {
+        let mut offsets = self.offsets.lock();
+        let before = offsets.len();
+        for log in logs.iter().filter(|_| before > 0) {
+            offsets.remove(&key_of(log));
+        }
+        let is_changed = offsets.len() != before;
+        drop(offsets);
+        if is_changed { self.write(disk, self.writing.lock()) } else { Ok(()) }
+    }
+
+    fn write_if_behind(&self, disk: &Disk, writing: MutexGuard<'_, ()>) -> Result<(), StorageError> {
+        if self.is_behind.load(Ordering::SeqCst) { self.write(disk, writing) } else { Ok(()) }
+    }
+
+    fn write(&self, disk: &Disk, _writing: MutexGuard<'_, ()>) -> Result<(), StorageError> {
+        let mut offsets: Vec<_> = self.offsets.lock().clone().into_iter().collect();
+        offsets.sort_unstable();
+        let lines = offsets.iter().map(|((topic, partition), offset)| (topic.as_str(), *partition, *offset));
+        let root = disk.root();
+        let replaced = disk.replace_file(&root.join(self.name), &encode_offsets(lines));
+        let written = replaced.and_then(|()| disk.sync_dir(root));
+        self.is_behind.store(written.is_err(), Ordering::SeqCst);
+        written
     }
 }
 
-/// The offsets in the file.
+fn key_of(log: &Log) -> (String, i32) {
+    (log.topic().to_owned(), log.partition())
+}
+
+/// The offsets in `cleaner-offset-checkpoint`.
 pub(super) fn read(disk: &Disk) -> Result<Offsets, StorageError> {
-    let path = disk.root().join(CLEANER_OFFSETS);
+    read_file(disk, CLEANER_OFFSETS)
+}
+
+fn read_file(disk: &Disk, name: &str) -> Result<Offsets, StorageError> {
+    let path = disk.root().join(name);
     let Some(bytes) = disk.read_file(&path)? else { return Ok(Offsets::new()) };
     Ok(decode_offsets(&bytes).unwrap_or_else(|reason| {
-        tracing::warn!(path = %path.display(), reason, "the compacted parts are not known: all logs are dirty");
+        tracing::warn!(path = %path.display(), reason, "ignoring a corrupt checkpoint file; compaction will recreate it");
         Offsets::new()
     }))
 }
 
 impl Shared {
-    /// Reads the file once the logs are loaded.
+    /// Reads the files once the logs are loaded.
     pub(super) fn read_cleaned(&self) -> Result<(), StorageError> {
-        let mut offsets = read(&self.disk)?;
-        let before = offsets.len();
-        let logs = self.logs.lock();
-        offsets.retain(|(topic, partition), _| logs.contains_key(&(Arc::from(topic.as_str()), *partition)));
-        drop(logs);
-        // A crash came between the deletion of a log and that of its line.
-        self.cleaned.is_behind.store(offsets.len() < before, Ordering::SeqCst);
-        *self.cleaned.offsets.lock() = offsets;
+        for file in self.cleaned.files() {
+            let mut offsets = read_file(&self.disk, file.name)?;
+            let before = offsets.len();
+            let logs = self.logs.lock();
+            offsets.retain(|(topic, partition), _| logs.contains_key(&(Arc::from(topic.as_str()), *partition)));
+            drop(logs);
+            // A crash came between the deletion of a log and that of its line.
+            file.is_behind.store(offsets.len() < before, Ordering::SeqCst);
+            *file.offsets.lock() = offsets;
+        }
         Ok(())
     }
 
     pub(super) fn write_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
-        let key = (log.topic().to_owned(), log.partition());
-        let before = self.cleaned.offsets.lock().insert(key.clone(), offset);
+        let file = &self.cleaned.cleaned;
+        let before = file.offsets.lock().insert(key_of(log), offset);
         if before == Some(offset) {
             return Ok(());
         }
-        self.write_cleaned().inspect_err(|_| {
-            // The file still has the larger offset: the next cut must lower it there.
+        file.write(&self.disk, file.writing.lock()).inspect_err(|_| {
+            // The file still has the larger offset: the next truncation must lower it there.
             if let Some(before) = before.filter(|before| *before > offset) {
-                self.cleaned.offsets.lock().insert(key, before);
+                file.offsets.lock().insert(key_of(log), before);
             }
         })
     }
 
-    /// Takes the lines of deleted logs out of the file, before a new log may get the name of one.
+    /// Takes the lines of deleted logs out of the files, before a new log may get the name of one.
     pub(super) fn settle_cleaned(&self) -> Result<(), StorageError> {
-        let writing = self.cleaned.file.lock(); // a write in progress counts when it is on the disk
-        let is_behind = self.cleaned.is_behind.load(Ordering::SeqCst);
-        drop(writing);
-        if is_behind { self.write_cleaned() } else { Ok(()) }
+        self.cleaned.files().into_iter().try_for_each(|file| file.write_if_behind(&self.disk, file.writing.lock()))
     }
 
     /// The logs are gone, or belong elsewhere from now on.
     pub(super) fn forget_cleaned(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
-        let mut offsets = self.cleaned.offsets.lock();
-        let before = offsets.len();
-        for log in logs.iter().filter(|_| before > 0) {
-            offsets.remove(&(log.topic().to_owned(), log.partition()));
-        }
-        let is_changed = offsets.len() != before;
-        drop(offsets);
-        if is_changed { self.write_cleaned() } else { Ok(()) }
+        let [cleaned, removal] = self.cleaned.files().map(|file| file.forget(&self.disk, logs));
+        cleaned.and(removal)
+    }
+}
+
+impl RemovalOffsets for Shared {
+    fn stored_removal_offset(&self, log: &Log) -> Option<i64> {
+        self.cleaned.removal.get(log)
     }
 
-    fn write_cleaned(&self) -> Result<(), StorageError> {
-        let _newest_last = self.cleaned.file.lock();
-        let mut offsets: Vec<_> = self.cleaned.offsets.lock().clone().into_iter().collect();
-        offsets.sort_unstable();
-        let lines = offsets.iter().map(|((topic, partition), offset)| (topic.as_str(), *partition, *offset));
-        let root = self.disk.root();
-        let replaced = self.disk.replace_file(&root.join(CLEANER_OFFSETS), &encode_offsets(lines));
-        let written = replaced.and_then(|()| self.disk.sync_dir(root));
-        self.cleaned.is_behind.store(written.is_err(), Ordering::SeqCst);
-        written
+    fn store_removal_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
+        let file = &self.cleaned.removal;
+        let writing = file.writing.lock();
+        if file.get(log).is_some_and(|stored| stored >= offset) {
+            return file.write_if_behind(&self.disk, writing);
+        }
+        file.offsets.lock().insert(key_of(log), offset);
+        file.write(&self.disk, writing)
     }
 }

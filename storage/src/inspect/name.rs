@@ -2,6 +2,7 @@
 
 use crate::checkpoint::{
     CLEAN_SHUTDOWN, HIGH_WATERMARK, LEADER_EPOCHS, LOG_START, META_PROPERTIES, PARTITION_METADATA, RECOVERY_POINT,
+    REMOVAL_OFFSETS,
 };
 use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
@@ -91,7 +92,9 @@ impl FileKind {
     #[must_use]
     pub fn of(name: &str) -> FileKind {
         match name {
-            RECOVERY_POINT | HIGH_WATERMARK | LOG_START | CLEANER_OFFSETS => return FileKind::OffsetCheckpoint,
+            RECOVERY_POINT | HIGH_WATERMARK | LOG_START | CLEANER_OFFSETS | REMOVAL_OFFSETS => {
+                return FileKind::OffsetCheckpoint;
+            }
             LEADER_EPOCHS => return FileKind::LeaderEpochs,
             PARTITION_METADATA => return FileKind::PartitionMetadata,
             META_PROPERTIES => return FileKind::MetaProperties,

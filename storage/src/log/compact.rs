@@ -110,6 +110,25 @@ impl Log {
         }
     }
 
+    /// Below this offset, tombstones and transaction markers may have been removed. Where nothing is stored (the log had no
+    /// other replica, an earlier release compacted it, or the file is lost), that may be so in all of the compacted part.
+    pub fn removal_offset(&self) -> i64 {
+        self.stored_removal_offset().or_else(|| self.cleaned_offset()).unwrap_or(0)
+    }
+
+    /// Raises [`Log::removal_offset`] to at least `offset`, durably. A follower calls it before it appends records from below
+    /// its leader's removal offset.
+    pub fn raise_removal_offset(&self, offset: i64) -> Result<(), StorageError> {
+        match self.shared.upgrade() {
+            Some(shared) if !self.is_deleted() => shared.store_removal_offset(self, offset.max(self.removal_offset())),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn stored_removal_offset(&self) -> Option<i64> {
+        self.shared.upgrade()?.stored_removal_offset(self)
+    }
+
     fn compaction_bounds(&self) -> Bounds {
         Bounds {
             log_start: self.log_start_offset(),

@@ -1,11 +1,12 @@
 //! What a log asks and tells of the directory that it shares with others.
 
 use super::Log;
+use crate::compaction::removal::RemovalOffsets;
 use crate::error::StorageError;
 use crate::journal::Key;
 
 /// The directory of a log, as the log sees it.
-pub(crate) trait Directory: Send + Sync {
+pub(crate) trait Directory: RemovalOffsets + Send + Sync {
     /// Something happened that may bring records nearer to their end: retention has to look. A log says so once until it was
     /// looked at.
     fn look_at(&self, log: &Log);

@@ -84,6 +84,9 @@ impl Log {
         cuts: u32,
         taken: impl FnOnce(),
     ) -> Result<(), StorageError> {
+        if let Some(offset) = self.stored_removal_offset() {
+            directory.store_removal_offset(to, offset)?;
+        }
         let writer = self.writer.lock();
         if self.cuts() != cuts {
             return Err(self.truncated_error());

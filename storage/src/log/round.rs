@@ -9,6 +9,7 @@ use super::Log;
 use super::replace::Replaced;
 use crate::compaction::filter::{BatchRetention, RetainRules, Rules, control_of};
 use crate::compaction::plan::{self, Facts};
+use crate::compaction::removal::MayRemove;
 use crate::compaction::rewrite::{Output, WriteError, Written};
 use crate::compaction::transactions::{Control, Transactions};
 use crate::compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
@@ -40,6 +41,36 @@ impl Log {
     pub fn compact(
         &self,
         dirty: &Dirty,
+        memory: &mut CleanerMemory,
+        hooks: &mut dyn CompactionHooks,
+        now_ms: i64,
+    ) -> Result<Compacted, CompactError> {
+        self.compact_with(dirty, &|_, _| true, memory, hooks, now_ms)
+    }
+
+    /// [`Log::compact`] for a log that has other replicas. An expired tombstone or marker is removed only if `may_remove`
+    /// agrees, given the last offset of its batch and the milliseconds since its delete horizon. Each removal is
+    /// covered by [`Log::removal_offset`] before any reader can see it.
+    pub fn compact_replica(
+        &self,
+        dirty: &Dirty,
+        may_remove: &dyn Fn(i64, i64) -> bool,
+        memory: &mut CleanerMemory,
+        hooks: &mut dyn CompactionHooks,
+        now_ms: i64,
+    ) -> Result<Compacted, CompactError> {
+        // From now on the offset is stored, and no longer follows the cleaned offset.
+        self.raise_removal_offset(0)?;
+        // A batch of the dirty part may have come from the leader with its horizon set. The records that it deletes go in
+        // this round, and a follower may be copying them right now.
+        let may_remove = |offset, expired_ms| offset < dirty.first_dirty_offset && may_remove(offset, expired_ms);
+        self.compact_with(dirty, &may_remove, memory, hooks, now_ms)
+    }
+
+    fn compact_with(
+        &self,
+        dirty: &Dirty,
+        may_remove: MayRemove<'_>,
         memory: &mut CleanerMemory,
         hooks: &mut dyn CompactionHooks,
         now_ms: i64,
@@ -80,6 +111,7 @@ impl Log {
             config: self.config.load_full(),
             segments: all[deleted..cleanable].to_vec(),
             dirty,
+            may_remove,
             memory,
             hooks,
             now_ms,
@@ -119,6 +151,7 @@ struct Round<'a> {
     /// Sealed, from the log start to the first uncleanable offset.
     segments: Vec<Arc<Segment>>,
     dirty: Dirty,
+    may_remove: MayRemove<'a>,
     memory: &'a mut CleanerMemory,
     hooks: &'a mut dyn CompactionHooks,
     now_ms: i64,
@@ -239,6 +272,11 @@ impl Round<'_> {
         };
         self.check_wanted()?;
         let log = self.log;
+        if let Some(offset) = self.memory.filter.removed_below.take()
+            && log.stored_removal_offset().is_some()
+        {
+            log.raise_removal_offset(offset)?;
+        }
         let end = End { offset: self.next_base(end), size };
         let new = Segment::sealed(Arc::clone(&log.disk), Arc::clone(&log.path), first.base(), end, has_txns);
         new.set_knows_times();
@@ -265,7 +303,7 @@ impl Round<'_> {
         let size = u64::from(segment.end().size);
         let is_cold = size > 0 && !file.is_cached(0) && !file.is_cached(size - 1);
         output.set_cold(is_cold);
-        let log = self.log;
+        let (log, may_remove) = (self.log, self.may_remove);
         let last_batch = |producer_id| log.last_batch_of(producer_id);
         let input = std::mem::take(&mut self.memory.input);
         let mut walker = Walker::dense(file, 0, size, segment.base(), self.memory.io_bytes, input);
@@ -278,7 +316,8 @@ impl Round<'_> {
             let (before, size_before) = (output.buffer.len(), output.size());
             let memory = &mut *self.memory;
             let on_key = &mut |key: Option<&[u8]>| sketch.add(key);
-            let mut retain = RetainRules { rules: *rules, map: &memory.map, last_batch: &last_batch, on_key };
+            let mut retain =
+                RetainRules { rules: *rules, map: &memory.map, last_batch: &last_batch, may_remove, on_key };
             let judged = memory.filter.judge(step.bytes, &mut retain, transactions, &mut output.buffer);
             let verdict = judged.unwrap_or_else(|reason| {
                 output.buffer.truncate(before);

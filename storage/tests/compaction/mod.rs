@@ -7,6 +7,7 @@ mod helpers;
 mod indexes;
 mod lookups;
 mod random;
+mod removal;
 mod rules;
 mod superseded;
 mod transactions;

@@ -31,12 +31,12 @@ pub struct Batch {
     pub base_sequence: i32,
     pub timestamp: i64,
     pub is_transactional: bool,
-    values: Vec<(Option<Bytes>, Bytes)>,
+    values: Vec<(Option<Bytes>, Option<Bytes>)>,
 }
 
 impl Batch {
     pub fn of<V: AsRef<[u8]>>(values: impl IntoIterator<Item = V>) -> Batch {
-        let values = values.into_iter().map(|value| (None, Bytes::copy_from_slice(value.as_ref()))).collect();
+        let values = values.into_iter().map(|value| (None, Some(Bytes::copy_from_slice(value.as_ref())))).collect();
         Batch {
             producer_id: -1,
             producer_epoch: -1,
@@ -45,6 +45,11 @@ impl Batch {
             is_transactional: false,
             values,
         }
+    }
+
+    /// One record that deletes the key.
+    pub fn tombstone(key: &str) -> Batch {
+        Batch { values: vec![(None, None)], ..Batch::of([""]) }.key(key)
     }
 
     #[must_use]
@@ -83,7 +88,10 @@ impl Batch {
                 None => put_varint(&mut record, -1),
                 Some(key) => put_bytes(&mut record, key),
             }
-            put_bytes(&mut record, value);
+            match value {
+                None => put_varint(&mut record, -1),
+                Some(value) => put_bytes(&mut record, value),
+            }
             put_varint(&mut record, 0);
             put_bytes(&mut records, &record);
         }

@@ -1,0 +1,92 @@
+//! Coordinates compaction between replicas, so that none misses a tombstone or a transaction marker.
+//!
+//! Every replica compacts its own log. It removes an expired tombstone or marker once every assigned replica has it: the
+//! leader knows that offset from fetches, and sends it to its followers. For a replica that lacks it, removal is delayed
+//! by a bounded time. None of this is stored: an unknown offset only delays removal.
+//!
+//! Each log does store its [removal offset](jackdaw_storage::Log::removal_offset). A follower whose log ends below that of
+//! its leader has to start over, unless it has copied its whole log from this leader in this leader epoch. The leader
+//! removes nothing ahead of such a copy while it makes progress.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::Partition;
+use super::leader::Leader;
+
+/// A copy may pause for this long, as when its broker restarts, however short the configured wait is.
+const MIN_COPY_PAUSE: Duration = Duration::from_secs(600);
+
+/// Which expired tombstones and markers one round of compaction may remove from a replicated log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RemovalLimits {
+    /// Every assigned replica has the log below this offset.
+    replicated_offset: i64,
+    /// A follower that is copying the log has reached this offset.
+    copy_offset: i64,
+    /// How long past its delete horizon a record is kept for a replica that lacks it.
+    wait: Duration,
+}
+
+impl RemovalLimits {
+    /// The limits when nothing is known about the other replicas.
+    pub(crate) fn unknown(wait: Duration) -> RemovalLimits {
+        RemovalLimits { replicated_offset: 0, copy_offset: i64::MAX, wait }
+    }
+
+    fn of_leader(leader: &mut Leader, now: Duration, wait: Duration) -> RemovalLimits {
+        let copy_offset = leader.copy_offset(now, wait.max(MIN_COPY_PAUSE));
+        RemovalLimits { replicated_offset: leader.replicated_offset(), copy_offset, wait }
+    }
+
+    /// Whether the batch that ends at `offset` may lose its tombstones or marker, `expired_ms` after its delete horizon.
+    pub(crate) fn allow(&self, offset: i64, expired_ms: i64) -> bool {
+        let has_waited = u64::try_from(expired_ms).is_ok_and(|ms| Duration::from_millis(ms) >= self.wait);
+        offset < self.replicated_offset || (has_waited && offset < self.copy_offset)
+    }
+}
+
+/// A follower's fetch offset is below the leader's removal offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BehindRemoval {
+    /// The leader's removal offset.
+    pub(crate) removal_offset: i64,
+    /// The follower may hold records whose tombstone or marker the leader has removed, and is not in the ISR.
+    pub(crate) must_start_over: bool,
+}
+
+impl Partition {
+    /// The limits for a round of compaction that begins now; none if there is no other replica.
+    pub(crate) fn removal_limits(&self, wait: Duration) -> Option<RemovalLimits> {
+        let role = self.role.load();
+        let Some(leading) = role.leading() else {
+            let replicated_offset = self.replicated_offset.load(Ordering::Acquire);
+            return (!role.leads()).then_some(RemovalLimits { replicated_offset, ..RemovalLimits::unknown(wait) });
+        };
+        Some(RemovalLimits::of_leader(&mut leading.state.lock(), leading.view.now(), wait))
+    }
+
+    /// Records the offset below which, according to the leader, every assigned replica has the log.
+    pub(crate) fn set_replicated_offset(&self, offset: i64) {
+        self.replicated_offset.store(offset, Ordering::Release);
+    }
+
+    /// Checks a follower's fetch offset against the removal offset. Must be called after its records were read, because
+    /// compaction raises that offset before it replaces a segment.
+    pub(crate) fn behind_removal(&self, replica: i32, fetch_offset: i64) -> Option<BehindRemoval> {
+        let log = self.log();
+        let (epoch_start, may_continue) =
+            self.with_leader(|leader| (leader.epoch_start(), leader.may_continue(replica)))?;
+        // A follower that has every committed record misses nothing. The removal offset itself can be higher after an
+        // unclean election.
+        if fetch_offset >= log.high_watermark().max(epoch_start) {
+            return None;
+        }
+        let removal_offset = log.removal_offset();
+        (fetch_offset < removal_offset).then_some(BehindRemoval { removal_offset, must_start_over: !may_continue })
+    }
+}
+
+#[cfg(test)]
+#[path = "removal_tests.rs"]
+mod tests;

@@ -1,0 +1,129 @@
+//! A replica that is absent while the others compact ends up with the same keys and the same transactions.
+
+use std::collections::BTreeSet;
+
+use jackdaw_test_support::batch::{self, Batch};
+use jackdaw_test_support::messages::TransactionalId;
+use jackdaw_test_support::transactions::{UNVERIFIED, end, fetch};
+use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+
+const TOPIC: &str = "table";
+const STARTS_OVER: &str = "discarding the replica's log and copying it again";
+const REMOVAL_OFFSETS: &str = "removal-offset-checkpoint";
+/// The offsets that [`miss_tombstone_and_marker`] writes while the follower is down.
+const MISSED: [i64; 2] = [2, 3];
+
+fn start(options: ClusterOptions) -> Cluster {
+    let cluster = options.set("log.cleaner.backoff.ms", 20).set(UNVERIFIED.0, UNVERIFIED.1).start();
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("segment.ms", "1"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("delete.retention.ms", "0"),
+    ];
+    cluster.create_topic(TOPIC, 1, 3, &configs);
+    cluster
+}
+
+fn write_in_transaction(cluster: &Cluster, leader: i32, sequence: i32, key: &str) {
+    let batch = Batch::of(["value"]).key(key).producer(7, 0, sequence).transactional();
+    let request = requests::produce_request(TOPIC, 0, -1, batch.bytes())
+        .with_transactional_id(Some(TransactionalId(requests::text("producer"))));
+    assert_eq!(cluster.client(leader).call(11, &request).responses[0].partition_responses[0].error_code, 0);
+}
+
+/// Stops a follower that has a key and an open transaction; then deletes the key, aborts the transaction and commits
+/// another. Returns the leader, the other follower and the stopped one.
+fn miss_tombstone_and_marker(cluster: &mut Cluster) -> [i32; 3] {
+    let (leader, controller) = (cluster.leader(TOPIC, 0), cluster.controller());
+    let absent = cluster.ids().into_iter().find(|id| ![leader, controller].contains(id)).unwrap();
+    cluster.produce(TOPIC, 0, &Batch::of(["value"]).key("deleted"));
+    write_in_transaction(cluster, leader, 0, "aborted");
+    cluster
+        .wait_for("the follower to have both records", |cluster| (high_watermark(cluster, absent) == 2).then_some(()));
+    cluster.stop(absent);
+    assert_eq!(cluster.produce(TOPIC, 0, &Batch::tombstone("deleted")), MISSED[0]);
+    assert_eq!(end(&mut cluster.client(leader), TOPIC, 7, false), 0);
+    write_in_transaction(cluster, leader, 1, "committed");
+    assert_eq!(end(&mut cluster.client(leader), TOPIC, 7, true), 0);
+    [leader, 6 - leader - absent, absent]
+}
+
+fn high_watermark(cluster: &Cluster, node: i32) -> i64 {
+    fetch(&mut cluster.client(node), 12, TOPIC, 0, 0, 1).high_watermark
+}
+
+/// The offsets of the records and markers that a replica has among the first six, which are those of the scenario.
+fn offsets(cluster: &Cluster, node: i32) -> BTreeSet<i64> {
+    let mut client = cluster.client(node);
+    let records = (0..6).flat_map(|offset| {
+        let data = fetch(&mut client, 12, TOPIC, 0, offset, 1);
+        assert_eq!(data.error_code, 0, "node {node}");
+        batch::read(data.records.unwrap())
+    });
+    records.map(|record| record.offset).filter(|offset| *offset < 6).collect()
+}
+
+/// The offset of the only partition in a node's checkpoint file.
+fn checkpoint(cluster: &Cluster, node: i32, name: &str) -> Option<i64> {
+    std::fs::read_to_string(cluster.data_dir(node).join(name)).ok()?.split_whitespace().last()?.parse().ok()
+}
+
+/// Writes other records, so that rounds of compaction run, until `is_done` holds.
+fn compact_until(cluster: &Cluster, what: &str, mut is_done: impl FnMut() -> bool) {
+    cluster.wait_for(what, |cluster| {
+        cluster.produce(TOPIC, 0, &Batch::of(["value"]).key("filler"));
+        is_done().then_some(())
+    });
+}
+
+/// Waits until only the committed transaction is left on these replicas.
+fn compact_fully(cluster: &Cluster, nodes: &[i32]) {
+    let is_done = || nodes.iter().all(|node| offsets(cluster, *node) == BTreeSet::from([4, 5]));
+    compact_until(cluster, "only the committed transaction to be left", is_done);
+}
+
+fn rejoin(cluster: &mut Cluster, node: i32) {
+    cluster.start_node(node);
+    cluster.wait_isr(TOPIC, 0, &[1, 2, 3]);
+    cluster.wait_for("the replica to serve the scenario's offsets", |cluster| {
+        (high_watermark(cluster, node) >= 6).then_some(())
+    });
+}
+
+#[test]
+fn leader_and_follower_keep_tombstones_and_markers_for_an_absent_replica() {
+    let mut cluster = start(ClusterOptions::nodes(3));
+    let [leader, follower, absent] = miss_tombstone_and_marker(&mut cluster);
+    for node in [leader, follower] {
+        let rounds = || cluster.said(node).matches("log compacted").count();
+        compact_until(&cluster, "the deleted and aborted records to go", || {
+            offsets(&cluster, node).first() >= Some(&2)
+        });
+        // One round sets the marker's horizon and the next could remove it; the first may have been running already.
+        let enough = rounds() + 4;
+        compact_until(&cluster, "more rounds of compaction", || rounds() >= enough);
+        assert!(offsets(&cluster, node).is_superset(&MISSED.into()), "node {node}: {:?}", offsets(&cluster, node));
+    }
+    rejoin(&mut cluster, absent);
+    compact_fully(&cluster, &[1, 2, 3]);
+    assert!(!cluster.said(absent).contains(STARTS_OVER));
+}
+
+#[test]
+fn leader_without_its_removal_offset_makes_a_replica_behind_the_compacted_part_start_over() {
+    let mut cluster = start(ClusterOptions::nodes(3));
+    let [leader, follower, absent] = miss_tombstone_and_marker(&mut cluster);
+    let cleaned = |node| checkpoint(&cluster, node, "cleaner-offset-checkpoint");
+    compact_until(&cluster, "the scenario to be compacted", || cleaned(leader).min(cleaned(follower)) >= Some(6));
+    cluster.kill_all(&[leader, follower]);
+    for node in [leader, follower] {
+        std::fs::remove_file(cluster.data_dir(node).join(REMOVAL_OFFSETS)).unwrap();
+        cluster.launch(node);
+    }
+    [leader, follower].into_iter().for_each(|node| cluster.wait_ready(node));
+    rejoin(&mut cluster, absent);
+    assert!(cluster.said(absent).contains(STARTS_OVER));
+    assert!(checkpoint(&cluster, absent, REMOVAL_OFFSETS) >= Some(6), "it inherits the removal offset");
+    compact_fully(&cluster, &[1, 2, 3]);
+}
