@@ -167,11 +167,18 @@ impl Directory {
 
 impl Disk for Directory {
     fn load(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
-        match std::fs::read(self.0.join(name)) {
-            Ok(bytes) => Ok(Some(bytes)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
+        let mut file = match File::open(self.0.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            opened => opened?,
+        };
+        // After a failed sync, Linux keeps the unwritten pages in the cache as clean. Only the disk's content counts.
+        match rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed) {
+            Ok(()) | Err(rustix::io::Errno::NOSYS) => {}
+            Err(errno) => return Err(errno.into()),
         }
+        let mut bytes = Vec::new();
+        io::Read::read_to_end(&mut file, &mut bytes)?;
+        Ok(Some(bytes))
     }
 
     fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
