@@ -21,8 +21,6 @@ use crate::topics::Topics;
 
 /// The longest sleep of the throttle before it looks around again.
 const NAP: Duration = Duration::from_millis(20);
-/// How long an expired tombstone or marker is kept for a replica that lacks it.
-const REPLICA_WAIT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// A rate above this is none: the setting's default is the largest number there is.
 const UNBOUNDED_RATE: f64 = 1e15;
 
@@ -165,7 +163,8 @@ impl Cleaner {
 
     /// What the other replicas allow a round of this log to remove; none if there are no others.
     fn removal_limits(&self, log: &Log) -> Option<RemovalLimits> {
-        let wait = REPLICA_WAIT;
+        let wait_ms = self.config.load().get("log.cleaner.replica.wait.ms").and_then(|ms| ms.parse().ok());
+        let wait = wait_ms.map_or(Duration::MAX, Duration::from_millis);
         match self.topics.as_ref()?.partition(log.topic(), log.partition()) {
             Some(partition) => partition.removal_limits(wait),
             None => Some(RemovalLimits::unknown(wait)),

@@ -127,3 +127,17 @@ fn leader_without_its_removal_offset_makes_a_replica_behind_the_compacted_part_s
     assert!(checkpoint(&cluster, absent, REMOVAL_OFFSETS) >= Some(6), "it inherits the removal offset");
     compact_fully(&cluster, &[1, 2, 3]);
 }
+
+#[test]
+fn replica_that_was_absent_too_long_starts_over_under_a_restarted_leader() {
+    let mut cluster = start(ClusterOptions::nodes(3).set("log.cleaner.replica.wait.ms", 0));
+    let [leader, follower, absent] = miss_tombstone_and_marker(&mut cluster);
+    compact_fully(&cluster, &[leader, follower]);
+    cluster.kill_all(&[leader, follower]);
+    [leader, follower].into_iter().for_each(|node| cluster.launch(node));
+    [leader, follower].into_iter().for_each(|node| cluster.wait_ready(node));
+    rejoin(&mut cluster, absent);
+    assert_eq!(offsets(&cluster, absent), BTreeSet::from([4, 5]));
+    assert!(cluster.said(absent).contains(STARTS_OVER));
+    assert_eq!(checkpoint(&cluster, absent, REMOVAL_OFFSETS), Some(MISSED[1] + 1), "it inherits the removal offset");
+}

@@ -42,6 +42,7 @@ const OWN: &[&str] = &[
     "admin.response.max.bytes",
     "group.state.max.bytes",
     "log.check.compressed.records",
+    "log.cleaner.replica.wait.ms",
     "log.journal.max.bytes",
     "log.write.caching",
     "max.partitions.per.broker",

@@ -71,6 +71,16 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
 
 pub(super) const BROKER_DEFS: &[Def] = &[
     row(
+        "log.cleaner.replica.wait.ms",
+        Long,
+        Some("604800000"),
+        Check::Range(0, MAX_LONG),
+        Low,
+        ClusterWide,
+        "Jackdaw's own. How long past delete.retention.ms compaction keeps a tombstone or transaction marker that an \
+         assigned replica lacks. A replica that returns after its removal copies the partition again.",
+    ),
+    row(
         "log.journal.max.bytes",
         Long,
         Some("134217728"),
