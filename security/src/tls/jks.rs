@@ -11,15 +11,15 @@
 //! A key is an `EncryptedPrivateKeyInfo` whose cipher is Sun's: salt (20 bytes), the key XOR a chain of SHA-1, a checksum (20).
 
 use ring::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN};
+use x509_cert::der::asn1::{AnyRef, ObjectIdentifier, OctetStringRef};
+use x509_cert::der::{self, Decode};
+use x509_cert::spki::AlgorithmIdentifierRef;
 
 use super::store::StoreError;
 
 const MAGIC: &[u8] = &[0xfe, 0xed, 0xfe, 0xed];
 const SEAL: &[u8] = b"Mighty Aphrodite";
-/// 1.3.6.1.4.1.42.2.17.1.1, with its tag and length.
-const SUNS_CIPHER: &[u8] = &[0x06, 0x0a, 0x2b, 0x06, 0x01, 0x04, 0x01, 0x2a, 0x02, 0x11, 0x01, 0x01];
-pub(super) const SEQUENCE: u8 = 0x30;
-pub(super) const OCTETS: u8 = 0x04;
+const SUNS_CIPHER: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.4.1.42.2.17.1.1");
 
 /// What a store has.
 pub(super) enum Entry<'a> {
@@ -69,12 +69,11 @@ pub(super) fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec
 
 /// The private key as PKCS8.
 pub(super) fn unlock(protected: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
-    let info = element(protected, SEQUENCE).ok_or_else(cut)?.0;
-    let (cipher, rest) = element(info, SEQUENCE).ok_or_else(cut)?;
-    if !cipher.starts_with(SUNS_CIPHER) {
+    let (cipher, sealed) = encrypted_private_key_info(protected)
+        .map_err(|error| StoreError::Damaged(format!("its private key is not valid DER: {error}")))?;
+    if cipher != SUNS_CIPHER {
         return Err(StoreError::Encryption("not that of a JKS store".to_owned()));
     }
-    let sealed = element(rest, OCTETS).ok_or_else(cut)?.0;
     let (salt, sealed) = sealed.split_at_checked(SHA1_OUTPUT_LEN).ok_or_else(cut)?;
     let (sealed, check) = sealed.split_at_checked(sealed.len().saturating_sub(SHA1_OUTPUT_LEN)).ok_or_else(cut)?;
     let password = utf16(password);
@@ -100,17 +99,11 @@ fn utf16(password: &str) -> Vec<u8> {
     password.encode_utf16().flat_map(u16::to_be_bytes).collect()
 }
 
-/// The content of the first DER element, which has this tag, and what comes behind it.
-pub(super) fn element(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (&[found, first], rest) = bytes.split_first_chunk::<2>()?;
-    let (len, rest) = match usize::from(first) {
-        short @ ..0x80 => (short, rest),
-        long => {
-            let (digits, rest) = rest.split_at_checked(long - 0x80).filter(|(digits, _)| digits.len() <= 4)?;
-            (digits.iter().fold(0, |len, digit| len << 8 | usize::from(*digit)), rest)
-        }
-    };
-    (found == tag).then(|| rest.split_at_checked(len))?
+/// The cipher and the encrypted data. The type of the `pkcs8` crate accepts only the ciphers of PKCS5.
+fn encrypted_private_key_info(bytes: &[u8]) -> der::Result<(ObjectIdentifier, &[u8])> {
+    AnyRef::from_der(bytes)?.sequence(|fields| {
+        Ok((AlgorithmIdentifierRef::decode(fields)?.oid, <&OctetStringRef>::decode(fields)?.as_bytes()))
+    })
 }
 
 struct Reader<'a>(&'a [u8]);

@@ -3,65 +3,75 @@
 
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, TrustAnchor};
+use x509_cert::der::asn1::{Any, AnyRef, BitStringRef, ContextSpecific};
+use x509_cert::der::{self, Decode, Encode, Reader, Tag, TagMode, TagNumber};
+use x509_cert::{Certificate, Version};
 
-use super::elliptic::{BITS, INTEGER, der};
-use super::jks::{SEQUENCE, element};
-
-/// How the body of a certificate of version 3 begins.
-const VERSION_3: &[u8] = &[0xa0, 0x03, 0x02, 0x01, 0x02];
-
-/// The parts of such a certificate.
+/// The parts of such a certificate. They are slices of its encoding: signatures and names are compared byte by byte.
 pub(super) struct Old<'a> {
-    body: &'a [u8],
-    /// The body with its tag and length.
+    /// The fields of `tbsCertificate`.
+    fields: Vec<AnyRef<'a>>,
+    /// `tbsCertificate` with its tag and length.
     signed: &'a [u8],
-    algorithm: &'a [u8],
-    signature: &'a [u8],
+    issuer: AnyRef<'a>,
+    algorithm: AnyRef<'a>,
+    signature: BitStringRef<'a>,
 }
 
 impl<'a> Old<'a> {
-    /// None for a certificate of another version.
+    /// None for a certificate of another version, and for anything that is not a certificate in strict DER.
     pub(super) fn parse(certificate: &'a [u8]) -> Option<Old<'a>> {
-        let (certificate, _) = element(certificate, SEQUENCE)?;
-        let (body, rest) = element(certificate, SEQUENCE)?;
-        let signed = certificate.strip_suffix(rest)?;
-        // Others begin with their version, and this one with its serial number.
-        element(body, INTEGER)?;
-        let (algorithm, rest) = element(rest, SEQUENCE)?;
-        let (signature, _) = element(rest, BITS)?;
-        Some(Old { body, signed, algorithm, signature: signature.strip_prefix(&[0])? })
-    }
-
-    fn issuer(&self) -> Option<&'a [u8]> {
-        let (_, rest) = element(self.body, INTEGER)?;
-        let (algorithm, rest) = element(rest, SEQUENCE)?;
-        // It stands there twice, and the signature covers this one.
-        if algorithm == self.algorithm { element(rest, SEQUENCE).map(|(issuer, _)| issuer) } else { None }
+        let parts = AnyRef::from_der(certificate).ok()?.sequence(|parts| -> der::Result<_> {
+            Ok((parts.tlv_bytes()?, AnyRef::decode(parts)?, BitStringRef::decode(parts)?))
+        });
+        let (signed, algorithm, signature) = parts.ok()?;
+        let fields = Vec::<AnyRef<'a>>::from_der(signed).ok()?;
+        // Version 1 has exactly these: no version, no unique ids and no extensions.
+        let [_serial, signed_algorithm, issuer, _validity, _subject, _key] = fields[..] else { return None };
+        let version = Certificate::from_der(certificate).ok()?.tbs_certificate().version();
+        // RFC 5280, 4.1.1.2: the signature covers only the inner copy of the algorithm.
+        (version == Version::V1 && signed_algorithm == algorithm).then_some(Old {
+            fields,
+            signed,
+            issuer,
+            algorithm,
+            signature,
+        })
     }
 
     /// Whether that authority has signed it, which must be one for all names: this certificate cannot say what it is for.
     pub(super) fn is_signed_by(&self, authority: &TrustAnchor<'_>, algorithms: &WebPkiSupportedAlgorithms) -> bool {
-        self.issuer() == Some(&*authority.subject)
+        *self.issuer.value() == *authority.subject
             && authority.name_constraints.is_none()
             && self.is_signed_with(&authority.subject_public_key_info, algorithms).unwrap_or(false)
     }
 
+    /// `key` is the content of a `SubjectPublicKeyInfo`, without its tag and length.
     fn is_signed_with(&self, key: &[u8], algorithms: &WebPkiSupportedAlgorithms) -> Option<bool> {
-        let (kind, rest) = element(key, SEQUENCE)?;
-        let key = element(rest, BITS)?.0.strip_prefix(&[0])?;
+        let parts = AnyRef::new(Tag::Sequence, key)
+            .ok()?
+            .sequence(|parts| -> der::Result<_> { Ok((AnyRef::decode(parts)?, BitStringRef::decode(parts)?)) });
+        let (kind, key) = parts.ok()?;
+        let (key, signature) = (key.as_bytes()?, self.signature.as_bytes()?);
         Some(algorithms.all.iter().any(|known| {
-            *known.public_key_alg_id() == *kind
-                && *known.signature_alg_id() == *self.algorithm
-                && known.verify_signature(key, self.signed, self.signature).is_ok()
+            *known.public_key_alg_id() == *kind.value()
+                && *known.signature_alg_id() == *self.algorithm.value()
+                && known.verify_signature(key, self.signed, signature).is_ok()
         }))
+    }
+
+    fn as_version_3(&self) -> der::Result<Vec<u8>> {
+        let version = ContextSpecific { tag_number: TagNumber(0), tag_mode: TagMode::Explicit, value: Version::V3 };
+        let mut fields = vec![Any::encode_from(&version)?];
+        fields.extend(self.fields.iter().copied().map(Any::from));
+        vec![Any::encode_from(&fields)?, Any::from(self.algorithm), Any::encode_from(&self.signature)?].to_der()
     }
 }
 
 /// A certificate as rustls reads it. One of version 1 becomes one of version 3, whose signature does not fit.
 pub(super) fn readable<'a>(certificate: &'a CertificateDer<'_>) -> CertificateDer<'a> {
-    let Some(old) = Old::parse(certificate) else { return CertificateDer::from(&**certificate) };
-    let (body, algorithm) = (der(SEQUENCE, &[VERSION_3, old.body]), der(SEQUENCE, &[old.algorithm]));
-    der(SEQUENCE, &[&body, &algorithm, &der(BITS, &[&[0], old.signature])]).into()
+    let converted = Old::parse(certificate).and_then(|old| old.as_version_3().ok());
+    converted.map_or_else(|| CertificateDer::from(&**certificate), CertificateDer::from)
 }
 
 #[cfg(test)]
@@ -88,5 +98,14 @@ mod tests {
             changed[at] ^= 1;
             assert!(!is_signed(&changed), "{at}");
         }
+    }
+
+    #[test]
+    fn trailing_bytes_and_non_minimal_lengths_are_rejected() {
+        let own = pem::certificates(include_bytes!("stores/version-1.pem")).unwrap().remove(0);
+        assert!(Old::parse(&own).is_some());
+        assert!(Old::parse(&[&own[..], &[0]].concat()).is_none());
+        // The same length with a leading zero.
+        assert!(Old::parse(&[&[own[0], own[1] + 1, 0], &own[2..]].concat()).is_none());
     }
 }

@@ -5,19 +5,17 @@ use base64::prelude::BASE64_STANDARD;
 use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs1KeyDer, PrivatePkcs8KeyDer, PrivateSec1KeyDer};
+use x509_cert::der::asn1::{Any, ContextSpecific, ObjectIdentifier};
+use x509_cert::der::{self, Decode, Encode, Tag, TagMode, TagNumber};
 
-use super::elliptic::{INTEGER, der};
-use super::jks::{OCTETS, SEQUENCE};
 use super::store::{KEY_PASSWORD, StoreError};
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
-/// What PKCS12 wraps its values in.
-const EXPLICIT: u8 = 0xa0;
-/// 1.2.840.113549.1.7.1, with its tag and length.
-const DATA: &[u8] = &[0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x07, 0x01];
-/// 1.2.840.113549.1.12.10.1.2, with its tag and length.
-const ENCRYPTED_KEY: &[u8] = &[0x06, 0x0b, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x0c, 0x0a, 0x01, 0x02];
+/// The content type `data` of PKCS7.
+const DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.7.1");
+/// `pkcs8ShroudedKeyBag` of PKCS12.
+const ENCRYPTED_KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.2");
 
 /// What stands between a BEGIN and its END.
 struct Section {
@@ -85,13 +83,23 @@ fn decrypt(bytes: &[u8], password: Option<&str>) -> Result<Vec<u8>, StoreError> 
 /// Java 17 reads no other encrypted PEM than with a cipher of PKCS12 (`openssl pkcs8 -topk8 -v1 PBE-SHA1-3DES`). The reader of such
 /// stores knows these ciphers: it gets a store that has this key alone.
 fn decrypt_as_in_pkcs12(info: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
-    let data = |content: &[u8]| der(SEQUENCE, &[DATA, &der(EXPLICIT, &[&der(OCTETS, &[content])])]);
-    let key = der(SEQUENCE, &[ENCRYPTED_KEY, &der(EXPLICIT, &[info])]);
-    let keys = data(&der(SEQUENCE, &[&key]));
-    let store = der(SEQUENCE, &[&der(INTEGER, &[&[3]]), &data(&der(SEQUENCE, &[&keys]))]);
+    let store = pkcs12_with_key(info)
+        .map_err(|error| StoreError::Damaged(format!("its encrypted private key is not valid DER: {error}")))?;
     let opened = Pkcs12Archive::from_pkcs12(&store, password).map_err(|error| match error {
         Error::UnpadError | Error::InvalidPrivateKey => StoreError::WrongPassword(KEY_PASSWORD),
         other => StoreError::Encryption(other.to_string()),
     })?;
     opened.keys.first().map(|found| found.key.as_der().to_vec()).ok_or(StoreError::NoKey)
+}
+
+/// A PKCS12 store (RFC 7292) that holds one `EncryptedPrivateKeyInfo`.
+fn pkcs12_with_key(info: &[u8]) -> der::Result<Vec<u8>> {
+    // `SafeBag` and `ContentInfo` have the same shape: a type, and a value of that type.
+    let typed = |kind: ObjectIdentifier, value: Any| -> der::Result<Any> {
+        let value = ContextSpecific { tag_number: TagNumber(0), tag_mode: TagMode::Explicit, value };
+        Any::encode_from(&vec![Any::encode_from(&kind)?, Any::encode_from(&value)?])
+    };
+    let data = |only: Any| -> der::Result<Any> { typed(DATA, Any::new(Tag::OctetString, vec![only].to_der()?)?) };
+    let key = typed(ENCRYPTED_KEY, Any::from_der(info)?)?;
+    vec![Any::encode_from(&3u8)?, data(data(key)?)?].to_der()
 }
