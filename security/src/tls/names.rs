@@ -74,13 +74,13 @@ pub(super) fn public_key(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
 }
 
 /// Whether the owner of a trusted certificate may sign others. As for Java, he may if it says so, or is too old to say it.
+/// A certificate or an extension that cannot be parsed grants nothing.
 pub(super) fn is_authority(certificate: &CertificateDer<'_>) -> bool {
-    let Some(certificate) = parse(certificate) else { return true };
+    let Some(certificate) = parse(certificate) else { return false };
     let own = certificate.tbs_certificate();
-    let is_none = own.get_extension::<BasicConstraints>().is_ok_and(|found| found.is_none_or(|(_, it)| !it.ca));
-    let signs_none =
-        own.get_extension::<KeyUsage>().is_ok_and(|found| found.is_some_and(|(_, it)| !it.key_cert_sign()));
-    own.version() != Version::V3 || !is_none && !signs_none
+    let is_ca = own.get_extension::<BasicConstraints>().is_ok_and(|found| found.is_some_and(|(_, it)| it.ca));
+    let may_sign = own.get_extension::<KeyUsage>().is_ok_and(|found| found.is_none_or(|(_, it)| it.key_cert_sign()));
+    own.version() != Version::V3 || is_ca && may_sign
 }
 
 /// From when and until when a certificate holds, in seconds since 1970.
@@ -174,7 +174,12 @@ impl Rules {
             return Err(NoRule { name: "a certificate that cannot be read".to_owned(), rules: self.text.clone() });
         };
         match self.rules.iter().find_map(|rule| rule.apply(&name)) {
-            Some(name) => Ok(Principal::user(name)),
+            Some(Ok(name)) => Ok(Principal::user(name)),
+            // As in Kafka. Copying the text would give all clients the same principal.
+            Some(Err(UnknownGroup)) => {
+                let name = format!("{name} (the matching rule uses a ${{NAME}} that its pattern does not define)");
+                Err(NoRule { name, rules: self.text.clone() })
+            }
             None => Err(NoRule { name, rules: self.text.clone() }),
         }
     }
@@ -215,28 +220,31 @@ fn to_slash(text: &str) -> Option<(&str, &str)> {
     Some((&text[..at], &text[at + 1..]))
 }
 
+/// A replacement refers to a named group that the pattern does not have.
+struct UnknownGroup;
+
 impl Rule {
-    fn apply(&self, name: &str) -> Option<String> {
-        let Rule::Rewrite { whole, pattern, replacement, case } = self else { return Some(name.to_owned()) };
+    /// None if the rule does not match.
+    fn apply(&self, name: &str) -> Option<Result<String, UnknownGroup>> {
+        let Rule::Rewrite { whole, pattern, replacement, case } = self else { return Some(Ok(name.to_owned())) };
         if !whole.is_match(name) {
             return None;
         }
-        let made = replace_all(pattern, name, replacement);
-        Some(match case {
+        Some(replace_all(pattern, name, replacement).map(|made| match case {
             Case::Kept => made,
             Case::Lower => made.to_lowercase(),
             Case::Upper => made.to_uppercase(),
-        })
+        }))
     }
 }
 
 /// As Java's `replaceAll`: a pattern that fits nothing, too, fits once more at the end.
-fn replace_all(pattern: &Regex, name: &str, replacement: &str) -> String {
+fn replace_all(pattern: &Regex, name: &str, replacement: &str) -> Result<String, UnknownGroup> {
     let (mut made, mut at, mut copied) = (String::new(), 0, 0);
     while let Some(found) = pattern.captures_at(name, at) {
         let Some(all) = found.get(0) else { break };
         made.push_str(&name[copied..all.start()]);
-        expand(&found, replacement, &mut made);
+        expand(pattern, &found, replacement, &mut made)?;
         copied = all.end();
         at = match name[all.end()..].chars().next() {
             _ if !all.is_empty() => all.end(),
@@ -244,15 +252,22 @@ fn replace_all(pattern: &Regex, name: &str, replacement: &str) -> String {
             None => break,
         };
     }
-    made + &name[copied..]
+    Ok(made + &name[copied..])
 }
 
-/// `$1` is the first group, as many digits as there are groups for; `\` takes the next character as it is.
-fn expand(found: &Captures<'_>, replacement: &str, into: &mut String) {
+/// `$1` is the first group, as many digits as there are groups for; `${name}` is a named group; `\` takes the next
+/// character as it is.
+fn expand(pattern: &Regex, found: &Captures<'_>, replacement: &str, into: &mut String) -> Result<(), UnknownGroup> {
     let mut rest = replacement.chars();
     while let Some(c) = rest.next() {
         match c {
             '\\' => into.extend(rest.next()),
+            '$' if rest.as_str().starts_with('{') => {
+                let (name, after) = rest.as_str()[1..].split_once('}').ok_or(UnknownGroup)?;
+                let number = pattern.capture_names().position(|known| known == Some(name)).ok_or(UnknownGroup)?;
+                into.push_str(found.get(number).map_or("", |group| group.as_str()));
+                rest = after.chars();
+            }
             '$' => match group(found, rest.as_str()) {
                 Some((text, digits)) => {
                     into.push_str(text);
@@ -263,6 +278,7 @@ fn expand(found: &Captures<'_>, replacement: &str, into: &mut String) {
             c => into.push(c),
         }
     }
+    Ok(())
 }
 
 fn group<'a>(found: &Captures<'a>, digits: &str) -> Option<(&'a str, usize)> {

@@ -49,3 +49,22 @@ fn what_is_no_rule_is_refused() {
     }
     assert_eq!(Rules::parse(" , DEFAULT,").unwrap().rules.len(), 1);
 }
+
+#[test]
+fn named_groups_are_expanded_and_an_undefined_one_yields_no_principal() {
+    let principal = |rules: &str| Rules::parse(rules).unwrap().principal(&named("alice"));
+    let rule = "RULE:^CN=(?<cn>[^,]+),OU=(?<unit>[^,]+)(?<none>x)?.*$/${cn}@${unit}${none}/";
+    assert_eq!(principal(rule), Ok(Principal::user("alice@shop")));
+    for rules in ["RULE:^CN=(?<cn>[^,]+).*$/${nc}/,DEFAULT", "RULE:^CN=(?<cn>[^,]+).*$/${cn/"] {
+        assert!(principal(rules).unwrap_err().to_string().contains("does not define"), "{rules}");
+    }
+}
+
+#[test]
+fn unparsable_certificate_or_extension_is_no_authority() {
+    assert!(!is_authority(&CertificateDer::from(&b"not a certificate"[..])));
+    let mut params = CertificateParams::default();
+    let basic_constraints = rcgen::CustomExtension::from_oid_content(&[2, 5, 29, 19], vec![0xff]);
+    params.custom_extensions.push(basic_constraints);
+    assert!(!is_authority(params.self_signed(&KeyPair::generate().unwrap()).unwrap().der()));
+}
