@@ -1,6 +1,7 @@
 //! TLS as Kafka's `ssl.*` settings describe it: their values and the bytes of their files in, configurations of rustls out.
 //!
 //! - [`settings`]: what the settings say, and what is made of it.
+//! - [`reload`]: which new keys and truststores may replace those in use.
 //! - [`store`]: keystores and truststores: PEM, PKCS12 ([`p12_keystore`]) and JKS, told apart by their bytes.
 //! - [`trust`]: whom the other side must be vouched for by.
 //! - [`names`]: certificates' names as Java writes them, and the principals that rules make of them.
@@ -11,6 +12,7 @@ mod jks;
 pub mod names;
 mod old;
 mod pem;
+pub mod reload;
 pub mod settings;
 pub mod store;
 mod suites;

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::{ClientHello, WebPkiClientVerifier};
+use rustls::server::{ClientHello, NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, Error, InconsistentKeys, ServerConfig};
 
@@ -23,6 +24,8 @@ const TRUSTSTORE: &str = "ssl.truststore.location";
 const TRUSTED: &str = "ssl.truststore.certificates";
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const RULES: &str = "ssl.principal.mapping.rules";
+const DN_CHANGES: &str = "ssl.allow.dn.changes";
+const SAN_CHANGES: &str = "ssl.allow.san.changes";
 
 /// Why settings make no TLS.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -77,7 +80,8 @@ pub enum TlsError {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     values: BTreeMap<String, String>,
-    files: BTreeMap<String, Result<Vec<u8>, String>>,
+    /// By the setting that names the file.
+    files: BTreeMap<&'static str, Result<Vec<u8>, String>>,
 }
 
 /// What a listener needs.
@@ -109,9 +113,31 @@ impl Settings {
         let values = values.into_iter().filter(|(name, _)| name.starts_with("ssl."));
         let values: BTreeMap<String, String> =
             values.map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect();
-        let paths = [KEYSTORE, TRUSTSTORE].into_iter().filter_map(|name| values.get(name));
-        let files = paths.filter(|path| !path.is_empty()).map(|path| (path.clone(), read(path))).collect();
+        let paths = [KEYSTORE, TRUSTSTORE].into_iter().filter_map(|name| Some((name, values.get(name)?)));
+        let files = paths.filter(|(_, path)| !path.is_empty()).map(|(name, path)| (name, read(path))).collect();
         Settings { values, files }
+    }
+
+    /// These settings, with those whose names start with `prefix` taken from `other`, together with their files.
+    pub(super) fn with_part_of(&self, other: &Settings, prefix: &str) -> Settings {
+        let mut mixed = self.clone();
+        let is_part = |name: &str| name.starts_with(prefix);
+        mixed.values.retain(|name, _| !is_part(name));
+        mixed.values.extend(other.values.clone().into_iter().filter(|(name, _)| is_part(name)));
+        mixed.files.retain(|name, _| !is_part(name));
+        mixed.files.extend(other.files.clone().into_iter().filter(|(name, _)| is_part(name)));
+        mixed
+    }
+
+    /// The first certificate of the keystore; none without a keystore.
+    pub(super) fn certificate(&self) -> Result<Option<CertificateDer<'static>>, TlsError> {
+        Ok(self.identity()?.and_then(|(_, identity)| identity.chain.into_iter().next()))
+    }
+
+    /// Checks that `new`, the certificate of these settings, keeps the subject and the hosts of `old`, unless a setting allows
+    /// the change.
+    pub(super) fn check_names(&self, new: &CertificateDer<'_>, old: &CertificateDer<'_>) -> Result<(), TlsError> {
+        check_names(new, old, self.is_set(DN_CHANGES), self.is_set(SAN_CHANGES))
     }
 
     fn get(&self, name: &str) -> Option<&str> {
@@ -126,7 +152,7 @@ impl Settings {
     fn file(&self, setting: &str) -> Option<(String, Result<&[u8], TlsError>)> {
         let path = self.get(setting)?;
         let place = format!("{setting}={path}");
-        let bytes = match self.files.get(path) {
+        let bytes = match self.files.get(setting) {
             Some(Ok(bytes)) => Ok(bytes.as_slice()),
             Some(Err(error)) => Err(StoreError::Unreadable(error.clone())),
             None => Err(StoreError::Unreadable("it was not read".to_owned())),
@@ -191,15 +217,21 @@ impl Settings {
             let own = certified(&chain, &key, &provider).map_err(|error| unusable(&place, &error))?;
             let builder = ServerConfig::builder_with_provider(provider).with_protocol_versions(&protocols);
             let builder = builder.map_err(|error| TlsError::Rustls(error.to_string()))?;
-            Ok(Arc::new(builder.with_client_cert_verifier(verifier.clone()).with_cert_resolver(own)))
+            let mut config = builder.with_client_cert_verifier(verifier.clone()).with_cert_resolver(own);
+            if verifier.offer_client_auth() {
+                // A resumed session skips certificate validation, and would outlive the client's certificate.
+                config.session_storage = Arc::new(NoServerSessionStorage {});
+                config.send_tls13_tickets = 0;
+            }
+            Ok(Arc::new(config))
         };
         Ok(Server {
             quick: config(Arc::new(suites::without_slow_group(&provider)))?,
             config: config(provider)?,
             certificate,
             rules,
-            may_rename: self.is_set("ssl.allow.dn.changes"),
-            may_lose_hosts: self.is_set("ssl.allow.san.changes"),
+            may_rename: self.is_set(DN_CHANGES),
+            may_lose_hosts: self.is_set(SAN_CHANGES),
         })
     }
 
@@ -208,23 +240,27 @@ impl Settings {
     /// # Errors
     /// Something that cannot be used.
     pub fn dialer(&self) -> Result<Dialer, TlsError> {
+        // Only the empty text switches it off: where nothing is said, hosts are checked.
+        self.dialer_with(self.values.get("ssl.endpoint.identification.algorithm").is_none_or(|value| !value.is_empty()))
+    }
+
+    pub(super) fn dialer_with(&self, checks_host: bool) -> Result<Dialer, TlsError> {
         let provider = suites::provider(self.get("ssl.cipher.suites"))?;
         let protocols = suites::protocols(self.get("ssl.enabled.protocols"))?;
         let algorithms = provider.signature_verification_algorithms;
-        // Only the empty text switches it off: where nothing is said, hosts are checked.
-        let checks_host =
-            self.values.get("ssl.endpoint.identification.algorithm").is_none_or(|value| !value.is_empty());
         let servers = Arc::new(Servers { trust: self.trust()?, algorithms, checks_host });
         let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&protocols);
         let builder = builder.map_err(|error| TlsError::Rustls(error.to_string()))?;
         let builder = builder.dangerous().with_custom_certificate_verifier(servers);
-        let config = match self.identity()? {
+        let mut config = match self.identity()? {
             None => builder.with_no_client_auth(),
             Some((place, Identity { chain, key })) => {
                 let own = certified(&chain, &key, builder.crypto_provider());
                 builder.with_client_cert_resolver(own.map_err(|error| unusable(&place, &error))?)
             }
         };
+        // A resumed session would outlive the server's certificate.
+        config.resumption = Resumption::disabled();
         Ok(Dialer { config: Arc::new(config) })
     }
 }
@@ -279,50 +315,61 @@ impl Server {
     /// # Errors
     /// They would not, and no setting allows it.
     pub fn check_successor_of(&self, before: &Server) -> Result<(), TlsError> {
-        let (new, old) = (self.subject(), before.subject());
-        if !self.may_rename && !new.eq_ignore_ascii_case(&old) {
-            return Err(TlsError::Other { new, old, setting: "ssl.allow.dn.changes" });
-        }
-        let (new, old) = (names::alternative_names(&self.certificate), names::alternative_names(&before.certificate));
-        if !self.may_lose_hosts && !old.iter().all(|name| new.contains(name)) {
-            let (new, old) = (format!("{new:?}"), format!("{old:?}"));
-            return Err(TlsError::Other { new, old, setting: "ssl.allow.san.changes" });
-        }
-        Ok(())
+        check_names(&self.certificate, &before.certificate, self.may_rename, self.may_lose_hosts)
     }
+}
+
+fn check_names(
+    certificate: &CertificateDer<'_>,
+    before: &CertificateDer<'_>,
+    may_rename: bool,
+    may_lose_hosts: bool,
+) -> Result<(), TlsError> {
+    let (new, old) = (names::subject(certificate).unwrap_or_default(), names::subject(before).unwrap_or_default());
+    if !may_rename && !new.eq_ignore_ascii_case(&old) {
+        return Err(TlsError::Other { new, old, setting: DN_CHANGES });
+    }
+    let (new, old) = (names::alternative_names(certificate), names::alternative_names(before));
+    if !may_lose_hosts && !old.iter().all(|name| new.contains(name)) {
+        let (new, old) = (format!("{new:?}"), format!("{old:?}"));
+        return Err(TlsError::Other { new, old, setting: SAN_CHANGES });
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use rcgen::{CertificateParams, DnType, KeyPair};
-    use rustls::{CertificateError, ClientConnection, ServerConnection};
+    use rustls::{CertificateError, HandshakeKind};
 
     use super::*;
+    use crate::tls::reload::handshake;
 
-    /// Has both sides shake hands.
     fn shake_hands(server: &Server, dialer: &Dialer) -> Result<(), Error> {
-        let mut client = ClientConnection::new(dialer.config.clone(), "localhost".try_into().unwrap())?;
-        let mut server = ServerConnection::new(server.config.clone())?;
-        while client.is_handshaking() || server.is_handshaking() {
-            let (mut hello, mut answer) = (Vec::new(), Vec::new());
-            while client.wants_write() {
-                client.write_tls(&mut hello).unwrap();
-            }
-            let mut left = &hello[..];
-            while !left.is_empty() {
-                server.read_tls(&mut left).unwrap();
-                server.process_new_packets()?;
-            }
-            while server.wants_write() {
-                server.write_tls(&mut answer).unwrap();
-            }
-            let mut left = &answer[..];
-            while !left.is_empty() {
-                client.read_tls(&mut left).unwrap();
-                client.process_new_packets()?;
-            }
+        handshake(server, dialer).map(drop)
+    }
+
+    #[test]
+    fn sessions_that_rest_on_a_certificate_are_not_resumed() {
+        let own = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+        let (chain, key) = (own.cert.pem(), own.signing_key.serialize_pem());
+        for protocol in ["TLSv1.2", "TLSv1.3"] {
+            let is_resumed = |client_auth: &str, client_resumes: bool| {
+                let stores = [(CHAIN, &*chain), (KEY, &*key), (TRUSTED, &*chain)];
+                let values =
+                    stores.into_iter().chain([(CLIENT_AUTH, client_auth), ("ssl.enabled.protocols", protocol)]);
+                let settings = Settings::new(values, |path| Err(path.to_owned()));
+                let (server, mut dialer) = (settings.server().unwrap(), settings.dialer().unwrap());
+                if client_resumes {
+                    Arc::make_mut(&mut dialer.config).resumption = Resumption::default();
+                }
+                handshake(&server, &dialer).unwrap();
+                handshake(&server, &dialer).unwrap().handshake_kind() == Some(HandshakeKind::Resumed)
+            };
+            assert!(is_resumed("none", true));
+            assert!(!is_resumed("required", true) && !is_resumed("requested", true));
+            assert!(!is_resumed("none", false), "the dialer never resumes");
         }
-        Ok(())
     }
 
     #[test]

@@ -1,0 +1,170 @@
+//! Decides which new keys and truststores may replace those that a node uses.
+//!
+//! A node uses the settings of one listener name in two directions: to accept connections, and to connect to that listener on
+//! other nodes. Both are validated together and replaced together, so that the node always has one identity.
+
+use std::sync::Arc;
+
+use rustls::pki_types::ServerName;
+use rustls::{ClientConnection, ConnectionCommon, Error, ServerConnection};
+
+use super::settings::{Dialer, Server, Settings, TlsError};
+use super::{explain, names};
+
+/// The prefix of `ssl.keystore.*` and `ssl.key.password`.
+const KEY_SETTINGS: &str = "ssl.key";
+/// The prefix of `ssl.truststore.*`.
+const TRUST_SETTINGS: &str = "ssl.trust";
+
+/// What a node does with the settings of one listener name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Usage {
+    /// It has a listener of that name.
+    pub accepts: bool,
+    /// It connects to that listener on other nodes.
+    pub connects: bool,
+}
+
+/// The settings in use for one listener name, and the TLS configurations built from them.
+#[derive(Clone)]
+pub struct Active {
+    settings: Settings,
+    usage: Usage,
+    server: Option<Arc<Server>>,
+    dialer: Option<Dialer>,
+}
+
+/// The result of a reload. Both fields are set if only a part of the new settings is usable.
+pub struct Reloaded {
+    /// What to use from now on; none if nothing changes.
+    pub active: Option<Active>,
+    /// Why the new settings were not accepted as a whole.
+    pub rejected: Option<TlsError>,
+}
+
+impl Active {
+    /// Builds the configurations that `usage` needs.
+    ///
+    /// # Errors
+    /// A setting or a store is unusable.
+    pub fn new(settings: Settings, usage: Usage) -> Result<Active, TlsError> {
+        let server = usage.accepts.then(|| settings.server().map(Arc::new)).transpose()?;
+        let dialer = usage.connects.then(|| settings.dialer()).transpose()?;
+        Ok(Active { settings, usage, server, dialer })
+    }
+
+    /// The settings in use.
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// The configuration for incoming connections.
+    pub fn server(&self) -> Option<&Arc<Server>> {
+        self.server.as_ref()
+    }
+
+    /// The configuration for outgoing connections.
+    pub fn dialer(&self) -> Option<&Dialer> {
+        self.dialer.as_ref()
+    }
+
+    /// Applies the settings that were stored before a restart. The certificate may differ in any way from the present one.
+    pub fn restore(&self, settings: &Settings) -> Reloaded {
+        self.replace(settings, |settings| Active::new(settings, self.usage))
+    }
+
+    /// Applies settings that changed while the node runs. `now_s` is in seconds since 1970.
+    pub fn reload(&self, settings: &Settings, now_s: u64) -> Reloaded {
+        self.replace(settings, |settings| self.successor(settings, now_s))
+    }
+
+    /// Validates a requested change. This is stricter than [`Active::reload`], which never ignores a valid truststore: a stored
+    /// truststore that disconnects the node from its cluster could not be corrected by another request.
+    ///
+    /// # Errors
+    /// The reason to reject the request.
+    pub fn validate(&self, settings: Settings, now_s: u64) -> Result<(), TlsError> {
+        self.check_trusted(&self.successor(settings, now_s)?.settings)
+    }
+
+    /// An unusable key must not hold back a new truststore, which may revoke trust, nor the reverse.
+    fn replace(&self, settings: &Settings, build: impl Fn(Settings) -> Result<Active, TlsError>) -> Reloaded {
+        let rejected = match build(settings.clone()) {
+            Ok(active) => return Reloaded { active: Some(active), rejected: None },
+            Err(error) => Some(error),
+        };
+        let partial = [KEY_SETTINGS, TRUST_SETTINGS].map(|kept| settings.with_part_of(&self.settings, kept));
+        let mut partial = partial.into_iter().filter(|partial| partial != settings && *partial != self.settings);
+        Reloaded { active: partial.find_map(|partial| build(partial).ok()), rejected }
+    }
+
+    fn successor(&self, settings: Settings, now_s: u64) -> Result<Active, TlsError> {
+        let next = Active::new(settings, self.usage)?;
+        let (new, old) = (next.settings.certificate()?, self.settings.certificate()?);
+        if new == old {
+            return Ok(next);
+        }
+        let new = new.ok_or(TlsError::NoKey)?;
+        if let Some(old) = old {
+            next.settings.check_names(&new, &old)?;
+        }
+        let fault = match names::validity(&new) {
+            Some((from, _)) if now_s < from => format!("is not valid for another {} s", from - now_s),
+            Some((_, until)) if now_s > until => format!("expired {} s ago: issue a new one", now_s - until),
+            _ => return self.check_trusted(&next.settings).map(|()| next),
+        };
+        Err(TlsError::Rustls(format!("the new certificate {fault}")))
+    }
+
+    /// Checks that a node with these settings could connect to another node with the same settings. Nodes whose truststores
+    /// list only the others' certificates never could, so the check applies only if the present settings pass it.
+    fn check_trusted(&self, settings: &Settings) -> Result<(), TlsError> {
+        if !self.usage.connects {
+            return Ok(());
+        }
+        match connect_to_itself(settings) {
+            Err(reason) if connect_to_itself(&self.settings).is_ok() => Err(TlsError::Rustls(format!(
+                "nodes use this listener, and a handshake with the new keystore and truststore fails: {reason}"
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn connect_to_itself(settings: &Settings) -> Result<(), String> {
+    let server = settings.server().map_err(|error| error.to_string())?;
+    let dialer = settings.dialer_with(false).map_err(|error| error.to_string())?;
+    handshake(&server, &dialer).map(drop).map_err(|error| explain(&error))
+}
+
+/// Runs a handshake in memory, and returns the client's side.
+pub(super) fn handshake(server: &Server, dialer: &Dialer) -> Result<ClientConnection, Error> {
+    let name = ServerName::try_from("localhost").expect("it is a valid host name");
+    let mut client = ClientConnection::new(dialer.config.clone(), name)?;
+    let mut server = ServerConnection::new(server.config.clone())?;
+    while client.wants_write() || server.wants_write() {
+        transfer(&mut client, &mut server)?;
+        transfer(&mut server, &mut client)?;
+    }
+    if client.is_handshaking() || server.is_handshaking() { Err(Error::HandshakeNotComplete) } else { Ok(client) }
+}
+
+fn transfer<A, B>(from: &mut ConnectionCommon<A>, to: &mut ConnectionCommon<B>) -> Result<(), Error> {
+    let failed = |error: std::io::Error| Error::General(error.to_string());
+    let mut bytes = Vec::new();
+    while from.wants_write() {
+        from.write_tls(&mut bytes).map_err(failed)?;
+    }
+    let mut left = &bytes[..];
+    while !left.is_empty() {
+        if to.read_tls(&mut left).map_err(failed)? == 0 {
+            return Err(Error::HandshakeNotComplete);
+        }
+        to.process_new_packets()?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+#[path = "reload_tests.rs"]
+mod tests;

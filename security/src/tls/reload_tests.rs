@@ -1,0 +1,89 @@
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
+
+use super::*;
+
+/// In 2027.
+const NOW: u64 = 1_800_000_000;
+const NODES: Usage = Usage { accepts: true, connects: true };
+const OUTGOING: Usage = Usage { accepts: false, connects: true };
+const CLIENTS: Usage = Usage { accepts: true, connects: false };
+
+type Ca = CertifiedIssuer<'static, KeyPair>;
+
+fn named(name: &str) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params
+}
+
+fn ca(name: &str) -> Ca {
+    let mut params = named(name);
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+}
+
+/// A PEM keystore.
+fn issue(ca: &Ca, params: &CertificateParams) -> String {
+    let key = KeyPair::generate().unwrap();
+    key.serialize_pem() + &params.signed_by(&key, ca).unwrap().pem()
+}
+
+fn settings(keystore: &str, truststore: &str) -> Settings {
+    let values = [("ssl.keystore.location", "k"), ("ssl.truststore.location", "t"), ("ssl.client.auth", "required")];
+    Settings::new(values, |path| Ok(if path == "k" { keystore } else { truststore }.as_bytes().to_vec()))
+}
+
+#[test]
+fn renamed_expired_and_future_certificates_are_rejected_in_both_directions() {
+    let ca = ca("ca");
+    let (mut expired, mut future) = (named("node"), named("node"));
+    (expired.not_after, future.not_before) = (date_time_ymd(2020, 1, 1), date_time_ymd(2100, 1, 1));
+    for usage in [NODES, OUTGOING, CLIENTS] {
+        let active = Active::new(settings(&issue(&ca, &named("node")), &ca.pem()), usage).unwrap();
+        for (params, reason) in
+            [(&named("other"), "ssl.allow.dn.changes"), (&expired, "expired"), (&future, "not valid for another")]
+        {
+            let Reloaded { active, rejected } = active.reload(&settings(&issue(&ca, params), &ca.pem()), NOW);
+            assert!(active.is_none() && rejected.unwrap().to_string().contains(reason), "{usage:?}: {reason}");
+        }
+        let renewed = settings(&issue(&ca, &named("node")), &ca.pem());
+        assert!(*active.reload(&renewed, NOW).active.unwrap().settings() == renewed);
+    }
+}
+
+#[test]
+fn untrusted_certificate_is_rejected_only_on_listeners_of_nodes() {
+    let (ca, other) = (ca("ca"), ca("other"));
+    let (own, untrusted) = (issue(&ca, &named("node")), issue(&other, &named("node")));
+    let accepts = |usage, truststore: &str, new_truststore: &str| {
+        let active = Active::new(settings(&own, truststore), usage).unwrap();
+        active.reload(&settings(&untrusted, new_truststore), NOW).rejected.is_none()
+    };
+    assert!(!accepts(NODES, &ca.pem(), &ca.pem()) && !accepts(OUTGOING, &ca.pem(), &ca.pem()));
+    assert!(accepts(CLIENTS, &ca.pem(), &ca.pem()));
+    assert!(accepts(NODES, &ca.pem(), &(ca.pem() + &other.pem())));
+    let peer = issue(&ca, &named("peer"));
+    assert!(accepts(NODES, &peer, &peer), "the truststore never listed this node");
+}
+
+#[test]
+fn keystore_and_truststore_are_replaced_independently() {
+    let (ca, removed) = (ca("ca"), ca("removed"));
+    let (own, both) = (issue(&ca, &named("node")), ca.pem() + &removed.pem());
+    let active = Active::new(settings(&own, &both), NODES).unwrap();
+    let reloaded = active.reload(&settings("corrupt", &ca.pem()), NOW);
+    assert!(reloaded.rejected.is_some() && *reloaded.active.unwrap().settings() == settings(&own, &ca.pem()));
+    let renewed = issue(&ca, &named("node"));
+    let reloaded = active.reload(&settings(&renewed, "corrupt"), NOW);
+    assert!(reloaded.rejected.is_some() && *reloaded.active.unwrap().settings() == settings(&renewed, &both));
+}
+
+#[test]
+fn truststore_without_the_nodes_ca_is_reloaded_from_a_file_but_fails_validation() {
+    let (ca, other) = (ca("ca"), ca("other"));
+    let own = issue(&ca, &named("node"));
+    let active = Active::new(settings(&own, &ca.pem()), NODES).unwrap();
+    assert!(active.reload(&settings(&own, &other.pem()), NOW).rejected.is_none());
+    let error = active.validate(settings(&own, &other.pem()), NOW).unwrap_err();
+    assert!(error.to_string().contains("ssl.truststore.location"), "{error}");
+}
