@@ -57,6 +57,12 @@ impl Keys {
 
     /// The claims of a token that one of the keys has signed.
     fn open(&self, token: &str) -> Result<Claims, Invalid> {
+        let fields = token.split('.').next().and_then(json_part);
+        let fields = fields.ok_or_else(|| other("it is no signed JSON Web Token"))?;
+        check_critical(&fields)?;
+        if fields.get("alg").and_then(Value::as_str) == Some("ES512") {
+            return Err(other("it is signed with ES512, which is not supported: use ES256, ES384, EdDSA or RSA"));
+        }
         let header = jsonwebtoken::decode_header(token).map_err(|_| other("it is no signed JSON Web Token"))?;
         let fits = |key: &&Jwk| {
             let is_of = |algorithm: KeyAlgorithm| algorithm.to_string().parse() == Ok::<Algorithm, _>(header.alg);
@@ -130,17 +136,14 @@ pub struct Unsecured {
 impl Unsecured {
     /// Checks a token at a time.
     pub fn check(&self, token: &str, now_ms: i64) -> Result<Token, Invalid> {
-        let read = |part: &str| {
-            let bytes = BASE64_URL_SAFE_NO_PAD.decode(part.trim_end_matches('=')).ok()?;
-            serde_json::from_slice::<Claims>(&bytes).ok()
-        };
         let parts: Vec<&str> = token.splitn(4, '.').collect();
         let [header, claims, ""] = parts[..] else { return Err(other("it is no unsigned JSON Web Token")) };
-        let header = read(header).ok_or_else(|| other("its header is no JSON"))?;
+        let header = json_part(header).ok_or_else(|| other("its header is no JSON"))?;
+        check_critical(&header)?;
         if header.get("alg").and_then(Value::as_str) != Some("none") {
             return Err(other("its header does not say that nobody signed it"));
         }
-        let claims = read(claims).ok_or_else(|| other("its claims are no JSON"))?;
+        let claims = json_part(claims).ok_or_else(|| other("its claims are no JSON"))?;
         if time(&claims, "iat")?.is_some_and(|issued| issued > now_ms.saturating_add(self.skew_ms)) {
             return Err(other("it was issued in the future"));
         }
@@ -151,6 +154,16 @@ impl Unsecured {
         }
         accept(&claims, &self.name_claim, self.skew_ms, now_ms)
     }
+}
+
+/// Decodes the header or the claims of a token.
+fn json_part(part: &str) -> Option<Claims> {
+    serde_json::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(part.trim_end_matches('=')).ok()?).ok()
+}
+
+/// RFC 7515, 4.1.11: a token with a critical extension that the recipient does not implement is invalid. None is implemented.
+fn check_critical(header: &Claims) -> Result<(), Invalid> {
+    if header.contains_key("crit") { Err(other("its header requires an unsupported extension (crit)")) } else { Ok(()) }
 }
 
 fn accept(claims: &Claims, name_claim: &str, skew_ms: i64, now_ms: i64) -> Result<Token, Invalid> {

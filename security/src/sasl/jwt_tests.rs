@@ -148,3 +148,16 @@ fn what_is_no_set_of_keys_says_why() {
         assert!(Keys::parse(text.as_bytes()).is_err(), "{text}");
     }
 }
+
+#[test]
+fn critical_header_extension_and_es512_are_rejected_by_name() {
+    let (key, public) = signer("one");
+    let check = |header: Value| {
+        let message = [header, claims()].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        let signature = jsonwebtoken::crypto::sign(message.as_bytes(), &key, Algorithm::ES256).unwrap();
+        rules().check(&format!("{message}.{signature}"), &set(&[&public]), NOW).map_err(|error| error.to_string())
+    };
+    check(json!({"alg": "ES256", "tenant": "a"})).unwrap();
+    assert!(check(json!({"alg": "ES256", "tenant": "a", "crit": ["tenant"]})).unwrap_err().contains("(crit)"));
+    assert!(check(json!({"alg": "ES512"})).unwrap_err().contains("ES512"));
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Credential, MAX_ITERATIONS, MIN_ITERATIONS, decode, random_bytes};
 use crate::sasl::Mechanism;
+use crate::sasl::client::Credentials;
 
 /// A user with a credential.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,11 +16,16 @@ pub struct ScramUser {
 
 /// Reads one such text. The errors repeat no password.
 pub fn parse(text: &str) -> Result<ScramUser, String> {
+    parse_with_credentials(text).map(|(user, _)| user)
+}
+
+/// The same, with what a client needs to authenticate as that user; none if the text has only a salted password.
+pub fn parse_with_credentials(text: &str) -> Result<(ScramUser, Option<Credentials>), String> {
     let example = "write SCRAM-SHA-256=[name=USER,password=PASSWORD]";
     let (mechanism, rest) = text.trim().split_once('=').ok_or_else(|| format!("it has no equals sign: {example}"))?;
     let known = Mechanism::from_name(mechanism).and_then(|known| Some((known, known.hash()?)));
     let (mechanism, hash) =
-        known.ok_or_else(|| format!("{mechanism} is no SCRAM mechanism: take SCRAM-SHA-256 or SCRAM-SHA-512"))?;
+        known.ok_or_else(|| format!("it does not start with SCRAM-SHA-256 or SCRAM-SHA-512: {example}"))?;
     let inner = rest.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     let inner = inner.ok_or_else(|| format!("the text after {mechanism}= is not in brackets: {example}"))?;
     let mut parts = BTreeMap::new();
@@ -36,10 +42,11 @@ pub fn parse(text: &str) -> Result<ScramUser, String> {
         None => MIN_ITERATIONS,
         Some(text) => match text.parse() {
             Ok(count @ MIN_ITERATIONS..=MAX_ITERATIONS) => count,
-            _ => return Err(format!("iterations={text}: it must be from {MIN_ITERATIONS} to {MAX_ITERATIONS}")),
+            _ => return Err(format!("its iterations must be from {MIN_ITERATIONS} to {MAX_ITERATIONS}")),
         },
     };
-    let credential = match (parts.remove("password"), parts.remove("saltedpassword"), given_salt) {
+    let password = parts.remove("password");
+    let credential = match (password, parts.remove("saltedpassword"), given_salt) {
         (Some(password), None, salt) if !password.is_empty() => {
             let salt = salt.unwrap_or_else(|| random_bytes(hash.size()));
             Credential::of_password(hash, password.as_bytes(), salt, iterations)
@@ -50,10 +57,20 @@ pub fn parse(text: &str) -> Result<ScramUser, String> {
         (None, Some(_), None) => return Err("a saltedpassword needs the salt beside it".to_owned()),
         _ => return Err(format!("it needs either a password or a saltedpassword: {example}")),
     };
-    match parts.keys().next() {
-        Some(unknown) => Err(format!("{unknown} is not known: take name, password, salt, iterations, saltedpassword")),
-        None => Ok(ScramUser { name: name.to_owned(), mechanism, credential }),
+    if !parts.is_empty() {
+        // The unknown name may be the rest of a password that contains a comma.
+        return Err("it has a part other than name, password, salt, iterations and saltedpassword; a password cannot \
+                    contain a comma"
+            .to_owned());
     }
+    let name = name.to_owned();
+    let credentials = password.map(|password| Credentials::Password {
+        mechanism,
+        name: name.clone(),
+        password: password.into(),
+        is_token: false,
+    });
+    Ok((ScramUser { name, mechanism, credential }, credentials))
 }
 
 #[cfg(test)]
@@ -91,6 +108,8 @@ mod tests {
             "SCRAM-SHA-256=[name=a,password=geheim,iterations=16385]",
             "SCRAM-SHA-256=[name=a,saltedpassword=geheim]",
             "SCRAM-SHA-256=[name=a,password=geheim,x=y]",
+            "SCRAM-SHA-256=[name=a,password=ab,geheim=ef]",
+            "SCRAM-SHA-256=[name=a,password=ab,iterations=geheim]",
             "SCRAM-SHA-256=[name=a,salt=!,password=geheim]",
         ] {
             let error = parse(text).unwrap_err();
