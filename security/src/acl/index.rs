@@ -80,6 +80,8 @@ fn implied(operation: Operation) -> u32 {
 struct ByHost {
     everywhere: Rights,
     at: BTreeMap<IpAddr, Rights>,
+    /// The DENY ACLs of this pattern, which the audit log names.
+    denials: Vec<Acl>,
 }
 
 impl ByHost {
@@ -227,7 +229,11 @@ impl Index {
             let (at, pattern) = (place(acl.resource_type), (acl.pattern, Box::from(acl.resource.as_str())));
             ruled[at].insert(pattern.clone(), ());
             let grown = &mut principals.entry(&acl.principal).or_default()[at];
-            grown.entry(pattern).or_default().add(&acl.host, Rights::of(acl));
+            let by_host = grown.entry(pattern).or_default();
+            by_host.add(&acl.host, Rights::of(acl));
+            if acl.permission == Permission::Deny {
+                by_host.denials.push(acl.clone());
+            }
         }
         let arranged = principals.into_iter().map(|(who, grown)| (who.clone(), grown.map(Patterns::of)));
         let mut principals: HashMap<_, _, RandomState> = arranged.collect();
@@ -247,6 +253,20 @@ impl Index {
             granted.matching(name).for_each(|by_host| rights.add(by_host.from(host)));
         }
         rights
+    }
+
+    /// An ACL that denies the operation. Only the ACLs for this principal and resource are examined.
+    pub fn denial(
+        &self,
+        principal: &Principal,
+        host: IpAddr,
+        operation: Operation,
+        resource_type: ResourceType,
+        name: &str,
+    ) -> Option<&Acl> {
+        let patterns = self.granted(principal, place(resource_type)).flat_map(|granted| granted.matching(name));
+        let mut denials = patterns.flat_map(|by_host| &by_host.denials);
+        denials.find(|acl| acl.decides(principal, host, operation, resource_type, name))
     }
 
     /// Whether any rule is about a resource, whoever it is for.

@@ -83,6 +83,8 @@ proptest! {
                     of_it.any(|acl| acl.decides(&alice, here(), *operation, ResourceType::Topic, name))
                 };
                 prop_assert_eq!(by(Permission::Allow) && !by(Permission::Deny), expected, "{:?} {}", operation, name);
+                let denial = index.denial(&alice, here(), *operation, ResourceType::Topic, name);
+                prop_assert_eq!(denial.map(|acl| acl.permission), by(Permission::Deny).then_some(Permission::Deny));
                 if expected {
                     prop_assert!(index.is_ruled(ResourceType::Topic, name));
                     prop_assert!(index.allows_somewhere(&alice, here(), *operation, ResourceType::Topic)
