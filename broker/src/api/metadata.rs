@@ -9,18 +9,24 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use bytes::BytesMut;
+use jackdaw_broker_core::metadata::catalog::{CreateTopic, CreateTopicError};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use jackdaw_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, ResponseError, StrBytes, TopicName};
+use jackdaw_protocol::messages::{
+    BrokerId, CreateTopicsRequest, Encodable, EnvelopeRequest, MetadataRequest, MetadataResponse, Request,
+    ResponseError, StrBytes, TopicName,
+};
 use jackdaw_security::acl::{Operation, ResourceType};
 use uuid::Uuid;
 
 use super::group_words::ensure_topic;
+use super::throttle::MutationQuota;
 use super::topology::{self, Brokers, OPERATIONS_NOT_ASKED};
-use super::{Context, Handler, Reply};
+use super::{Context, Handler, Reply, forward};
 use crate::cluster::creation;
 use crate::topics::{Registry, Topic};
 
@@ -117,13 +123,7 @@ fn by_name(
     // Internal topics have settings of their own, which only their coordinators know.
     let missing: Vec<String> =
         missing.into_iter().filter(|name| !names::is_internal(name)).map(|name| name.to_string()).collect();
-    let valid = missing.iter().filter(|name| names::check(name).is_ok()).cloned();
-    let mut created = if may_create && !missing.is_empty() && !creation::leave_to_controller(ctx.broker, valid) {
-        let create = || ctx.broker.topics.auto_create(&missing);
-        missing.iter().cloned().zip(ctx.broker.blocking(create)).collect()
-    } else {
-        HashMap::new()
-    };
+    let mut created = if may_create && !missing.is_empty() { auto_create(missing, ctx) } else { HashMap::new() };
     let known = |name: &str| registry.topic(name).or(coordinators.as_ref().filter(|topic| **topic.name() == *name));
     let answer = |name: TopicName| match (known(&name), created.remove(name.as_str())) {
         (Some(topic), _) => found(topic),
@@ -138,6 +138,32 @@ fn by_name(
         (None, None) => failed(name, ResponseError::UnknownTopicOrPartition),
     };
     names.into_iter().map(answer).collect()
+}
+
+/// Creates topics, charged to the client's `controller_mutation_rate`. Those beyond the quota, and those left to another
+/// controller, have no result: the client retries.
+fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Result<Arc<Topic>, CreateTopicError>> {
+    let (broker, mut quota) = (ctx.broker, MutationQuota::strict(ctx));
+    if !broker.channel.is_active() {
+        topics.retain(|name| names::check(name).is_ok());
+        creation::ask_with(broker, topics, |request| quota.applies().then(|| as_client(request, ctx)).flatten());
+        return HashMap::new();
+    }
+    let (topics, _over_quota) = quota.admit(topics, |topics| {
+        let commands: Vec<CreateTopic> = topics.iter().map(|name| CreateTopic::with_defaults(name)).collect();
+        let validated = broker.blocking(|| broker.topics.create(&commands, true)).into_iter();
+        validated.map(|topic| topic.map_or(0, |topic| topic.image.partitions.len())).collect()
+    });
+    let results = broker.blocking(|| broker.topics.auto_create(&topics));
+    topics.into_iter().zip(results).collect()
+}
+
+/// Wraps a request so that the controller charges it to this client.
+fn as_client(request: &CreateTopicsRequest, ctx: &Context<'_>) -> Option<EnvelopeRequest> {
+    let (api_key, api_version) = (CreateTopicsRequest::KEY, creation::ENVELOPED_VERSION);
+    let mut body = BytesMut::new();
+    request.encode(&mut body, api_version).ok()?;
+    Some(forward::envelope::<CreateTopicsRequest>(&Context { api_key, api_version, ..*ctx }, &body.freeze()))
 }
 
 /// Tells of topics that exist.

@@ -92,23 +92,40 @@ fn clamp(ms: u64) -> i32 {
     i32::try_from(ms).unwrap_or(i32::MAX)
 }
 
-/// Whether no quota holds for a request: on listeners of controllers, before a login, and for other brokers.
+/// Whether no request or byte quota applies: before authentication, and for other nodes. A forwarded request is charged by the
+/// broker that received it.
 pub(super) fn is_exempt(ctx: &Context<'_>) -> bool {
     let connection = ctx.connection;
-    connection.serving == Serving::Controller
+    connection.serving == Serving::Controller && (is_forwarded(connection) || is_own_request_of_node(ctx))
         || connection.login.as_ref().is_some_and(|login| !login.has_been_open())
         || ctx.broker.is_also_for_nodes(&connection.listener)
             && ctx.client_id.is_some_and(|name| ctx.broker.is_name_of_node(name))
-            // A name is quickly said; where there are rules, only a node may do what nodes do.
-            && ctx.would_be_allowed(Operation::ClusterAction, ResourceType::Cluster, CLUSTER)
+            && may_act_as_node(ctx)
 }
 
-/// Whether a node asks the controller for itself. Requests that it forwards for a client have the client's address,
-/// without a port.
+/// Any client can send a node's client id, but with an authorizer only nodes have CLUSTER_ACTION.
+fn may_act_as_node(ctx: &Context<'_>) -> bool {
+    ctx.would_be_allowed(Operation::ClusterAction, ResourceType::Cluster, CLUSTER)
+}
+
+/// Whether a request came in an Envelope. It then has the client's address, without a port.
+fn is_forwarded(connection: &ConnectionInfo) -> bool {
+    connection.peer.port() == 0 && connection.authenticated.get().is_some()
+}
+
+/// Whether a node sends the controller a request of its own. Admin clients use the controller listener too.
 fn is_own_request_of_node(ctx: &Context<'_>) -> bool {
     let connection = ctx.connection;
-    let is_sent_on = connection.peer.port() == 0 && connection.authenticated.get().is_some();
-    connection.serving == Serving::Controller && !is_sent_on
+    // Not looked up in the metadata: the node may not be registered yet.
+    let has_node_id = || {
+        let name = ctx.client_id().split_once('-');
+        name.is_some_and(|(role, id)| matches!(role, "broker" | "controller" | "node") && id.parse::<i32>().is_ok())
+    };
+    connection.is_this_node()
+        || connection.serving == Serving::Controller
+            && !is_forwarded(connection)
+            && has_node_id()
+            && may_act_as_node(ctx)
 }
 
 /// Charges the thread time since the last request to whom this one is from; how long he is to wait.
@@ -190,10 +207,20 @@ impl<'a> MutationQuota<'a> {
         MutationQuota { ctx, is_strict: ctx.api_version >= strict_since, throttle_ms: 0 }
     }
 
+    /// A quota that rejects the changes beyond it, whatever the request's version.
+    pub(super) fn strict(ctx: &'a Context<'a>) -> MutationQuota<'a> {
+        MutationQuota::of(ctx, i16::MIN)
+    }
+
+    /// Whether the client has such a quota.
+    pub(super) fn applies(&self) -> bool {
+        self.ctx.broker.quotas.has_mutations(who(self.ctx)) && !is_own_request_of_node(self.ctx)
+    }
+
     /// Parts what may be changed now from what may not. `partitions` tells how many each of them creates or deletes; 0 is free.
     pub(super) fn admit<T>(&mut self, wanted: Vec<T>, partitions: impl FnOnce(&[T]) -> Vec<usize>) -> (Vec<T>, Vec<T>) {
         let (quotas, who) = (&self.ctx.broker.quotas, who(self.ctx));
-        if !quotas.has_mutations(who) || is_own_request_of_node(self.ctx) {
+        if !self.applies() {
             return (wanted, Vec::new());
         }
         let now_ms = now_ms(self.ctx.broker);

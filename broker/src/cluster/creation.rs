@@ -7,8 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
+use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use jackdaw_protocol::messages::{CreateTopicsRequest, ResponseError, StrBytes, TopicName};
+use jackdaw_protocol::messages::{
+    CreateTopicsRequest, CreateTopicsResponse, Decodable, EnvelopeRequest, Request, ResponseError, StrBytes, TopicName,
+};
 
 use super::call::call_controller;
 use super::lifecycle::reason;
@@ -17,6 +20,9 @@ use crate::coordinator;
 
 /// Topics that are asked for at the same time.
 const IN_FLIGHT: usize = 10_000;
+
+/// The version of CreateTopics in an Envelope. From version 6 on, the controller rejects the topics beyond a quota.
+pub(crate) const ENVELOPED_VERSION: i16 = 7;
 
 /// Says in the log why a topic that a client mentioned is not made, once for each topic and reason in a row.
 pub fn tell_not_made(broker: &Broker, topic: &str, why: &dyn std::fmt::Display) {
@@ -51,6 +57,15 @@ pub fn check_coordinators_topic(broker: &Arc<Broker>, name: &str) -> Result<(), 
 /// Asks the controller for topics of the broker's defaults, each once at a time; those of the coordinators are made
 /// as these need them.
 pub fn ask_for(broker: &Arc<Broker>, topics: impl IntoIterator<Item = String>) {
+    ask_with(broker, topics, |_| None);
+}
+
+/// The same. If `wrap` returns an Envelope, that is sent instead, and the controller charges the client that it names.
+pub(crate) fn ask_with(
+    broker: &Arc<Broker>,
+    topics: impl IntoIterator<Item = String>,
+    wrap: impl FnOnce(&CreateTopicsRequest) -> Option<EnvelopeRequest>,
+) {
     let mut asked = broker.creations.asked.lock();
     let mut new = Vec::new();
     for topic in topics {
@@ -62,9 +77,16 @@ pub fn ask_for(broker: &Arc<Broker>, topics: impl IntoIterator<Item = String>) {
     if new.is_empty() {
         return;
     }
-    let broker = broker.clone();
+    let within = Duration::from_millis(broker.config().request_timeout_ms);
+    let request = CreateTopicsRequest::default()
+        .with_topics(new.iter().map(|topic| wish(broker, topic)).collect())
+        .with_timeout_ms(i32::try_from(within.as_millis()).unwrap_or(i32::MAX));
+    let (broker, envelope) = (broker.clone(), wrap(&request));
     tokio::spawn(async move {
-        create(&broker, &new).await;
+        log_failures(match envelope {
+            Some(envelope) => forward(&broker, &envelope, within).await,
+            None => call_controller(&broker, &request, within).await.map_err(|error| error.to_string()),
+        });
         let mut asked = broker.creations.asked.lock();
         for topic in &new {
             asked.remove(topic);
@@ -72,15 +94,26 @@ pub fn ask_for(broker: &Arc<Broker>, topics: impl IntoIterator<Item = String>) {
     });
 }
 
-async fn create(broker: &Arc<Broker>, topics: &[String]) {
-    let within = Duration::from_millis(broker.config().request_timeout_ms);
-    let request = CreateTopicsRequest::default()
-        .with_topics(topics.iter().map(|topic| wish(broker, topic)).collect())
-        .with_timeout_ms(i32::try_from(within.as_millis()).unwrap_or(i32::MAX));
-    match call_controller(broker, &request, within).await {
+async fn forward(
+    broker: &Arc<Broker>,
+    envelope: &EnvelopeRequest,
+    within: Duration,
+) -> Result<CreateTopicsResponse, String> {
+    let response = call_controller(broker, envelope, within).await.map_err(|error| error.to_string())?;
+    let error_code = response.error_code;
+    let mut data = response.response_data.filter(|_| error_code == 0).ok_or_else(|| reason(error_code, None))?;
+    guard::check_response(CreateTopicsRequest::KEY, ENVELOPED_VERSION, &data).map_err(|error| error.to_string())?;
+    CreateTopicsResponse::decode(&mut data, ENVELOPED_VERSION).map_err(|error| error.to_string())
+}
+
+fn log_failures(response: Result<CreateTopicsResponse, String>) {
+    match response {
         Ok(answer) => {
             for topic in answer.topics {
-                let is_fine = topic.error_code == 0 || topic.error_code == ResponseError::TopicAlreadyExists.code();
+                let is_fine = matches!(
+                    ResponseError::try_from_code(topic.error_code),
+                    None | Some(ResponseError::TopicAlreadyExists | ResponseError::ThrottlingQuotaExceeded)
+                );
                 if !is_fine {
                     let words = topic.error_message.map(|words| Bytes::copy_from_slice(words.as_bytes()));
                     let reason = reason(topic.error_code, words.as_ref());

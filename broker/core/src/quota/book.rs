@@ -43,13 +43,20 @@ impl<M: Meter> Book<M> {
         Book { room, windows, hasher: RandomState::new(), entries: HashMap::new() }
     }
 
-    /// The meter of whom a quota names. Where there is no room for one more, those who come share one.
+    /// The meter that a quota names. See [`Book::entry_of`].
     pub fn entry(&mut self, who: Who<'_>, limit: f64) -> &mut Entry<M> {
-        let mut key = self.hasher.hash_one(who);
-        let mut named = who;
-        if self.entries.len() >= self.room && !self.entries.contains_key(&key) {
-            named = Who { user: OTHERS, client_id: OTHERS };
-            key = self.hasher.hash_one(named);
+        self.entry_of(who.user, who, limit)
+    }
+
+    /// The meter `who` for a request of `user`. When the book is full, the new client ids of a user share one meter, so that a user
+    /// who varies the client id does not get others throttled. At twice the capacity, further users share one meter too.
+    pub(super) fn entry_of(&mut self, user: &str, who: Who<'_>, limit: f64) -> &mut Entry<M> {
+        let (mut key, mut named) = (self.hasher.hash_one(who), who);
+        for (capacity, user) in [(self.room, user), (self.room.saturating_mul(2), OTHERS)] {
+            if self.entries.len() >= capacity && !self.entries.contains_key(&key) {
+                named = Who { user, client_id: OTHERS };
+                key = self.hasher.hash_one(named);
+            }
         }
         let entry = self.entries.entry(key).or_insert_with(|| Entry {
             user: shown(named.user),
@@ -106,5 +113,20 @@ mod tests {
         book.sweep(11_000);
         assert_eq!(book.count(), 0);
         assert_eq!(&*book.entry(late, 1.0).client_id, "late");
+    }
+
+    #[test]
+    fn overflow_is_measured_per_user_and_stays_bounded() {
+        let windows = Windows::new(11, 1);
+        let mut book = Book::<Rate>::new(10, windows);
+        for id in 0..1_000 {
+            book.entry_of("eve", Who { user: "", client_id: &id.to_string() }, 1.0).meter.add(1.0, 0, windows);
+        }
+        let newcomer = book.entry_of("alice", Who { user: "", client_id: "app" }, 1.0);
+        assert_eq!(newcomer.meter.measure(0, windows).0, 0.0);
+        for user in 0..1_000 {
+            book.entry(Who { user: &user.to_string(), client_id: "" }, 1.0);
+        }
+        assert_eq!(book.count(), 21);
     }
 }

@@ -212,9 +212,9 @@ impl Quotas {
         who: Who<'_>,
         note: impl FnOnce(&mut M, f64) -> u64,
     ) -> u64 {
-        let Some((who, limit)) = self.rules.load().find(kind, who) else { return 0 };
+        let Some((measured, limit)) = self.rules.load().find(kind, who) else { return 0 };
         let mut book = book.lock();
-        let entry = book.entry(who, limit);
+        let entry = book.entry_of(who.user, measured, limit);
         let excess_ms = note(&mut entry.meter, limit);
         entry.throttled_ms = entry.throttled_ms.saturating_add(excess_ms);
         excess_ms
