@@ -1,5 +1,7 @@
 //! What settings demand of each other, and what a broker must refuse because it could not keep its word.
 
+pub(super) mod classes;
+
 use super::authorization;
 use super::broker::metrics_listener;
 use super::definition::Update;
@@ -185,7 +187,7 @@ pub(super) fn check_start(values: &Values, errors: &mut Vec<ConfigError>, warnin
     check_promises(values, errors);
     errors.extend(authorization::check(values, warnings).into_iter().map(|error| placed(values, error)));
     check_substitutions(values, errors);
-    warn_of_classes(values, warnings);
+    errors.extend(classes::check(values, warnings).into_iter().map(|error| placed(values, error)));
     let (message, request) = (values.long("message.max.bytes"), values.long("socket.request.max.bytes"));
     if message > request {
         warnings.push(format!(
@@ -240,29 +242,6 @@ fn check_substitutions(values: &Values, errors: &mut Vec<ConfigError>) {
                  give it by environment variable."
             );
             errors.push(fault(values, key, message));
-        }
-    }
-}
-
-/// The one class whose work is done here.
-fn is_served(key: &str, class: &str) -> bool {
-    key == "replica.selector.class" && class.rsplit('.').next() == Some("RackAwareReplicaSelector")
-}
-
-fn warn_of_classes(values: &Values, warnings: &mut Vec<String>) {
-    for key in [
-        "alter.config.policy.class.name",
-        "client.quota.callback.class",
-        "create.topic.policy.class.name",
-        "kafka.metrics.reporters",
-        "metric.reporters",
-        "principal.builder.class",
-        "replica.selector.class",
-    ] {
-        let foreign =
-            |class: &&str| !class.is_empty() && values.fallback(key) != Some(*class) && !is_served(key, class);
-        if let Some(class) = values.given(key).filter(foreign) {
-            warnings.push(format!("{key}={class} has no effect: Jackdaw loads no Java classes."));
         }
     }
 }

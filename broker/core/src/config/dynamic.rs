@@ -55,6 +55,32 @@ pub fn check_names<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<()
     Ok(())
 }
 
+/// TLS settings that decide whether peers are verified at all. As in Kafka, a running listener keeps them.
+const FIXED_TLS: [&str; 2] = ["ssl.client.auth", "ssl.endpoint.identification.algorithm"];
+
+/// Checks the TLS settings that a request adds or changes, for one broker or, without `broker`, as the default of all. Values that
+/// earlier releases stored stay in effect, since dropping them could open a listener, and they can be deleted.
+///
+/// # Errors
+/// A setting that needs a restart or a broker id, or that names a Java class.
+pub fn check_tls_change(broker: Option<i32>, before: &Settings, after: &Settings) -> Result<(), NameError> {
+    for (name, value) in after.iter().filter(|(name, value)| before.get(*name) != Some(*value)) {
+        let Some(def) = table::broker().get(table::base_name(name)).filter(|def| tls::is_dynamic(def)) else {
+            continue;
+        };
+        checks::classes::check_one(name, value).map_err(NameError::ReadOnly)?;
+        let message = if FIXED_TLS.contains(&def.name) {
+            format!("Cannot update {name} at run time: change it in the broker's configuration and restart the broker.")
+        } else if broker.is_none() {
+            format!("Cannot update {name} as the default of all brokers: set it for each broker, which validates it.")
+        } else {
+            continue;
+        };
+        return Err(NameError::ReadOnly(ConfigError::new(name, None, message)));
+    }
+    Ok(())
+}
+
 /// Checks settings of another broker made at run time, for `all` brokers and for its `own`: each value for itself, and all of
 /// them against each other and against what is known of its `file` by [`Config::tied_to_dynamic`].
 ///
@@ -284,6 +310,19 @@ mod tests {
         assert!(matches!(check("num.partitions"), Err(NameError::ReadOnly(_))));
         assert!(matches!(check("listeners"), Err(NameError::ReadOnly(_))));
         assert!(check("log.retention.msx").unwrap_err().to_string().contains("Did you mean log.retention.ms?"));
+    }
+
+    #[test]
+    fn client_auth_classes_and_cluster_wide_tls_settings_cannot_be_set_at_run_time() {
+        let (none, keystore) = (map(&[]), map(&[("listener.name.ssl.ssl.keystore.location", "/k")]));
+        assert_eq!(check_tls_change(Some(1), &none, &keystore), Ok(()));
+        assert!(check_tls_change(None, &none, &keystore).unwrap_err().to_string().contains("each broker"));
+        for setting in [("listener.name.ssl.ssl.client.auth", "none"), ("listener.name.ssl.ssl.provider", "BCFIPS")] {
+            let stored = map(&[setting]);
+            assert!(check_tls_change(Some(1), &none, &stored).unwrap_err().to_string().contains(setting.0));
+            assert_eq!(check_tls_change(None, &stored, &stored), Ok(()), "an earlier release stored it");
+            assert_eq!(check_tls_change(Some(1), &stored, &none), Ok(()));
+        }
     }
 
     #[test]

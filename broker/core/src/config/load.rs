@@ -3,7 +3,7 @@
 //! Everything wrong is found in one go. A setting that is merely odd becomes a warning: Kafka's files carry settings of
 //! plugins and of times gone by, and must load.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::authorization;
 use super::broker::Config;
@@ -54,11 +54,12 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     check_types(&values, &mut errors);
     settle_node_id(&mut values, &mut errors);
     let listeners = listener::read(&values, &mut errors);
+    check_listener_prefixes(&values, &listeners, &mut warnings);
     checks::check(&values, &mut errors);
     checks::check_start(&values, &mut errors, &mut warnings);
     quorum::check(&values, &listeners, &mut errors, &mut warnings);
     let mut sasl = sasl::read(&values, &listeners, &mut errors, &mut warnings);
-    sasl.first_users = sasl::first_users(&sources.add_scram, &mut errors);
+    (sasl.first_users, sasl.first_credentials) = sasl::first_users(&sources.add_scram, &mut errors);
     if !errors.is_empty() {
         return Err(ConfigErrors(errors));
     }
@@ -115,6 +116,23 @@ fn check_names(given: &BTreeMap<String, Given>, warnings: &mut Vec<String>) {
             }
         };
         warnings.push(format!("{warning} ({origin})"));
+    }
+}
+
+/// A setting whose prefix matches no listener is ignored, as in Kafka. The listener that it was meant to secure stays open.
+fn check_listener_prefixes(values: &Values, listeners: &listener::Listeners, warnings: &mut Vec<String>) {
+    let own = listeners.clients.iter().chain(&listeners.controllers).map(|listener| &*listener.name);
+    let dialled = listeners.to_controllers.iter().map(|(name, _)| name.as_str());
+    let names = own.chain(dialled).chain([listeners.inter_broker.as_str()]).filter(|name| !name.is_empty());
+    let names: BTreeSet<String> = names.map(str::to_ascii_lowercase).collect();
+    let prefixes: Vec<String> = names.iter().map(|name| format!("listener.name.{name}.")).collect();
+    for (key, Given { origin, .. }) in &values.fixed {
+        if key.starts_with("listener.name.") && !prefixes.iter().any(|prefix| key.starts_with(prefix)) {
+            warnings.push(format!(
+                "{key} has no effect, because its prefix matches no listener of this node; write one of {} in lower case ({origin})",
+                prefixes.join(" or ")
+            ));
+        }
     }
 }
 

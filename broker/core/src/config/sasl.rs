@@ -10,6 +10,7 @@ use jackdaw_security::sasl::jaas::{self, Entry};
 use jackdaw_security::sasl::scram::users::{self, ScramUser};
 use jackdaw_security::sasl::{Mechanism, Secret, jwt};
 
+use super::checks::classes::{self, CALLBACK_HANDLER};
 use super::definition;
 use super::error::ConfigError;
 use super::listener::{Listener, Listeners};
@@ -22,7 +23,8 @@ const TO_BROKERS: &str = "sasl.mechanism.inter.broker.protocol";
 const TO_CONTROLLERS: &str = "sasl.mechanism.controller.protocol";
 const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
-const VALIDATOR: &str = "sasl.server.callback.handler.class";
+/// The login modules of Apache Kafka and of the JDK.
+const KNOWN_MODULES: [&str; 4] = ["Krb5LoginModule", "OAuthBearerLoginModule", "PlainLoginModule", "ScramLoginModule"];
 
 /// All of it. It holds passwords, and prints none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,6 +37,8 @@ pub struct Sasl {
     pub to_controllers: Option<NodeLogin>,
     /// Users by SCRAM that a cluster without any is to have (`--add-scram`).
     pub first_users: Vec<ScramUser>,
+    /// The passwords of those of them that were given with one.
+    pub first_credentials: Vec<Credentials>,
     pub delegation_tokens: DelegationTokens,
     /// The longest request before a login.
     pub max_receive_size: usize,
@@ -147,8 +151,7 @@ pub(super) fn read(
                 if accepted.iter().any(|way| matches!(way.tokens, Some(TokenRules::Unsecured(_)))) {
                     warnings.push(unsecured(&listener.name));
                 }
-                let scope = |way: &Accepted| Scope { values, listener: &listener.name, mechanism: way.mechanism };
-                warnings.extend(accepted.iter().filter_map(|way| scope(way).foreign_judge()));
+                warnings.extend(accepted.iter().filter_map(|way| unchecked_claims(&listener.name, way)));
                 sasl.listeners.insert(listener.name.clone(), accepted);
             }
             Err(error) => errors.push(error),
@@ -174,15 +177,16 @@ pub(super) fn read(
 }
 
 /// Reads the users of `--add-scram`.
-pub(super) fn first_users(texts: &[String], errors: &mut Vec<ConfigError>) -> Vec<ScramUser> {
-    let read = |text: &String| match users::parse(text) {
+pub(super) fn first_users(texts: &[String], errors: &mut Vec<ConfigError>) -> (Vec<ScramUser>, Vec<Credentials>) {
+    let read = |text: &String| match users::parse_with_credentials(text) {
         Ok(user) => Some(user),
         Err(why) => {
             errors.push(ConfigError::new("--add-scram", None, format!("Cannot read a value of --add-scram: {why}.")));
             None
         }
     };
-    texts.iter().filter_map(read).collect()
+    let (users, credentials): (Vec<_>, Vec<_>) = texts.iter().filter_map(read).unzip();
+    (users, credentials.into_iter().flatten().collect())
 }
 
 /// The places where a setting of a listener's mechanism may stand, the narrowest first.
@@ -218,6 +222,7 @@ impl<'a> Scope<'a> {
 
     /// The entry of the mechanism's login module, the narrowest place first.
     fn jaas(&self) -> Result<Option<Entry>, ConfigError> {
+        let mut custom = None;
         for place in places(self.listener, self.mechanism, JAAS) {
             let Some(text) = self.values.given(&place).filter(|text| !text.is_empty()) else { continue };
             let module = self.mechanism.login_module();
@@ -231,26 +236,26 @@ impl<'a> Scope<'a> {
                     ),
                 )
             })?;
-            if let Some(entry) = entries.into_iter().find(|entry| entry.is_module(module)) {
-                return Ok(Some(entry));
+            if let Some(entry) = entries.iter().find(|entry| entry.is_module(module)) {
+                return custom.map_or_else(|| Ok(Some(entry.clone())), Err);
+            }
+            let is_custom = |entry: &Entry| !KNOWN_MODULES.iter().any(|known| entry.is_module(known));
+            if self.mechanism == Mechanism::Plain && custom.is_none() && entries.iter().any(is_custom) {
+                // The wider setting typically holds the brokers' own users, which must not stand in for this module's.
+                let message = format!(
+                    "{place} names a custom login module, which Jackdaw cannot load: use \
+                     org.apache.kafka.common.security.plain.PlainLoginModule with user_NAME=\"PASSWORD\" options."
+                );
+                custom = Some(fault(self.values, &place, message));
             }
         }
         Ok(None)
     }
 
-    /// Says so if a Java class is to judge who logs in: others may than its owner thinks.
-    fn foreign_judge(&self) -> Option<String> {
-        let class = self.text(VALIDATOR).filter(|_| self.mechanism != Mechanism::OAuthBearer)?;
-        let is_kafkas =
-            class.ends_with(".PlainServerCallbackHandler") || class.ends_with(".ScramServerCallbackHandler");
-        let users = if self.mechanism == Mechanism::Plain { JAAS } else { "the cluster's metadata" };
-        let (listener, mechanism) = (self.listener, self.mechanism);
-        (!is_kafkas).then(|| {
-            format!(
-                "{VALIDATOR}={class} has no effect, since Jackdaw loads no Java classes: at listener {listener}, those log in by \
-                 {mechanism} who are users in {users}."
-            )
-        })
+    /// The setting that applies, with its prefix.
+    fn key(&self, name: &str) -> String {
+        let mut places = places(self.listener, self.mechanism, name).into_iter();
+        places.find(|place| self.values.given(place).is_some()).unwrap_or_else(|| name.to_owned())
     }
 
     fn no_jaas(&self, what_for: &str) -> ConfigError {
@@ -317,7 +322,11 @@ fn accept(scope: &Scope<'_>) -> Result<Accepted, ConfigError> {
 
 /// Kafka takes unsigned tokens where no validator is named. Here a set of keys is reason enough to ask for signatures.
 fn token_rules(scope: &Scope<'_>) -> Result<TokenRules, ConfigError> {
-    let (keys, validator) = (scope.text(KEYS_URL), scope.text(VALIDATOR));
+    let (keys, validator) = (scope.text(KEYS_URL), scope.text(CALLBACK_HANDLER));
+    if let Some(class) = validator.filter(|class| !classes::is_built_in(class)) {
+        let key = scope.key(CALLBACK_HANDLER);
+        return Err(fault(scope.values, &key, classes::cannot_load(&key, class).to_string()));
+    }
     if keys.is_none() && validator.is_none() {
         let entry = scope.jaas()?;
         let option = |name: &str| entry.as_ref().and_then(|entry| entry.option(&format!("unsecuredValidator{name}")));
@@ -339,6 +348,27 @@ fn token_rules(scope: &Scope<'_>) -> Result<TokenRules, ConfigError> {
     Ok(TokenRules::Signed { rules, keys })
 }
 
+/// The warning for signed tokens whose issuer or audience is not configured.
+fn unchecked_claims(listener: &str, accepted: &Accepted) -> Option<String> {
+    let Some(TokenRules::Signed { rules, .. }) = &accepted.tokens else { return None };
+    let missing = match (rules.issuer.is_none(), rules.audience.is_empty()) {
+        (true, true) => "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience",
+        (true, false) => "sasl.oauthbearer.expected.issuer",
+        (false, true) => "sasl.oauthbearer.expected.audience",
+        (false, false) => return None,
+    };
+    Some(format!(
+        "Listener {listener} may accept OAUTHBEARER tokens that the same keys signed for another tenant or service: set {missing}."
+    ))
+}
+
+/// A URL without the parts that may hold secrets: user, password, query and fragment.
+pub fn redacted_url(url: &str) -> String {
+    let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + "://".len()));
+    let rest = rest.split(['?', '#']).next().unwrap_or_default();
+    format!("{scheme}{}", rest.rsplit('@').next().unwrap_or_default())
+}
+
 fn unsecured(listener: &str) -> String {
     format!(
         "Listener {listener} takes tokens of OAUTHBEARER that nobody has signed: every client can claim any name. Set {KEYS_URL} unless \
@@ -355,6 +385,7 @@ fn key_source(scope: &Scope<'_>, url: &str) -> Result<KeySource, ConfigError> {
         let tls = options.into_iter().filter(|(name, _)| name.starts_with("ssl.")).collect();
         return Ok(KeySource::Url { url: url.to_owned(), tls });
     }
+    let url = redacted_url(url);
     let message = format!(
         "{KEYS_URL}={url} is where the keys that sign tokens of OAUTHBEARER are read: set it to file:///PATH, or to an http or \
          https URL."
@@ -376,6 +407,7 @@ fn node_login(values: &Values, listener: &str, key: &str) -> Result<NodeLogin, C
     if mechanism == Mechanism::OAuthBearer {
         let url = scope.text(TOKEN_URL).unwrap_or_default();
         let message = || {
+            let url = redacted_url(url);
             format!(
                 "{TOKEN_URL}={url}: the token by which this node logs in at others is read from a file: set it to file:///PATH."
             )

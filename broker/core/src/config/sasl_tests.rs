@@ -99,13 +99,52 @@ fn tokens_are_signed_unless_nothing_says_so() {
 }
 
 #[test]
-fn who_has_a_java_class_judge_passwords_is_told_that_it_does_not() {
-    let warned = |class: &str| {
-        let setting = ("listener.name.clients.plain.sasl.server.callback.handler.class", class);
-        loaded_with_plain(&[setting]).warnings.iter().any(|warning| warning.contains(&format!("{class} has no effect")))
+fn custom_plain_callback_handler_starts_with_an_error_message() {
+    let messages = |class: &str| {
+        with_plain(&[("listener.name.clients.plain.sasl.server.callback.handler.class", class)]).ignored_classes()
     };
-    assert!(warned("com.example.LdapHandler"));
-    assert!(!warned("org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler"));
+    assert!(messages("com.example.LdapHandler")[0].contains("com.example.LdapHandler has no effect"));
+    assert_eq!(messages("com.example.PlainServerCallbackHandler").len(), 1);
+    assert!(messages("org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler").is_empty());
+}
+
+const OAUTH: [(&str, &str); 2] = [
+    ("listener.name.clients.sasl.enabled.mechanisms", "PLAIN,OAUTHBEARER"),
+    ("sasl.oauthbearer.jwks.endpoint.url", "file:///keys.json"),
+];
+
+#[test]
+fn custom_oauth_callback_handler_fails_startup() {
+    let key = "listener.name.clients.oauthbearer.sasl.server.callback.handler.class";
+    let errors = refused(&[OAUTH[0], OAUTH[1], ("sasl.jaas.config", PLAIN), (key, "com.example.TenantValidator")]);
+    assert!(errors.contains(&format!("{key}=com.example.TenantValidator")), "{errors}");
+    let own = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
+    assert!(with_plain(&[OAUTH[0], OAUTH[1], (key, own)]).ignored_classes().is_empty());
+}
+
+#[test]
+fn jwks_without_expected_issuer_or_audience_is_warned_about() {
+    let warnings = |more: &[(&str, &str)]| loaded_with_plain(&[&OAUTH, more].concat()).warnings.join("\n");
+    let (issuer, audience) = (("sasl.oauthbearer.expected.issuer", "i"), ("sasl.oauthbearer.expected.audience", "a"));
+    assert!(warnings(&[audience]).contains(issuer.0) && warnings(&[issuer]).contains(audience.0));
+    assert!(!warnings(&[issuer, audience]).contains("expected"));
+}
+
+#[test]
+fn custom_login_module_does_not_fall_back_to_the_brokers_users() {
+    let key = "listener.name.clients.plain.sasl.jaas.config";
+    let custom = (key, "com.example.LdapLoginModule required password=\"geheim\";");
+    let errors = refused(&[("sasl.enabled.mechanisms", "PLAIN"), ("sasl.jaas.config", PLAIN), custom]);
+    assert!(errors.contains(&format!("{key} names a custom login module")), "{errors}");
+    let shared = with_plain(&[("listener.name.clients.sasl.jaas.config", SCRAM)]);
+    assert_eq!(shared.sasl.listeners["CLIENTS"][0].users.len(), 2);
+}
+
+#[test]
+fn urls_are_shown_without_credentials_and_query() {
+    assert_eq!(redacted_url("https://user:geheim@host:1/keys?key=geheim#x"), "https://host:1/keys");
+    let url = ("sasl.oauthbearer.jwks.endpoint.url", "ftp://user:geheim@host/keys");
+    assert!(refused(&[OAUTH[0], url, ("sasl.jaas.config", PLAIN)]).contains("ftp://host/keys"));
 }
 
 #[test]
@@ -120,7 +159,10 @@ fn what_cannot_work_is_refused_with_its_fix_and_without_its_secrets() {
     let bearer = ("sasl.enabled.mechanisms", "OAUTHBEARER");
     let url = ("sasl.oauthbearer.jwks.endpoint.url", "ftp://x");
     assert!(refused(&[bearer, url]).contains("ftp://x"));
-    let class = ("sasl.server.callback.handler.class", "x.Validator");
+    let class = (
+        "sasl.server.callback.handler.class",
+        "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+    );
     assert!(refused(&[bearer, class]).contains("file:///PATH"));
     let to_brokers = ("sasl.mechanism.inter.broker.protocol", "OAUTHBEARER");
     assert!(refused(&[bearer, to_brokers]).contains("sasl.oauthbearer.token.endpoint.url"));

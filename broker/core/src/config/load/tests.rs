@@ -99,7 +99,7 @@ fn an_unknown_setting_is_warned_about_with_the_nearest_known_one_and_its_place()
 fn settings_of_a_listener_are_known_by_their_base_name() {
     let Loaded { warnings, .. } = loaded(&[
         ("listener.name.plaintext.max.connections", "5"),
-        ("listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config", "x"),
+        ("listener.name.plaintext.scram-sha-256.sasl.jaas.config", "x"),
     ]);
     assert!(warnings.is_empty(), "{warnings:?}");
     assert_names(
@@ -422,13 +422,62 @@ fn each_role_of_a_cluster_is_taken_as_apache_kafka_takes_it() {
 fn java_classes_and_replication_factors_beyond_one_node_are_remarked_upon_only() {
     let Loaded { warnings, notes, .. } = loaded(&[
         ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"),
-        ("create.topic.policy.class.name", "org.example.Policy"),
+        ("kafka.metrics.reporters", "org.example.Reporter"),
         ("metric.reporters", "org.apache.kafka.common.metrics.JmxReporter"),
         ("offsets.topic.replication.factor", "3"),
     ]);
     assert_eq!(warnings.len(), 1, "{warnings:?}");
-    assert!(warnings[0].contains("org.example.Policy has no effect: Jackdaw loads no Java classes"), "{warnings:?}");
+    assert!(warnings[0].contains("org.example.Reporter has no effect: Jackdaw loads no Java classes"), "{warnings:?}");
     assert!(notes[0].contains("offsets.topic.replication.factor=3"), "{notes:?}");
+}
+
+#[test]
+fn custom_classes_that_restrict_access_fail_startup() {
+    for key in [
+        "sasl.oauthbearer.jwt.validator.class",
+        "listener.name.plaintext.oauthbearer.sasl.oauthbearer.jwt.validator.class",
+        "security.providers",
+        "ssl.engine.factory.class",
+        "listener.name.plaintext.ssl.engine.factory.class",
+        "ssl.provider",
+        "listener.name.plaintext.principal.builder.class",
+        "listener.name.plaintext.create.topic.policy.class.name",
+    ] {
+        assert_names(&refused(&[(key, "org.example.Custom")]), &[key, "org.example.Custom", "Remove the setting"]);
+    }
+    let Loaded { config, warnings, .. } = loaded(&[
+        ("sasl.oauthbearer.jwt.validator.class", "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator"),
+        ("ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"),
+        ("ssl.provider", "SunJSSE"),
+        ("security.providers", ""),
+        (
+            "listener.name.plaintext.principal.builder.class",
+            "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
+        ),
+    ]);
+    assert_eq!((config.ignored_classes(), warnings), (Vec::new(), Vec::new()));
+}
+
+#[test]
+fn custom_classes_that_earlier_releases_warned_about_start_with_an_error_message() {
+    for key in [
+        "alter.config.policy.class.name",
+        "client.quota.callback.class",
+        "create.topic.policy.class.name",
+        "principal.builder.class",
+    ] {
+        let messages = loaded(&[(key, "org.example.Custom")]).config.ignored_classes();
+        assert!(matches!(&messages[..], [message] if message.contains(key)), "{messages:?}");
+    }
+}
+
+#[test]
+fn prefix_of_an_unknown_or_upper_case_listener_is_warned_about() {
+    for key in ["listener.name.plaintxet.ssl.client.auth", "listener.name.PLAINTEXT.ssl.client.auth"] {
+        let warnings = loaded(&[(key, "required")]).warnings.join("\n");
+        assert!(warnings.contains(key) && warnings.contains("listener.name.plaintext."), "{warnings}");
+    }
+    assert!(loaded(&[("listener.name.plaintext.ssl.client.auth", "required")]).warnings.is_empty());
 }
 
 #[test]

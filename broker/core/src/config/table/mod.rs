@@ -34,6 +34,7 @@ const MAX_LONG: i64 = i64::MAX;
 /// What a setting says of itself while the feature that it is for is not served.
 const NO_KERBEROS: &str = "Known, without effect: GSSAPI (Kerberos) is not served.";
 const NO_JAVA_CLASSES: &str = "Known, without effect: Java classes are not loaded.";
+const ONLY_BUILT_IN: &str = "Java classes are not loaded: any value but Apache Kafka's or the JDK's own fails startup.";
 const TOKEN_FROM_FILE: &str = "Known, without effect: a node logs in by OAUTHBEARER with a token from a file \
                                (sasl.oauthbearer.token.endpoint.url).";
 

@@ -1,6 +1,6 @@
 //! SASL, delegation tokens and authorization.
 
-use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, NO_KERBEROS, TOKEN_FROM_FILE, row};
+use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, NO_KERBEROS, ONLY_BUILT_IN, TOKEN_FROM_FILE, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Double, Int, List, Long, Password, Short, String};
 use crate::config::definition::Update::{PerBroker, ReadOnly};
@@ -294,7 +294,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        NO_JAVA_CLASSES,
+        ONLY_BUILT_IN,
     ),
     row("sasl.oauthbearer.scope", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
     row(
@@ -332,8 +332,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "For OAUTHBEARER: any class asks for signed tokens, and so for sasl.oauthbearer.jwks.endpoint.url. Java \
-         classes are not loaded.",
+        "For OAUTHBEARER: Apache Kafka's own class requires signed tokens, and so sasl.oauthbearer.jwks.endpoint.url; any other \
+         fails startup. For PLAIN and SCRAM, a custom class is ignored and an error is logged.",
     ),
     row(
         "sasl.server.max.receive.size",
@@ -355,5 +355,5 @@ pub(super) const DEFS: &[Def] = &[
         "The protocol among brokers, which names their listener too where inter.broker.listener.name is not \
          set.",
     ),
-    row("security.providers", String, None, Check::Any, Low, ReadOnly, NO_JAVA_CLASSES),
+    row("security.providers", String, None, Check::Any, Low, ReadOnly, ONLY_BUILT_IN),
 ];

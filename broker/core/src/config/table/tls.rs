@@ -1,6 +1,6 @@
 //! TLS: keys and certificates, of one listener with the prefix `listener.name.NAME.`, of all without it.
 
-use super::{NO_JAVA_CLASSES, row};
+use super::{ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, List, Password, String};
 use crate::config::definition::Update::{PerBroker, ReadOnly};
@@ -61,7 +61,7 @@ pub(super) const DEFS: &[Def] = &[
         PerBroker,
         "Empty: other nodes' certificates need not name the host that is dialled. Anything else checks it.",
     ),
-    row("ssl.engine.factory.class", Class, None, Check::Any, Low, PerBroker, NO_JAVA_CLASSES),
+    row("ssl.engine.factory.class", Class, None, Check::Any, Low, PerBroker, ONLY_BUILT_IN),
     row(
         "ssl.key.password",
         Password,
@@ -135,15 +135,7 @@ pub(super) const DEFS: &[Def] = &[
         PerBroker,
         "Known, without effect: ssl.enabled.protocols decides.",
     ),
-    row(
-        "ssl.provider",
-        String,
-        None,
-        Check::Any,
-        Medium,
-        PerBroker,
-        "Known, without effect: the cryptography is built in.",
-    ),
+    row("ssl.provider", String, None, Check::Any, Medium, PerBroker, ONLY_BUILT_IN),
     row(
         "ssl.secure.random.implementation",
         String,
