@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use arc_swap::Guard;
 use jackdaw_broker_core::config::{Config, authorization};
 use jackdaw_protocol::messages::ApiKey;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, CLUSTER, Index, Operation, Permission, ResourceType};
 use uuid::Uuid;
 
-use crate::topics::Topics;
+use crate::topics::{Registry, Topics};
 
 /// The tracing target of the audit log.
 pub const AUDIT: &str = "audit";
@@ -38,6 +41,8 @@ pub struct Authorizer {
     super_users: Vec<Principal>,
     /// `allow.everyone.if.no.acl.found`
     allows_unruled: bool,
+    /// The node has no metadata yet, so the absence of an ACL means nothing.
+    lacks_acls: AtomicBool,
 }
 
 /// What a result rests on.
@@ -48,6 +53,8 @@ enum Basis {
     Rule,
     /// No rule says anything.
     Default,
+    /// The ACLs are not loaded yet.
+    NotLoaded,
 }
 
 /// Whether it is allowed, and why.
@@ -57,48 +64,73 @@ impl Authorizer {
     /// The one that the configuration asks for.
     pub fn of(config: &Config) -> Option<Authorizer> {
         let asked = authorization::asked_for(config)?;
-        Some(Authorizer { super_users: asked.super_users, allows_unruled: asked.allows_unruled })
+        let lacks_acls = AtomicBool::new(false);
+        Some(Authorizer { super_users: asked.super_users, allows_unruled: asked.allows_unruled, lacks_acls })
+    }
+
+    /// While the ACLs are not loaded, only super users are authorized.
+    pub(crate) fn set_loaded(&self, is_loaded: bool) {
+        self.lacks_acls.store(!is_loaded, Ordering::Release);
+    }
+
+    /// Whether `super.users` lists the principal.
+    #[inline]
+    pub(crate) fn is_super_user(&self, principal: &Principal) -> bool {
+        // The names come first: nearly all principals are of one kind.
+        self.super_users.iter().any(|known| known.name == principal.name && known.kind == principal.kind)
+    }
+
+    /// The registry, and whether its ACLs are loaded. The flag is read first: it is cleared after the ACLs are published.
+    #[inline]
+    fn acls(&self, topics: &Topics) -> (Guard<Arc<Registry>>, bool) {
+        let is_loaded = !self.lacks_acls.load(Ordering::Acquire);
+        (topics.glance(), is_loaded)
     }
 
     /// Whether the cluster's rules allow that. The audit log has the answer.
     pub fn is_allowed(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
-        let registry = topics.glance();
-        let result = self.judge(registry.rules(), asker, action);
-        Said { asker, action, result, acls: &registry.image.access.acls }.note();
+        let (registry, is_loaded) = self.acls(topics);
+        let rules = registry.rules();
+        let result = self.judge(rules, is_loaded, asker, action);
+        Said { asker, action, result, rules, acls: &registry.image.access.acls }.note();
         result.0
     }
 
     /// The same where the right to do it to the cluster is one to do it to everything in it.
     pub fn is_allowed_here_or_everywhere(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
-        let registry = topics.glance();
+        let (registry, is_loaded) = self.acls(topics);
+        let rules = registry.rules();
         let everywhere = Action { resource_type: ResourceType::Cluster, name: CLUSTER, ..action };
-        let mut result = self.judge(registry.rules(), asker, everywhere);
+        let mut result = self.judge(rules, is_loaded, asker, everywhere);
         if !result.0 {
-            result = self.judge(registry.rules(), asker, action);
+            result = self.judge(rules, is_loaded, asker, action);
         }
-        Said { asker, action, result, acls: &registry.image.access.acls }.note();
+        Said { asker, action, result, rules, acls: &registry.image.access.acls }.note();
         result.0
     }
 
     /// The same for a resource that nobody asked for by its name: one that is left out of an answer was no attempt.
     pub fn would_allow(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
-        self.judge(topics.glance().rules(), asker, action).0
+        let (registry, is_loaded) = self.acls(topics);
+        self.judge(registry.rules(), is_loaded, asker, action).0
     }
 
     /// Whether that may be done to some resource of a type, whatever its name.
     pub fn allows_somewhere(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
         // A name that no rule is about: for super users, for rules about all names, and where nobody has made rules.
-        let registry = topics.glance();
+        let (registry, is_loaded) = self.acls(topics);
         let Action { operation, resource_type, .. } = action;
-        self.judge(registry.rules(), asker, action).0
-            || registry.rules().allows_somewhere(asker.principal, asker.host, operation, resource_type)
+        self.judge(registry.rules(), is_loaded, asker, action).0
+            || is_loaded && registry.rules().allows_somewhere(asker.principal, asker.host, operation, resource_type)
     }
 
-    fn judge(&self, rules: &Index, asker: Asker<'_>, action: Action<'_>) -> AuthorizationResult {
+    fn judge(&self, rules: &Index, is_loaded: bool, asker: Asker<'_>, action: Action<'_>) -> AuthorizationResult {
         let Asker { principal, host, .. } = asker;
-        // The names come first: nearly all principals are of one kind.
-        if self.super_users.iter().any(|known| known.name == principal.name && known.kind == principal.kind) {
+        if self.is_super_user(principal) {
             return (true, Basis::SuperUser);
+        }
+        if !is_loaded {
+            return (false, Basis::NotLoaded);
         }
         let Action { operation, resource_type, name } = action;
         let rights = rules.rights(principal, host, resource_type, name);
@@ -125,11 +157,18 @@ pub fn tell_set(asker: Asker<'_>, what: &'static str, name: &str, whose: &str) {
     tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} {what} {name} of {whose}");
 }
 
+/// Records a successful authentication in the audit log. The port is left out, so that repeated lines are counted, not written.
+pub(crate) fn log_authenticated(principal: &Principal, host: IpAddr, listener: &str, method: &str) {
+    let principal = shown(&principal.to_string());
+    tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} authenticated with {method} on listener {listener}");
+}
+
 /// A line of the audit log, in the form of Kafka's `kafka.authorizer.logger`.
 struct Said<'a> {
     asker: Asker<'a>,
     action: Action<'a>,
     result: AuthorizationResult,
+    rules: &'a Index,
     acls: &'a BTreeMap<Uuid, Acl>,
 }
 
@@ -163,6 +202,7 @@ impl fmt::Display for Said<'_> {
         )?;
         match (basis, is_allowed) {
             (Basis::SuperUser, _) => f.write_str("SuperUser"),
+            (Basis::NotLoaded, _) => f.write_str("NotReady(only super.users are allowed until the metadata is loaded)"),
             (Basis::Default, true) => f.write_str("DefaultAllow"),
             (Basis::Default, false) => f.write_str("DefaultDeny"),
             (Basis::Rule, _) => match self.rule() {
@@ -178,15 +218,19 @@ impl Said<'_> {
     fn rule(&self) -> Option<&Acl> {
         let Asker { principal, host, .. } = self.asker;
         let Action { operation, resource_type, name } = self.action;
-        let permission = if self.result.0 { Permission::Allow } else { Permission::Deny };
-        let says_so =
-            |acl: &&Acl| acl.permission == permission && acl.decides(principal, host, operation, resource_type, name);
+        if !self.result.0 {
+            // Any client can cause denials, so their cost must not grow with the number of ACLs.
+            return self.rules.denial(principal, host, operation, resource_type, name);
+        }
+        let says_so = |acl: &&Acl| {
+            acl.permission == Permission::Allow && acl.decides(principal, host, operation, resource_type, name)
+        };
         self.acls.values().find(says_so)
     }
 }
 
 /// A name from a client, so that it forges no line.
-fn shown(name: &str) -> String {
+pub(crate) fn shown(name: &str) -> String {
     name.chars().take(SHOWN).flat_map(char::escape_debug).collect()
 }
 
@@ -218,7 +262,8 @@ mod tests {
             permission: Permission::Deny,
         };
         let acls = BTreeMap::from([(Uuid::nil(), acl)]);
-        let line = |basis| Said { asker, action, result: (false, basis), acls: &acls }.to_string();
+        let rules = &Index::new(acls.values());
+        let line = |basis| Said { asker, action, result: (false, basis), rules, acls: &acls }.to_string();
         let begin = "Principal = User:eve\\nPrincipal = User:bob is Denied operation = WRITE from host = 10.0.0.1 on resource = \
                      TransactionalId:LITERAL:orders for request = Produce with resourceRefCount = 1 based on rule ";
         assert_eq!(line(Basis::Default), format!("{begin}DefaultDeny"));

@@ -16,9 +16,9 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
 use crate::api::here;
-use crate::authentication::{Authentication, key_refresh, upkeep};
+use crate::authentication::{Authentication, MetadataState, confirm, key_refresh, upkeep};
 use crate::authorizer::Authorizer;
-use crate::broker::{Broker, Running};
+use crate::broker::{Broker, Running, Serving};
 use crate::cleaner::{self, Cleaner};
 use crate::cluster::channel::Channel;
 use crate::cluster::fit::Misfit;
@@ -93,7 +93,13 @@ impl Broker {
     pub async fn start(config: Config) -> Result<Running, StartError> {
         let clock = Arc::new(Clock::new());
         let authentication = Arc::new(Authentication::new(&config, clock.clone()));
-        let tls = Arc::new(Tls::load(&config)?);
+        authentication.set_metadata_state(MetadataState::Missing);
+        for message in config.ignored_classes() {
+            tracing::error!("{message}");
+        }
+        // A node that has run before may have dynamic settings that replace those of its file.
+        let is_new = dirs::known_cluster(&config.log_dirs).is_none();
+        let tls = Arc::new(Tls::load_with(&config, |_| is_new)?);
         let early = EarlyParts { clock, authentication, tls };
         let threads = Threads::start()?;
         // Bound before the data is touched: a port that is taken shall not cost a recovery.
@@ -115,9 +121,8 @@ impl Broker {
         let (broker, earlier) = tokio::task::block_in_place(|| Broker::open(config, early, threads))?;
         let listening: Vec<_> = bound.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         broker.ports.store(Arc::new(listening.iter().map(|(name, address)| (name.clone(), address.port())).collect()));
-        let tasks = broker.join(controllers);
-        let mut running = Running { broker, listening, tasks, readers };
-        match running.begin(bound, metrics, earlier).await {
+        let mut running = Running { broker, listening, tasks: Vec::new(), readers };
+        match running.begin(controllers, bound, metrics, earlier).await {
             Ok(()) => Ok(running),
             Err(error) => {
                 // Left as cleanly as it was found.
@@ -147,7 +152,7 @@ impl Broker {
             let early = Early {
                 api: (QUORUM_KEY, QUORUM_WHO),
                 answer: told,
-                authentication,
+                authentication: authentication.clone(),
                 longest_login: config.sasl.max_receive_size,
                 tls: tls.clone(),
             };
@@ -155,6 +160,7 @@ impl Broker {
             let serving = join_all(controllers.iter().map(|bound| serve_early(bound, early.clone())));
             config.cluster_id = tokio::select! {
                 settled = node::settle(&config, &tls, &own) => settled?,
+                never = confirm::run(&authentication, &config, &tls), if own.is_new => match never {},
                 _ = serving, if !controllers.is_empty() => own.cluster.clone(),
             };
             Ok((config, controllers))
@@ -228,6 +234,22 @@ impl Broker {
         Ok((broker, earlier))
     }
 
+    /// Applies the ACLs, users and TLS settings that this node has stored, before the controller listeners are served.
+    fn secure_controller_listeners(&self) -> Result<(), NoTls> {
+        let has_metadata = self.topics.wait_published() > 0;
+        self.set_metadata_state(if has_metadata { MetadataState::Stored } else { MetadataState::Missing });
+        let config = self.config();
+        let dialled = config.controller_listener_name();
+        self.tls.restore(&config, |listener| listener == dialled || self.serving(listener) == Serving::Controller)
+    }
+
+    fn set_metadata_state(&self, state: MetadataState) {
+        self.authentication.set_metadata_state(state);
+        if let Some(authorizer) = &self.authorizer {
+            authorizer.set_loaded(state != MetadataState::Missing);
+        }
+    }
+
     /// Takes part in the cluster: others are answered from now on.
     fn join(self: &Arc<Broker>, controllers: Vec<Bound>) -> Vec<JoinHandle<()>> {
         let handle = self.topics.quorum().handle();
@@ -267,15 +289,27 @@ impl Running {
     /// Catches up with the cluster, opens the partitions, registers, and serves.
     async fn begin(
         &mut self,
+        controllers: Vec<Bound>,
         bound: Vec<Bound>,
         metrics: Option<Bound>,
         earlier: Option<Store>,
     ) -> Result<(), StartError> {
         let (broker, tasks) = (self.broker.clone(), &mut self.tasks);
+        tokio::task::block_in_place(|| broker.secure_controller_listeners())?;
+        tasks.extend(broker.join(controllers));
         if !broker.cluster.is_alone() {
-            node::catch_up(&broker).await;
+            let config = broker.config.load_full();
+            tokio::select! {
+                () = node::catch_up(&broker) => {}
+                never = confirm::run(&broker.authentication, &config, &broker.tls) => match never {},
+            }
+            // Before the logs are opened, which can take long: brokers wait to register with this controller.
+            tokio::task::block_in_place(|| broker.topics.wait_published());
+            broker.set_metadata_state(MetadataState::Current);
         }
         tokio::task::block_in_place(|| broker.host(earlier.as_ref()))?;
+        broker.set_metadata_state(MetadataState::Current);
+        tokio::task::block_in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
         tasks.push(tokio::spawn(housekeeping::run(broker.clone())));
         tasks.push(tokio::spawn(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
         tasks.push(tokio::spawn(broker.groups.clone().run_timers()));

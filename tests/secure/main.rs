@@ -7,6 +7,7 @@ mod cluster;
 mod command_config;
 mod quota;
 mod sasl;
+mod startup;
 mod support;
 mod tls;
 mod user;

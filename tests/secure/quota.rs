@@ -5,7 +5,10 @@ use std::time::{Duration, Instant};
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::{Broker, Options, binary};
-use jackdaw_test_support::messages::{FindCoordinatorRequest, ListGroupsRequest, MetadataRequest};
+use jackdaw_test_support::messages::metadata_request::MetadataRequestTopic;
+use jackdaw_test_support::messages::{
+    DescribeClientQuotasRequest, DescribeClusterRequest, FindCoordinatorRequest, ListGroupsRequest, MetadataRequest,
+};
 use jackdaw_test_support::{Client, ClusterOptions, requests};
 
 const QUOTA_EXCEEDED: i16 = 89;
@@ -147,6 +150,55 @@ fn changes_of_topics_are_counted_whichever_broker_is_asked_and_those_that_nodes_
         cluster
             .wait_for("a coordinator", |cluster| (cluster.client(node).call(3, &find).error_code == 0).then_some(()));
     }
+}
+
+#[test]
+fn auto_created_topics_are_charged_to_the_client_on_every_broker() {
+    let nodes = ClusterOptions::nodes(3).set("controller.quota.window.num", 1).set("auto.create.topics.enable", true);
+    let cluster = nodes.set("num.partitions", 2).start();
+    cluster.jackdaw(&["quota", "set", "--default-client-id", "controller_mutation_rate=0.001"]);
+    let request = |names: &[String], may_create| {
+        let topics = names.iter().map(|name| MetadataRequestTopic::default().with_name(Some(requests::topic(name))));
+        MetadataRequest::default().with_topics(Some(topics.collect())).with_allow_auto_topic_creation(may_create)
+    };
+    let controller = cluster.controller();
+    // The first topic uses up the quota. The controller creates topics before it responds, the other brokers afterwards.
+    for (node, expected) in [(controller % 3 + 1, 1), (controller, 0)] {
+        let names: Vec<String> = (0..5).map(|number| format!("t-{node}-{number}")).collect();
+        let mut client = cluster.client(node);
+        cluster.wait_for("the quota on this broker", |_| {
+            client.call(1, &DescribeClientQuotasRequest::default()).entries.filter(|entries| !entries.is_empty())
+        });
+        client.call(12, &request(&names, true));
+        // The topics of one request are created together.
+        let created = cluster.wait_for("the first topic", |_| {
+            let topics = client.call(12, &request(&names, false)).topics;
+            Some(topics.iter().filter(|topic| topic.error_code == 0).count()).filter(|count| *count >= expected)
+        });
+        assert_eq!(created, expected, "node {node}");
+    }
+}
+
+#[test]
+fn admin_clients_on_the_controller_listener_have_quotas() {
+    let cluster = ClusterOptions::nodes(3).set("controller.quota.window.num", 1).start();
+    let quotas = ["controller_mutation_rate=0.001", "request_percentage=0.001"];
+    cluster.jackdaw(&[&["quota", "set", "--client-id", "test"][..], &quotas].concat());
+    let connect = || Client::connect(cluster.controller_address(cluster.controller()));
+    let create = |name| connect().call(7, &requests::create_request(name, 6, &[])).topics[0].error_code;
+    assert_eq!((create("first"), create("second")), (0, QUOTA_EXCEEDED));
+    let mut client = connect();
+    let describe = DescribeClusterRequest::default().with_endpoint_type(2);
+    assert!((0..1_000).any(|_| client.call(1, &describe).throttle_time_ms > 0));
+}
+
+#[test]
+fn connection_creation_rate_applies_on_the_inter_broker_listener() {
+    let map = ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT");
+    let broker = crate::support::start(&["PLAINTEXT", "OTHER"], &[map, ("quota.window.num", "2")]);
+    quota(&broker, &["set", "--default-ip", "connection_creation_rate=1"]);
+    let is_served = |_| broker.client().try_call(12, &MetadataRequest::default(), Duration::from_secs(20)).is_some();
+    assert!(!(0..30).all(is_served));
 }
 
 #[test]

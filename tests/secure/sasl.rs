@@ -48,7 +48,7 @@ pub(crate) fn password(mechanism: Mechanism, name: &str, password: &str) -> Cred
     Credentials::Password { mechanism, name: name.to_owned(), password: password.into(), is_token: false }
 }
 
-fn log_in(client: &mut Client, credentials: &Credentials) -> SaslAuthenticateResponse {
+pub(crate) fn log_in(client: &mut Client, credentials: &Credentials) -> SaslAuthenticateResponse {
     let handshake = SaslHandshakeRequest::default().with_mechanism(text(credentials.mechanism().name()));
     assert_eq!(client.call(1, &handshake).error_code, 0);
     let (mut exchange, mut token) = credentials.begin();
@@ -421,6 +421,49 @@ fn a_delegation_token_stands_for_its_owner() {
     assert_eq!(alice.call(2, &expire).error_code, 0);
     assert_eq!(alice.call(2, &expire).error_code, 62);
     assert_eq!(enter(&broker, &token).err(), Some(58));
+}
+
+#[test]
+fn reauthentication_with_a_token_loses_the_permissions_of_the_password() {
+    let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let broker = start(&[authorizer, ("super.users", "User:admin")]);
+    let mut admin = enter(&broker, &password(Mechanism::ScramSha256, "admin", "geheim")).unwrap();
+    let create = CreateDelegationTokenRequest::default().with_max_lifetime_ms(-1);
+    let created = admin.call(3, &create);
+    let token = Credentials::Password {
+        mechanism: Mechanism::ScramSha256,
+        name: created.token_id.to_string(),
+        password: base64(&created.hmac).into(),
+        is_token: true,
+    };
+    assert_eq!(log_in(&mut admin, &token).error_code, 0);
+    assert_eq!(admin.call(3, &create).error_code, 64);
+
+    let mut admin = enter(&broker, &password(Mechanism::Plain, "admin", "geheim")).unwrap();
+    let expire = ExpireDelegationTokenRequest::default().with_hmac(created.hmac.clone()).with_expiry_time_period_ms(-1);
+    assert_eq!(admin.call(2, &expire).error_code, 0);
+    for event in [
+        "authenticated with SCRAM-SHA-256 on listener SASL_PLAINTEXT".to_owned(),
+        format!("created delegation token {} of User:admin", created.token_id),
+        format!("expired delegation token {} of User:admin", created.token_id),
+    ] {
+        broker.wait_for_log(&format!("Principal = User:admin from host = 127.0.0.1 {event}"));
+    }
+}
+
+#[test]
+fn jwks_url_is_logged_without_its_secrets() {
+    let url = format!("http://user:geheim@{}/keys.json?key=geheim", serve_keys(None, "no keys"));
+    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE]);
+    broker.wait_for_log("the keys that sign tokens cannot be read");
+    assert!(broker.said().contains("/keys.json") && !broker.said().contains("geheim"), "{}", broker.said());
+}
+
+#[test]
+fn ignored_java_class_is_logged_as_an_error() {
+    let broker = start(&[("principal.builder.class", "org.example.Builder")]);
+    broker.wait_for_log("org.example.Builder has no effect");
+    assert!(broker.said().lines().any(|line| line.contains("ERROR") && line.contains("org.example.Builder")));
 }
 
 fn base64(bytes: &[u8]) -> String {

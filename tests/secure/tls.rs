@@ -9,7 +9,7 @@ use jackdaw_test_support::messages::{
     DescribeConfigsRequest, IncrementalAlterConfigsRequest, MetadataRequest, incremental_alter_configs_request,
 };
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, Client};
+use jackdaw_test_support::{Broker, Client, ClusterOptions};
 use rcgen::{CertificateParams, DnType, KeyPair, date_time_ymd};
 use rustls::crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
@@ -277,6 +277,75 @@ fn another_keystore_can_be_named_at_run_time_for_one_listener() {
     assert!(refused.contains("listener.name.NAME.ssl.keystore.location"), "{refused:?}");
     assert_eq!(set("listener.name.ssl.ssl.keystore.location").error_code, 0);
     wait_for_certificate(&broker, &authority, &second);
+}
+
+/// Sets a dynamic setting of one broker: the error code and its message.
+fn set(client: &mut Client, node: i32, name: &str, value: &str) -> (i16, String) {
+    requests::alter(client, &requests::alter_request(4, &node.to_string(), name, 0, Some(value)))
+}
+
+#[test]
+fn dynamic_tls_settings_apply_from_the_first_connection_after_a_restart() {
+    let (files, authority, removed) = (Files::new(), Authority::new("test"), Authority::new("removed"));
+    let both = files.write("both.pem", authority.pem() + &removed.pem());
+    let settings = [("ssl.client.auth", "required"), ("listener.name.ssl.ssl.truststore.location", both.as_str())];
+    let mut broker = with_certificate(&files, &authority, &settings);
+    let (alice, eve) =
+        (authority.client(Some(&authority.issue("alice"))), authority.client(Some(&removed.issue("eve"))));
+    handshake(address_of(&broker, "SSL"), &eve).unwrap();
+    let second = authority.issue("broker");
+    for (store, content) in [("keystore", second.pem()), ("truststore", authority.pem())] {
+        let path = files.write(&format!("new-{store}.pem"), content);
+        assert_eq!(set(&mut broker.client(), 1, &format!("listener.name.ssl.ssl.{store}.location"), &path).0, 0);
+    }
+    for deletes_old_keystore in [false, true] {
+        assert!(broker.stop().success());
+        if deletes_old_keystore {
+            std::fs::remove_file(files.write("keystore.pem", "")).unwrap();
+        }
+        broker.start_again();
+        handshake(address_of(&broker, "SSL"), &eve).unwrap_err();
+        let shown = handshake(address_of(&broker, "SSL"), &alice).unwrap();
+        assert_eq!(shown.peer_certificates().unwrap()[0], second.certificate());
+    }
+}
+
+#[test]
+fn unusable_keystore_without_a_dynamic_replacement_fails_a_restart() {
+    let (files, authority, data) = (Files::new(), Authority::new("test"), tempfile::tempdir().unwrap());
+    let keystore = files.write("keystore.pem", authority.issue("broker").pem());
+    let options = || options(BOTH, &[("ssl.keystore.location", keystore.as_str())]).data_dir(data.path());
+    assert!(options().start().stop().success());
+    std::fs::remove_file(&keystore).unwrap();
+    let said = String::from_utf8(options().refused().stderr).unwrap();
+    assert!(said.contains(&format!("listener SSL: ssl.keystore.location={keystore}: it cannot be read")), "{said}");
+}
+
+#[test]
+fn alter_configs_rejects_unusable_tls_settings_on_the_controller_and_on_other_brokers() {
+    let (files, authority) = (Files::new(), Authority::new("test"));
+    let nodes = ClusterOptions::nodes(3)
+        .separate_listeners()
+        .set("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,INTERNAL:SSL,CONTROLLER:PLAINTEXT")
+        .set("ssl.keystore.location", files.write("node.pem", authority.issue("node").pem()))
+        .set("ssl.truststore.location", files.write("ca.pem", authority.pem()));
+    let cluster = nodes.start();
+    let keystore = "listener.name.internal.ssl.keystore.location";
+    let rejected = [
+        (keystore, "/nowhere".to_owned(), "it cannot be read"),
+        (keystore, files.write("renamed.pem", authority.issue("other").pem()), "ssl.allow.dn.changes"),
+        (keystore, files.write("untrusted.pem", Authority::new("other").issue("node").pem()), "handshake"),
+        ("listener.name.internal.ssl.client.auth", "none".to_owned(), "restart the broker"),
+    ];
+    let renewed = files.write("renewed.pem", authority.issue("node").pem());
+    for id in cluster.ids() {
+        let mut client = cluster.client(id);
+        for (name, value, reason) in &rejected {
+            let (code, message) = set(&mut client, id, name, value);
+            assert!(code == 42 && message.contains(reason), "node {id}, {value}: {code} {message}");
+        }
+        assert_eq!(set(&mut client, id, keystore, &renewed), (0, String::new()));
+    }
 }
 
 #[test]

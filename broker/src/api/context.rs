@@ -44,9 +44,12 @@ impl ConnectionInfo {
         self.id == 0 && self.authenticated.get().is_none()
     }
 
-    /// Whether a delegation token authenticated it.
+    /// Whether its latest authentication used a delegation token.
     pub fn is_by_token(&self) -> bool {
-        self.authenticated.get().is_some_and(|known| known.by_token)
+        match &self.login {
+            Some(login) => login.is_by_token(),
+            None => self.authenticated.get().is_some_and(|known| known.by_token),
+        }
     }
 }
 

@@ -34,6 +34,9 @@ impl Handler for CreateDelegationTokenRequest {
         };
         let (told, record) = created;
         let changed = ctx.broker.blocking(|| ctx.broker.topics.change(|_| (vec![record], ())));
+        if changed.is_ok() {
+            ctx.tell_set("created", &format!("delegation token {}", told.id), &owner.to_string());
+        }
         Reply::Now(match changed {
             Err(error) => refuse(errors::change(&error).error),
             Ok(()) => refused_or_not(0, ctx.api_version, (&owner, &requester))

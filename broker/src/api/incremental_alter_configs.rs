@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 
 use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Settings};
-use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, group, topic};
+use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, topic};
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names;
@@ -132,6 +132,9 @@ impl Forwarded for IncrementalAlterConfigsRequest {
 /// earlier release registered the broker. Clients send the settings of a broker to that broker, alone.
 pub(super) fn objection(request: &IncrementalAlterConfigsRequest, ctx: &Context<'_>, mode: Mode) -> Option<Failure> {
     let broker = ctx.broker;
+    if let Some(failure) = tls_objection(request, ctx, mode) {
+        return Some(failure);
+    }
     let [resource] = &request.resources[..] else { return None };
     let id = match resource.resource_name.parse::<i32>() {
         Ok(id) if id == broker.node_id() => Some(id),
@@ -151,6 +154,38 @@ pub(super) fn objection(request: &IncrementalAlterConfigsRequest, ctx: &Context<
     // The controller knows better what each broker could not fetch.
     errors.0.retain(|error| error.key != "message.max.bytes");
     (!errors.0.is_empty()).then(|| invalid(&errors))
+}
+
+/// Rejects unusable TLS settings for this broker. The controller cannot: the keystores and truststores are files of this broker.
+fn tls_objection(request: &IncrementalAlterConfigsRequest, ctx: &Context<'_>, mode: Mode) -> Option<Failure> {
+    let (broker, id) = (ctx.broker, ctx.broker.node_id());
+    let is_own = |resource: &&AlterConfigsResource| {
+        Resource::of(resource.resource_type) == Some(Resource::Broker)
+            && resource.resource_name.parse::<i32>() == Ok(id)
+    };
+    let own = request.resources.iter().find(is_own)?;
+    if !ctx.would_be_allowed(Operation::AlterConfigs, ResourceType::Cluster, CLUSTER) {
+        return None;
+    }
+    let before = broker.topics.image().broker_configs.get(&id).cloned().unwrap_or_default();
+    let after = mode.apply(Kind::Broker, &before, &changes(own.clone()).changes).ok()?;
+    broker.blocking(|| check_tls(broker, Some(id), &before, &after)).err().map(|error| refusal(&error))
+}
+
+/// Checks changed TLS settings of one broker, or of all. For this broker, that includes the files that they name.
+fn check_tls(broker: &Broker, id: Option<i32>, before: &Settings, after: &Settings) -> Result<(), AlterError> {
+    dynamic::check_tls_change(id, before, after)?;
+    let is_changed = |name: &String| name.contains(".ssl.") && before.get(name) != after.get(name);
+    if id != Some(broker.node_id()) || !before.keys().chain(after.keys()).any(is_changed) {
+        return Ok(());
+    }
+    let all = Settings::clone(&broker.topics.image().cluster_configs);
+    let [before, after] = [before, after].map(|own| broker.config().with_stored_dynamic(all.clone(), own.clone()).0);
+    let now_s = u64::try_from(broker.clock.now_ms()).unwrap_or(0) / 1000;
+    broker
+        .tls
+        .validate(&before, &after, now_s)
+        .map_err(|error| AlterError::Request(format!("Invalid TLS settings for {error}")))
 }
 
 /// Alters each resource by itself: one that fails leaves the others alone.
@@ -316,6 +351,7 @@ fn alter_broker(
     };
     let checked = |before: &Settings| {
         let after = change(before)?;
+        check_tls(broker, id, before, &after)?;
         let fits = size_rule::check_configs(&broker.topics.image(), id, &after);
         fits.map_err(|conflict| breaks("message.max.bytes", &conflict))?;
         Ok::<_, AlterError>(after)

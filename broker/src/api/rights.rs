@@ -68,8 +68,8 @@ impl Context<'_> {
         if self.authorizer().is_none() {
             return Ok(());
         }
-        // That it is not there, is told by who looks for it.
-        let Some(topic) = self.broker.topics.topic_by_id(id) else { return Ok(()) };
+        // The caller does its own lookup, which may find a topic that is created or deleted concurrently with this one.
+        let topic = self.broker.topics.topic_by_id(id).ok_or(ResponseError::UnknownTopicId)?;
         self.check(operation, ResourceType::Topic, topic.name()).map_err(|denied| {
             let is_known = self.would_be_allowed(Operation::Describe, ResourceType::Topic, topic.name());
             if is_known { denied } else { ResponseError::UnknownTopicId.into() }

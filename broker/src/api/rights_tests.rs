@@ -304,3 +304,25 @@ async fn a_token_for_who_is_no_user_is_refused_and_the_metadata_go_on() {
     }
     test.create("t", 1, &[]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_super_users_are_authorized_until_the_acls_are_loaded() {
+    let test = TestBroker::start(&[STANDARD, ADMIN, ("allow.everyone.if.no.acl.found", "true")]).await;
+    let is_allowed = |user| {
+        let (broker, connection) = (test.broker(), connection(&test, user));
+        let ctx = Context { broker, connection: &connection, client_id: None, api_key: 0, api_version: 0 };
+        [ctx.check_cluster(Operation::ClusterAction).is_ok(), ctx.may_write_idempotently()]
+    };
+    assert_eq!(is_allowed("eve"), [true; 2]);
+    test.broker().authorizer.as_ref().unwrap().set_loaded(false);
+    assert_eq!((is_allowed("eve"), is_allowed("admin")), ([false; 2], [true; 2]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unknown_topic_id_is_not_authorized() {
+    let test = TestBroker::start(&[STANDARD, ADMIN]).await;
+    let (broker, connection) = (test.broker(), connection(&test, "eve"));
+    let ctx = Context { broker, connection: &connection, client_id: None, api_key: 0, api_version: 13 };
+    let checked = ctx.check_topic_id(Operation::Write, Uuid::from_u128(7)).map_err(|failure| failure.error);
+    assert_eq!(checked, Err(ResponseError::UnknownTopicId));
+}

@@ -1,5 +1,6 @@
 //! What the four APIs of delegation tokens share.
 
+use jackdaw_broker_core::metadata::access::AccessChange;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::{ResponseError, StrBytes};
 use jackdaw_security::Principal;
@@ -37,12 +38,34 @@ pub(super) fn change(ctx: &Context<'_>, decide: Decide, wish: (&[u8], i64)) -> R
     let (tokens, who) = (ctx.broker.authentication.tokens(), ctx.connection.principal());
     let now_ms = ctx.broker.clock.now_ms();
     let changed = ctx.broker.blocking(|| {
-        ctx.broker.topics.change(|catalog| match decide(tokens, &catalog.image().access.tokens, who, wish, now_ms) {
-            Ok((expiry_ms, record)) => (vec![record], Ok(expiry_ms)),
-            Err(why) => (Vec::new(), Err(error(why))),
+        ctx.broker.topics.change(|catalog| {
+            let known = &catalog.image().access.tokens;
+            match decide(tokens, known, who, wish, now_ms) {
+                Ok((expiry_ms, record)) => {
+                    let audited = audited(&record, known);
+                    (vec![record], Ok((expiry_ms, audited)))
+                }
+                Err(why) => (Vec::new(), Err(error(why))),
+            }
         })
     });
-    changed.map_err(|error| errors::change(&error).error)?
+    let (expiry_ms, audited) = changed.map_err(|error| errors::change(&error).error)??;
+    if let Some((verb, token, owner)) = audited {
+        ctx.tell_set(verb, &token, &owner);
+    }
+    Ok(expiry_ms)
+}
+
+/// The parts of the audit log's line for a changed token: the action, the token, and its owner.
+fn audited(record: &Record, known: &Known) -> Option<(&'static str, String, String)> {
+    let Record::AccessChanged { change: AccessChange::DelegationToken { id, token } } = record else { return None };
+    let before = known.get(id)?;
+    let verb = match token {
+        None => "expired",
+        Some(after) if after.expiry_ms < before.expiry_ms => "shortened",
+        Some(_) => "renewed",
+    };
+    Some((verb, format!("delegation token {id}"), before.owner.to_string()))
 }
 
 /// A principal as it comes in two fields.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::config::sasl::KeySource;
+use jackdaw_broker_core::config::sasl::{KeySource, redacted_url};
 use jackdaw_security::sasl::jwt::Keys;
 use jackdaw_security::tls::Settings;
 use tokio::task::JoinSet;
@@ -41,8 +41,11 @@ async fn read_or_complain(set: &KeySet) {
 }
 
 fn complain(set: &KeySet, error: &str) {
-    let source = &set.source;
-    tracing::warn!(?source, error, "the keys that sign tokens cannot be read (sasl.oauthbearer.jwks.endpoint.url)");
+    let source = match &set.source {
+        KeySource::File(path) => path.display().to_string(),
+        KeySource::Url { url, .. } => redacted_url(url),
+    };
+    tracing::warn!(source, error, "the keys that sign tokens cannot be read (sasl.oauthbearer.jwks.endpoint.url)");
 }
 
 /// When a set is read again.

@@ -9,8 +9,11 @@ use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::scram::server::{Hello, Looks, made_up};
 use jackdaw_security::sasl::scram::{Credential, Hash, MIN_ITERATIONS};
 
-use super::Authentication;
 use super::scram_users::{self, NOBODY};
+use super::{Authentication, MetadataState};
+
+/// The lifetime of a session that starts before this node has caught up: its credential may have been changed or removed.
+const PROVISIONAL_SESSION_MS: i64 = 10_000;
 
 /// Users with their credentials by mechanism, as the metadata has them.
 type Users = BTreeMap<String, BTreeMap<String, ScramCredential>>;
@@ -36,7 +39,7 @@ impl Seen {
 pub(super) struct Claim {
     pub(super) principal: Principal,
     pub(super) by_token: bool,
-    /// When the delegation token expires.
+    /// When the session ends at the latest.
     pub(super) until_ms: Option<i64>,
 }
 
@@ -50,15 +53,38 @@ impl Authentication {
         hash: Hash,
         hello: &Hello,
     ) -> (Credential, Claim) {
-        if hello.is_token {
-            return self.of_token(access, mechanism, hash, &hello.name);
+        let state = self.metadata_state();
+        let (credential, mut claim) = match (hello.is_token, state) {
+            // The beginning of the metadata's history may hold a token that was removed later.
+            (true, MetadataState::Missing) => self.of_token(&Access::default(), mechanism, hash, &hello.name),
+            (true, _) => self.of_token(access, mechanism, hash, &hello.name),
+            (false, _) => self.of_user(access, state, mechanism, hash, &hello.name),
+        };
+        if state != MetadataState::Current {
+            let provisional = self.clock.now_ms().saturating_add(PROVISIONAL_SESSION_MS);
+            claim.until_ms = Some(claim.until_ms.map_or(provisional, |until| until.min(provisional)));
         }
-        let claim = Claim { principal: Principal::user(&hello.name), by_token: false, until_ms: None };
+        (credential, claim)
+    }
+
+    fn of_user(
+        &self,
+        access: &Access,
+        state: MetadataState,
+        mechanism: Mechanism,
+        hash: Hash,
+        name: &str,
+    ) -> (Credential, Claim) {
+        let claim = Claim { principal: Principal::user(name), by_token: false, until_ms: None };
         let users = if access.scram.is_empty() { &self.first.scram } else { &access.scram };
         // It is made for everybody, so that time does not tell who exists.
-        let unknown = self.nobody(users, mechanism, hash, &hello.name);
-        let known = users.get(&hello.name).filter(|_| hello.name != NOBODY);
-        let known = known.and_then(|of_user| of_user.get(mechanism.name())).map(scram_users::credential);
+        let unknown = self.nobody(users, mechanism, hash, name);
+        let known = if state == MetadataState::Missing {
+            self.bootstrap_users.credential(name, mechanism)
+        } else {
+            let known = users.get(name).filter(|_| name != NOBODY);
+            known.and_then(|of_user| of_user.get(mechanism.name())).map(scram_users::credential)
+        };
         (known.unwrap_or(unknown), claim)
     }
 

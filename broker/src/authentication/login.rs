@@ -1,6 +1,6 @@
 //! The login of one connection: which mechanism it asked for, how far it has got, and for how long it holds.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use jackdaw_broker_core::config::sasl::TokenRules;
@@ -14,8 +14,9 @@ use parking_lot::Mutex;
 
 use super::known::Claim;
 use super::{Authentication, Door, Way};
+use crate::authorizer::shown;
 
-/// A login that follows another one sooner is refused: it could only keep the broker busy.
+/// A re-authentication that follows another one sooner is rejected: it could only keep the broker busy.
 const MIN_PAUSE_MS: u64 = 1000;
 
 /// Who a connection belongs to, and how that was found.
@@ -68,6 +69,8 @@ pub struct Login {
     door: Arc<Door>,
     /// Until when requests are taken, by the coarse clock: 0 before the login.
     open_until_ms: AtomicU64,
+    /// The latest authentication used a delegation token.
+    by_token: AtomicBool,
     progress: Mutex<Progress>,
 }
 
@@ -76,8 +79,10 @@ struct Progress {
     state: State,
     /// Tokens come without a request around them.
     is_raw: bool,
-    /// The mechanism of the first login, and when the last one ended.
+    /// The mechanism of the first authentication, and the earliest time of the next one.
     before: Option<(Mechanism, u64)>,
+    /// The name that the client gave, escaped for the log.
+    user: Option<String>,
     barred: Option<Barred>,
 }
 
@@ -104,7 +109,7 @@ enum Step {
 
 impl Login {
     pub(super) fn new(door: Arc<Door>) -> Login {
-        Login { door, open_until_ms: AtomicU64::new(0), progress: Mutex::default() }
+        Login { door, open_until_ms: AtomicU64::new(0), by_token: AtomicBool::new(false), progress: Mutex::default() }
     }
 
     /// What may be asked for.
@@ -120,6 +125,16 @@ impl Login {
     /// Whether somebody has logged in, were it only for a while.
     pub fn has_been_open(&self) -> bool {
         self.open_until_ms.load(Ordering::Relaxed) > 0
+    }
+
+    /// Whether the latest authentication used a delegation token.
+    pub(crate) fn is_by_token(&self) -> bool {
+        self.by_token.load(Ordering::Relaxed)
+    }
+
+    /// The mechanism in use, once the client has sent its first message.
+    pub(crate) fn mechanism(&self) -> Option<Mechanism> {
+        self.progress.lock().before.map(|(mechanism, _)| mechanism)
     }
 
     /// Whether the next frame is a token without a request around it.
@@ -144,8 +159,8 @@ impl Login {
             Login::bar(&mut progress, "handshake out of turn", "a second SaslHandshake came within a login");
             return Err(NotBegun::State);
         }
-        if let Some((_, ended_ms)) = progress.before
-            && (is_raw || now_ms < ended_ms.saturating_add(MIN_PAUSE_MS))
+        if let Some((_, earliest_ms)) = progress.before
+            && (is_raw || now_ms < earliest_ms)
         {
             return Err(NotBegun::State);
         }
@@ -182,7 +197,9 @@ impl Login {
             State::OtherMechanism(why) => Err(Refusal::told(why)),
             State::Told(refusal) => Err(refusal),
             State::Begun(way) => {
-                progress.before.get_or_insert((self.door.ways[way].accepted.mechanism, 0));
+                let mechanism = self.door.ways[way].accepted.mechanism;
+                progress.before.get_or_insert((mechanism, 0));
+                progress.user = claimed_user(mechanism, token);
                 self.door.ways[way].first(token, authentication, access)
             }
             State::Challenged(challenged, claim) => challenged.finish(token).map(|answer| Step::Done(claim, answer)),
@@ -209,7 +226,11 @@ impl Login {
     }
 
     fn refuse(&self, progress: &mut Progress, refusal: Refusal) -> NotTaken {
-        Login::bar(progress, "authentication failed", &*refusal.why);
+        let why = match &progress.user {
+            Some(user) => format!("{} (user \"{user}\")", refusal.why),
+            None => refusal.why,
+        };
+        Login::bar(progress, "authentication failed", why);
         let (again, mechanism) = match progress.before {
             Some((mechanism, _)) => (self.has_been_open(), mechanism.name()),
             None => (false, "none"),
@@ -230,10 +251,27 @@ impl Login {
         let session_ms = own.and_then(|way| self.door.ways[way].accepted.session_ms);
         let until_expiry = claim.until_ms.map(|until| u64::try_from(until - clock.now_ms()).unwrap_or(0));
         let session_ms = [session_ms, until_expiry].into_iter().flatten().min();
-        progress.before = mechanism.map(|mechanism| (mechanism, now_ms));
+        // As in Kafka, the first re-authentication may come at once: the first token may have been about to expire.
+        let earliest_ms = if self.has_been_open() { now_ms.saturating_add(MIN_PAUSE_MS) } else { 0 };
+        progress.before = mechanism.map(|mechanism| (mechanism, earliest_ms));
+        self.by_token.store(claim.by_token, Ordering::Relaxed);
         authentication.logins.inc();
         self.open_until_ms.store(session_ms.map_or(u64::MAX, |ms| (now_ms + ms).max(1)), Ordering::Relaxed);
         i64::try_from(session_ms.unwrap_or(0)).unwrap_or(i64::MAX)
+    }
+}
+
+/// The user name in a client's first message, escaped for the log. A bearer token has none that can be shown unverified.
+fn claimed_user(mechanism: Mechanism, token: &[u8]) -> Option<String> {
+    match mechanism {
+        Mechanism::Plain => {
+            // In a message of another shape, the second field may be the password.
+            let fields: Vec<&[u8]> = token.splitn(4, |byte| *byte == 0).collect();
+            let [_, user, _] = fields[..] else { return None };
+            Some(shown(&String::from_utf8_lossy(user)))
+        }
+        Mechanism::ScramSha256 | Mechanism::ScramSha512 => Hello::parse(token).ok().map(|hello| shown(&hello.name)),
+        Mechanism::OAuthBearer => None,
     }
 }
 

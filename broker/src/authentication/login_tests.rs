@@ -8,6 +8,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::sasl::client::{Credentials, Next};
 use jackdaw_security::sasl::scram::users;
 
+use super::super::MetadataState;
 use super::super::scram_users::{self, ScramChange};
 use super::*;
 
@@ -102,6 +103,7 @@ fn an_unknown_user_sees_what_one_with_a_wrong_password_sees() {
             let refused = scene.enter(&login, &OnceLock::new(), &user(mechanism, name, "falsch")).unwrap_err();
             let barred = login.barred().unwrap();
             assert!(!login.has_been_open() && !barred.to_string().contains("falsch"));
+            assert!(barred.why.ends_with(&format!("(user \"{name}\")")), "{barred}");
             (refused, barred.kind)
         });
         told.sort_by_key(|told| format!("{told:?}"));
@@ -149,7 +151,10 @@ fn a_session_ends_and_another_login_must_be_by_the_same_user_and_mechanism() {
     let (login, who) = (scene.login(), OnceLock::new());
     assert_eq!(scene.enter(&login, &who, &alice), Ok(5000));
     assert!(login.is_open(0) && !login.is_open(scene.authentication.monotonic_ms() + 5000));
-    assert_eq!(login.begin("PLAIN", false, scene.authentication.monotonic_ms()), Err(NotBegun::State), "too soon");
+    let now_ms = scene.authentication.monotonic_ms();
+    assert_eq!(login.begin("PLAIN", false, now_ms), Ok(()), "the first re-authentication may come at once");
+    login.take(b"\0alice\0geheim", &scene.authentication, &scene.access, &who).unwrap();
+    assert_eq!(login.begin("PLAIN", false, now_ms), Err(NotBegun::State), "too soon");
     assert!(login.barred().is_none());
     assert_eq!(scene.enter(&login, &who, &alice), Ok(5000));
     let other = scene.enter(&login, &who, &user(Mechanism::Plain, "bob", "geheim"));
@@ -234,4 +239,36 @@ fn failures_of_one_kind_are_news_once_for_each_peer() {
     assert!(!scene.authentication.is_news(peer(1), "a"));
     assert!(scene.authentication.is_news(peer(1), "b") && scene.authentication.is_news(peer(2), "a"));
     assert!(Duration::from_millis(super::super::SILENCE_MS) >= Duration::from_secs(60));
+}
+
+/// A controller that authenticates at the others as `node`, and whose `--add-scram` still has the passwords of its first startup.
+fn controller_without_metadata() -> Scene {
+    let mut config = jackdaw_broker_core::config::testing::config(&[
+        ("listeners", "SASL_PLAINTEXT://:1"),
+        ("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
+    ]);
+    for name in ["node", "admin"] {
+        let (first, credentials) =
+            users::parse_with_credentials(&format!("SCRAM-SHA-256=[name={name},password=old]")).unwrap();
+        config.sasl.first_users.push(first);
+        config.sasl.first_credentials.extend(credentials);
+    }
+    let own = user(Mechanism::ScramSha256, "node", "new");
+    config.sasl.to_controllers = Some(jackdaw_broker_core::config::sasl::NodeLogin::With(own));
+    let authentication = Authentication::new(&config, Arc::new(Clock::new()));
+    authentication.set_metadata_state(MetadataState::Missing);
+    Scene { authentication, access: Access::default() }
+}
+
+#[test]
+fn without_metadata_only_current_passwords_are_accepted_and_only_briefly() {
+    let scene = controller_without_metadata();
+    let enter =
+        |name, password| scene.enter(&scene.login(), &OnceLock::new(), &user(Mechanism::ScramSha256, name, password));
+    assert!(enter("node", "old").is_err() && enter("admin", "old").is_err());
+    assert!((1..=10_000).contains(&enter("node", "new").unwrap()));
+    scene.authentication.bootstrap_users.confirm(&user(Mechanism::ScramSha256, "admin", "old"));
+    assert!((1..=10_000).contains(&enter("admin", "old").unwrap()));
+    scene.authentication.set_metadata_state(MetadataState::Current);
+    assert_eq!(enter("admin", "old"), Ok(0), "a cluster without users has those of --add-scram");
 }

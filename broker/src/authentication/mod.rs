@@ -4,8 +4,11 @@
 //!   `api/sasl_authenticate.rs` and, for clients of old, by `net/connection.rs`.
 //! - [`scram_users`]: credentials in the metadata; [`tokens`]: delegation tokens.
 //! - [`keys`]: the public keys that sign tokens of OAUTHBEARER; [`key_refresh`] reads them again and again.
+//! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded.
 //! - [`upkeep`]: what the active controller does without being asked.
 
+mod bootstrap;
+pub(crate) mod confirm;
 pub mod key_refresh;
 pub mod keys;
 mod known;
@@ -17,18 +20,23 @@ pub mod upkeep;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::sasl::{Accepted, TokenRules};
 use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_security::Principal;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::plain::Passwords;
 use jackdaw_security::sasl::scram::users::ScramUser;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
+use crate::authorizer::Authorizer;
+use bootstrap::BootstrapUsers;
+pub(crate) use bootstrap::MetadataState;
 use keys::KeySet;
 use known::Seen;
 pub use login::{Authenticated, Barred, Login};
@@ -42,6 +50,11 @@ pub struct Authentication {
     first_users: Vec<ScramUser>,
     /// What the metadata will be with them.
     first: Access,
+    bootstrap_users: BootstrapUsers,
+    metadata_state: Mutex<MetadataState>,
+    /// Knows the super users, for the listeners that are served before there is a broker.
+    authorizer: Option<Authorizer>,
+    failure_delay: Duration,
     /// The secret of made-up users until there is a real one.
     secret: Vec<u8>,
     seen: Mutex<Seen>,
@@ -103,6 +116,10 @@ impl Authentication {
             doors,
             first_users: config.sasl.first_users.clone(),
             first,
+            bootstrap_users: BootstrapUsers::new(&config.sasl),
+            metadata_state: Mutex::new(MetadataState::Current),
+            authorizer: Authorizer::of(config),
+            failure_delay: Duration::from_millis(config.sasl.failure_delay_ms),
             secret: jackdaw_security::sasl::scram::random_bytes(32),
             seen: Mutex::default(),
             tokens: Tokens::new(&config.sasl.delegation_tokens),
@@ -116,6 +133,25 @@ impl Authentication {
     /// The login of a connection that comes to the listener of that name; none where it does not speak SASL.
     pub fn login(&self, listener: &str) -> Option<Login> {
         self.doors.get(listener).map(|door| Login::new(door.clone()))
+    }
+
+    fn metadata_state(&self) -> MetadataState {
+        *self.metadata_state.lock()
+    }
+
+    /// Sets how far the published metadata can be trusted.
+    pub(crate) fn set_metadata_state(&self, state: MetadataState) {
+        *self.metadata_state.lock() = state;
+    }
+
+    /// Whether a principal may be served before the ACLs are loaded.
+    pub(crate) fn is_allowed_early(&self, principal: &Principal) -> bool {
+        self.authorizer.as_ref().is_none_or(|authorizer| authorizer.is_super_user(principal))
+    }
+
+    /// `connection.failed.authentication.delay.ms`
+    pub(crate) fn failure_delay(&self) -> Duration {
+        self.failure_delay
     }
 
     /// Time that never jumps, in milliseconds.

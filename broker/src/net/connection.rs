@@ -26,6 +26,7 @@ use super::{Answers, buffers, entry};
 use crate::api::produce::ProduceRun;
 use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::{Barred, Login};
+use crate::authorizer;
 use crate::broker::Broker;
 
 /// Why a connection ends.
@@ -294,6 +295,10 @@ impl Connection {
         }
         if self.entry.is_some() && login.has_been_open() {
             self.entry = None;
+            if let Some(mechanism) = login.mechanism().filter(|_| self.broker.authorizer.is_some()) {
+                let info = &self.info;
+                authorizer::log_authenticated(info.principal(), info.peer.ip(), &info.listener, mechanism.name());
+            }
             self.stream.read_ahead();
             self.splitter = Splitter::new(self.broker.config().socket_request_max_bytes);
         }

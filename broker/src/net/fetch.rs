@@ -15,7 +15,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 /// The body of what stands at an `http` or `https` URL.
 pub async fn fetch(url: &str, tls: &Settings) -> Result<Vec<u8>, String> {
-    let uri: Uri = url.parse().map_err(|error| format!("{url} is no URL: {error}"))?;
+    let uri: Uri = url.parse().map_err(|error| format!("the URL is invalid: {error}"))?;
     let fetched = tokio::time::timeout(limits::FETCH, get(&uri, tls)).await;
     fetched.unwrap_or_else(|_| Err(format!("it did not come within {:?}", limits::FETCH)))
 }
@@ -39,7 +39,8 @@ async fn get_over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, 
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(say)?;
     let asking = async {
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
-        let authority = uri.authority().map_or("", |authority| authority.as_str());
+        // The Host header has no place for a user and password.
+        let authority = uri.authority().and_then(|authority| authority.as_str().rsplit('@').next()).unwrap_or("");
         let request = Request::get(path).header(HOST, authority).header(ACCEPT, "application/json");
         let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
         let answer = sender.send_request(request).await.map_err(say)?;

@@ -14,7 +14,8 @@ use tokio::sync::Semaphore;
 use super::registry::{Comers, Most, Origin};
 use super::{connection, is_at};
 use crate::api::{Authenticated, ConnectionInfo};
-use crate::broker::Broker;
+use crate::authorizer;
+use crate::broker::{Broker, Serving};
 
 /// A listener that is bound but not yet served.
 pub struct Bound {
@@ -26,8 +27,8 @@ pub struct Bound {
 }
 
 impl Bound {
-    pub(super) async fn accept(&self) -> io::Result<TcpStream> {
-        self.listener.accept().await.map(|(stream, _)| stream)
+    pub(super) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
+        self.listener.accept().await.map(|(stream, peer)| (stream, plain(peer)))
     }
 }
 
@@ -142,12 +143,15 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
     }
 }
 
-/// Whether the quotas let one more connection in. Nodes of the cluster wait for the rate of their own listener alone.
+/// Whether the quotas let one more connection in. As in Kafka, the inter-broker listener is exempt from the broker's rate, but
+/// not from the quota of an address: clients may use it too.
 fn door(listener: &str, peer: SocketAddr, broker: &Broker) -> Door {
     let (config, address) = (broker.config(), peer.ip());
     let mut rates = Rates { listener: config.max_connection_creation_rate_of(listener), ..Rates::default() };
     if !broker.is_for_nodes(listener) {
         rates.broker = config.max_connection_creation_rate();
+    }
+    if broker.serving(listener) == Serving::Clients {
         rates.address = broker.quotas.connections_from(address, is_at);
     }
     broker.quotas.connected(listener, address, rates, broker.clock.monotonic().as_millis() as u64)
@@ -204,6 +208,9 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             () = vitals.closed() => None,
         };
         if let Some((stream, principal)) = admitted {
+            if let Some(principal) = principal.as_ref().filter(|_| broker.authorizer.is_some()) {
+                authorizer::log_authenticated(principal, peer.ip(), &info.listener, "a certificate");
+            }
             // Nobody has said before whose the connection is.
             let _ = principal.map(|principal| info.authenticated.set(Authenticated { principal, by_token: false }));
             connection::run(stream, info, vitals, broker.clone(), deadline).await;

@@ -30,7 +30,7 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
         // Clients beyond the bound wait in the backlog.
         let Ok(place) = places.clone().acquire_owned().await else { return };
         match bound.accept().await {
-            Ok(stream) => {
+            Ok((stream, _)) => {
                 let broker = broker.clone();
                 tokio::spawn(async move {
                     // A connection that takes longer holds a place that others need.

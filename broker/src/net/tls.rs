@@ -1,6 +1,8 @@
 //! The keys and certificates of this node: for its listeners, and for its calls to other nodes. While it runs, they are read again
 //! when their files or settings change; connections that are open stay as they are.
 
+mod endpoint;
+
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::io;
@@ -13,7 +15,8 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::limits;
 use jackdaw_security::Principal;
-use jackdaw_security::tls::{Dialer, Server, Settings, TlsError, explain};
+use jackdaw_security::tls::reload::Usage;
+use jackdaw_security::tls::{Server, TlsError, explain};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
@@ -25,11 +28,15 @@ use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream, rustls, server};
 
 use super::stranger::TooMuch;
 use super::stream::{ReadAhead, Stream};
+use endpoint::Endpoint;
 
 /// A certificate that ends within this time is warned of, once an hour.
 const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
 /// Looks at the files from one such warning to the next.
 const ROUNDS_AN_HOUR: u32 = (3600 / limits::CERTIFICATE_CHECK.as_secs()) as u32;
+
+/// Why a connection ends while this node waits for its dynamic TLS settings.
+const NOT_LOADED: &str = "the TLS settings of this node are not loaded yet";
 
 /// A listener that cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +50,8 @@ pub struct NoTls {
 
 /// All of it.
 pub struct Tls {
-    doors: HashMap<Arc<str>, Door>,
+    /// By listener name: those that this node opens, and those that it connects to.
+    endpoints: HashMap<Arc<str>, Arc<Endpoint>>,
     /// None where their listeners have no TLS.
     brokers: Option<Arc<Dial>>,
     controllers: Option<Arc<Dial>>,
@@ -52,55 +60,15 @@ pub struct Tls {
     greeters: Option<Greeters>,
 }
 
-/// A listener with TLS.
-struct Door {
-    server: Renewable<Server>,
-    /// The longest request of clients who have to log in. Others say by their certificates who they are.
-    login: Option<usize>,
-}
-
 /// How listeners of other nodes are dialled.
 pub struct Dial {
-    dialer: Renewable<Dialer>,
+    endpoint: Arc<Endpoint>,
     complaints: Arc<Complaints>,
 }
 
 impl fmt::Debug for Dial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("TLS")
-    }
-}
-
-/// What settings made, and the settings themselves: those that were tried last, and those that were seen last.
-struct Renewable<T> {
-    made: ArcSwap<T>,
-    known: Mutex<(Settings, Settings)>,
-}
-
-impl<T> Renewable<T> {
-    fn new(settings: Settings, make: impl Fn(&Settings) -> Result<T, TlsError>) -> Result<Renewable<T>, TlsError> {
-        let made = ArcSwap::from_pointee(make(&settings)?);
-        Ok(Renewable { made, known: Mutex::new((settings.clone(), settings)) })
-    }
-
-    /// Tries settings that are new, once they have been seen twice: somebody may just be writing the files. `None` if there
-    /// was nothing to try.
-    fn renew(
-        &self,
-        now: Settings,
-        make: impl Fn(&Settings, &T) -> Result<T, TlsError>,
-    ) -> Option<Result<(), TlsError>> {
-        let mut known = self.known.lock();
-        let (tried, seen) = &mut *known;
-        if *tried == now {
-            return None;
-        }
-        if *seen != now {
-            *seen = now;
-            return None;
-        }
-        tried.clone_from(&now);
-        Some(make(&now, &self.made.load()).map(|made| self.made.store(Arc::new(made))))
     }
 }
 
@@ -142,31 +110,63 @@ impl Tls {
     /// # Errors
     /// A listener has no usable key or certificate, or there is no thread for handshakes.
     pub fn load(config: &Config) -> Result<Tls, NoTls> {
+        Tls::load_with(config, |_| true)
+    }
+
+    /// The same, but a listener that is not `required` may be unusable for now: see [`Tls::restore`].
+    pub(crate) fn load_with(config: &Config, required: impl Fn(&str) -> bool) -> Result<Tls, NoTls> {
         let complaints = Arc::new(Complaints::default());
-        let failed = |listener: &str| {
-            let listener = listener.to_owned();
-            move |error| NoTls { listener, error }
-        };
-        let mut doors = HashMap::new();
+        let dialled = [config.inter_broker_listener_name.clone(), config.controller_listener_name()];
+        let mut endpoints: HashMap<Arc<str>, Arc<Endpoint>> = HashMap::new();
         for listener in config.listeners_with_tls() {
-            let Some(settings) = config.tls_of(&listener.name) else { continue };
-            let server = Renewable::new(settings, Settings::server).map_err(failed(&listener.name))?;
-            tell(&listener.name, &server.made.load());
+            let usage = Usage { accepts: true, connects: dialled.iter().any(|name| **name == *listener.name) };
             let login = listener.protocol.has_sasl().then_some(config.sasl.max_receive_size);
-            doors.insert(listener.name.clone(), Door { server, login });
+            endpoints.insert(listener.name.clone(), Arc::new(Endpoint::new(listener.name.clone(), usage, login)));
         }
-        let dial = |listener: &str| {
-            let Some(settings) = config.tls_of(listener) else { return Ok(None) };
-            let dialer = Renewable::new(settings, Settings::dialer).map_err(failed(listener))?;
-            Ok(Some(Arc::new(Dial { dialer, complaints: complaints.clone() })))
-        };
-        let (brokers, controllers) =
-            (dial(&config.inter_broker_listener_name)?, dial(&config.controller_listener_name())?);
-        let greeters = doors.keys().next().map(|listener| {
-            let no_thread = |error: io::Error| failed(listener)(TlsError::Rustls(error.to_string()));
+        let greeters = endpoints.keys().next().map(|listener| {
+            let no_thread =
+                |error: io::Error| NoTls { listener: listener.to_string(), error: TlsError::Rustls(error.to_string()) };
             Greeters::start().map_err(no_thread)
         });
-        Ok(Tls { brokers, controllers, complaints, greeters: greeters.transpose()?, doors })
+        let [brokers, controllers] = dialled.map(|name| {
+            config.tls_of(&name)?;
+            let (name, usage) = (Arc::<str>::from(name), Usage { accepts: false, connects: true });
+            let endpoint = endpoints.entry(name.clone()).or_insert_with(|| Arc::new(Endpoint::new(name, usage, None)));
+            Some(Arc::new(Dial { endpoint: endpoint.clone(), complaints: complaints.clone() }))
+        });
+        let tls = Tls { endpoints, brokers, controllers, complaints, greeters: greeters.transpose()? };
+        tls.restore(config, required)?;
+        Ok(tls)
+    }
+
+    /// Applies the settings of `config` at once, during startup. Dynamic settings become known only with the metadata, and may
+    /// replace a keystore that no longer exists.
+    ///
+    /// # Errors
+    /// A `required` listener has no usable settings.
+    pub(crate) fn restore(&self, config: &Config, required: impl Fn(&str) -> bool) -> Result<(), NoTls> {
+        for (listener, endpoint) in &self.endpoints {
+            let Some(Err(error)) = config.tls_of(listener).map(|settings| endpoint.restore(settings)) else { continue };
+            if required(listener) {
+                return Err(NoTls { listener: listener.to_string(), error });
+            }
+            tracing::warn!(%listener, %error, "the TLS settings are unusable: startup will fail unless dynamic settings replace them");
+        }
+        Ok(())
+    }
+
+    /// Checks a change of dynamic settings, from `before` to `after`, without applying it.
+    ///
+    /// # Errors
+    /// A listener whose settings change would not accept them.
+    pub(crate) fn validate(&self, before: &Config, after: &Config, now_s: u64) -> Result<(), NoTls> {
+        for (listener, endpoint) in &self.endpoints {
+            let changed = after.tls_of(listener).filter(|after| before.tls_of(listener).as_ref() != Some(after));
+            if let Some((settings, active)) = changed.zip(endpoint.active()) {
+                active.validate(settings, now_s).map_err(|error| NoTls { listener: listener.to_string(), error })?;
+            }
+        }
+        Ok(())
     }
 
     /// How other brokers are called.
@@ -180,44 +180,26 @@ impl Tls {
     }
 
     /// Reads settings and files again. Unusable ones change nothing.
-    fn renew(&self, config: &Config) {
-        for (listener, door) in &self.doors {
-            let Some(settings) = config.tls_of(listener) else { continue };
-            let make = |settings: &Settings, before: &Server| {
-                let server = settings.server()?;
-                server.check_successor_of(before).map(|()| server)
-            };
-            match door.server.renew(settings, make) {
-                None => {}
-                Some(Ok(())) => tell(listener, &door.server.made.load()),
-                Some(Err(error)) => {
-                    tracing::error!(%listener, %error, "the new key or certificate cannot be used: the one before stays");
-                }
-            }
-        }
-        let dialled = [
-            (&self.brokers, config.inter_broker_listener_name.clone()),
-            (&self.controllers, config.controller_listener_name()),
-        ];
-        for (dial, listener) in dialled {
-            let Some((dial, settings)) = dial.as_ref().zip(config.tls_of(&listener)) else { continue };
-            if let Some(Err(error)) = dial.dialer.renew(settings, |settings, _| settings.dialer()) {
-                tracing::error!(%listener, %error, "other nodes are called with the key and certificates of before");
+    fn renew(&self, config: &Config, now_s: u64) {
+        for (listener, endpoint) in &self.endpoints {
+            if let Some(settings) = config.tls_of(listener) {
+                endpoint.poll(settings, now_s);
             }
         }
     }
 
     /// Looks again and again at settings and files, until the task is dropped.
     pub async fn watch(self: Arc<Tls>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) {
-        if self.doors.is_empty() && self.brokers.is_none() && self.controllers.is_none() {
+        if self.endpoints.is_empty() {
             return;
         }
         for round in 0u32.. {
             let (tls, config, clock) = (self.clone(), config.clone(), clock.clone());
             let look = move || {
-                tls.renew(&config.load());
+                let now_s = u64::try_from(clock.now_ms()).unwrap_or(0) / 1000;
+                tls.renew(&config.load(), now_s);
                 if round % ROUNDS_AN_HOUR == 0 {
-                    tls.remind(u64::try_from(clock.now_ms()).unwrap_or(0) / 1000);
+                    tls.remind(now_s);
                 }
             };
             // A panic in there has been reported by the panic hook.
@@ -229,8 +211,8 @@ impl Tls {
     /// What is to be said now and then: certificates that end soon, and who is refused all the same.
     fn remind(&self, now_s: u64) {
         self.complaints.0.lock().clear();
-        for (listener, door) in &self.doors {
-            let server = door.server.made.load();
+        for (listener, endpoint) in &self.endpoints {
+            let Some(server) = endpoint.server() else { continue };
             if let Some((_, until)) = server.validity().filter(|(_, until)| *until < now_s + ENDS_SOON.as_secs()) {
                 let (subject, hours) = (server.subject(), until.saturating_sub(now_s) / 3600);
                 tracing::warn!(%listener, subject, hours, "the certificate ends soon, or has ended: replace its file");
@@ -243,10 +225,10 @@ impl Tls {
     /// # Errors
     /// What the log is to say.
     async fn take(&self, stream: TcpStream, listener: &str, deadline: Instant) -> Result<Admitted, Failure> {
-        let Some((door, greeters)) = self.doors.get(listener).zip(self.greeters.as_ref()) else {
-            return Ok((Stream::Plain(stream), None));
+        let Some(endpoint) = self.endpoints.get(listener) else { return Ok((Stream::Plain(stream), None)) };
+        let Some((server, greeters)) = endpoint.server().zip(self.greeters.as_ref()) else {
+            return Err(Failure::Ended(NOT_LOADED.to_owned()));
         };
-        let server = door.server.made.load_full();
         let accept = async {
             check_hello(&stream).await?;
             greeters.shake_hands(stream, server.clone()).await
@@ -260,10 +242,10 @@ impl Tls {
             }
         };
         let certificate =
-            stream.get_ref().1.peer_certificates().and_then(|chain| chain.first()).filter(|_| door.login.is_none());
+            stream.get_ref().1.peer_certificates().and_then(|chain| chain.first()).filter(|_| endpoint.login.is_none());
         let principal = certificate.map(|certificate| server.principal(certificate)).transpose();
         let principal = principal.map_err(|error| Failure::Refused(error.to_string()))?;
-        Ok((Stream::taken(stream, door.login), principal))
+        Ok((Stream::taken(stream, endpoint.login), principal))
     }
 
     /// The same for a client, who is refused if that fails.
@@ -286,11 +268,6 @@ impl Tls {
             }
         }
     }
-
-    /// The same before there is a broker: who fails tries again.
-    pub(super) async fn admit_early(&self, stream: TcpStream, listener: &str) -> Option<Stream> {
-        self.take(stream, listener, tokio::time::sleep(limits::LOGIN).deadline()).await.ok().map(|(stream, _)| stream)
-    }
 }
 
 impl Dial {
@@ -301,7 +278,8 @@ impl Dial {
     pub(super) async fn connect(&self, host: &str, stream: TcpStream) -> Result<Stream, Failure> {
         let unnamed = |_| Failure::Refused(format!("{host:?} is no name of a host"));
         let name = ServerName::try_from(host.to_owned()).map_err(unnamed)?;
-        let connector = TlsConnector::from(self.dialer.made.load().config.clone());
+        let config = self.endpoint.active().and_then(|active| Some(active.dialer()?.config.clone()));
+        let connector = TlsConnector::from(config.ok_or_else(|| Failure::Ended(NOT_LOADED.to_owned()))?);
         let limit = |session: &mut rustls::ClientConnection| session.set_buffer_limit(Some(limits::TLS_BUFFER_BYTES));
         let connected = connector.connect_with(name, ReadAhead::called(stream), limit).await;
         connected.map(|stream| Stream::Tls(Box::new(TlsStream::Client(stream)))).map_err(|error| Failure::of(&error))
@@ -359,8 +337,4 @@ async fn check_hello(stream: &TcpStream) -> io::Result<()> {
         _ if first[0] == HANDSHAKE => Ok(()),
         _ => Err(io::Error::other(rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType))),
     }
-}
-
-fn tell(listener: &str, server: &Server) {
-    tracing::info!(listener, subject = server.subject(), "key and certificate are read");
 }

@@ -97,6 +97,13 @@ impl Topics {
         listener(&self.registry());
     }
 
+    /// Blocks until the metadata that this node has applied so far is published, and returns its version.
+    pub(crate) fn wait_published(&self) -> u64 {
+        let version = self.quorum.version();
+        self.published.wait_for(version);
+        version
+    }
+
     /// What `call` comes to, or `None` once the metadata do not say `still` any more: who is asked as the leader of something
     /// may be frozen, and answer long after another one leads, or never.
     pub async fn call_while<T>(&self, still: impl Fn(&Image) -> bool, call: impl Future<Output = T>) -> Option<T> {

@@ -1,0 +1,91 @@
+//! The TLS configuration of one listener name, and when it is replaced. `jackdaw_security::tls::reload` decides what may replace it.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use jackdaw_security::tls::reload::{Active, Reloaded, Usage};
+use jackdaw_security::tls::{Server, Settings, TlsError};
+use parking_lot::Mutex;
+
+/// Rejected settings are retried after this many seconds, because a certificate may have become valid.
+const RETRY_S: u64 = 10;
+
+/// One listener name with TLS, for incoming and outgoing connections.
+pub(super) struct Endpoint {
+    listener: Arc<str>,
+    usage: Usage,
+    /// The longest request before SASL authentication; none where the certificate identifies the client.
+    pub(super) login: Option<usize>,
+    /// None during startup, while the configuration file's settings are unusable and the dynamic ones are unknown.
+    active: ArcSwapOption<Active>,
+    pending: Mutex<Option<Pending>>,
+}
+
+/// Settings that differ from those in use.
+struct Pending {
+    settings: Settings,
+    next_attempt_s: u64,
+    is_logged: bool,
+}
+
+impl Endpoint {
+    pub(super) fn new(listener: Arc<str>, usage: Usage, login: Option<usize>) -> Endpoint {
+        Endpoint { listener, usage, login, active: ArcSwapOption::empty(), pending: Mutex::default() }
+    }
+
+    pub(super) fn active(&self) -> Option<Arc<Active>> {
+        self.active.load_full()
+    }
+
+    pub(super) fn server(&self) -> Option<Arc<Server>> {
+        self.active()?.server().cloned()
+    }
+
+    /// Applies settings at once, during startup.
+    ///
+    /// # Errors
+    /// They are unusable, and there are no others to fall back on.
+    pub(super) fn restore(&self, settings: Settings) -> Result<(), TlsError> {
+        match self.active() {
+            None => self.activate(Active::new(settings, self.usage)?),
+            Some(active) if *active.settings() == settings => {}
+            Some(active) => self.apply(active.restore(&settings), true),
+        }
+        Ok(())
+    }
+
+    /// Applies new settings when it sees them for the second time: the files may still be being written.
+    pub(super) fn poll(&self, settings: Settings, now_s: u64) {
+        let mut pending = self.pending.lock();
+        let Some(active) = self.active().filter(|active| *active.settings() != settings) else {
+            *pending = None;
+            return;
+        };
+        let Some(seen) = pending.as_mut().filter(|seen| seen.settings == settings) else {
+            *pending = Some(Pending { settings, next_attempt_s: 0, is_logged: false });
+            return;
+        };
+        if now_s >= seen.next_attempt_s {
+            self.apply(active.reload(&settings, now_s), !seen.is_logged);
+            (seen.next_attempt_s, seen.is_logged) = (now_s + RETRY_S, true);
+        }
+    }
+
+    fn apply(&self, Reloaded { active, rejected }: Reloaded, logs_rejection: bool) {
+        if let Some(active) = active {
+            self.activate(active);
+        }
+        if let Some(error) = rejected.filter(|_| logs_rejection) {
+            let listener = &*self.listener;
+            tracing::error!(listener, %error, "rejected a new TLS keystore or truststore: the previous one stays in use");
+        }
+    }
+
+    fn activate(&self, active: Active) {
+        let subject = active.server().map(|server| server.subject());
+        self.active.store(Some(Arc::new(active)));
+        if let Some(subject) = subject {
+            tracing::info!(listener = &*self.listener, subject, "key and certificate are read");
+        }
+    }
+}

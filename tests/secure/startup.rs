@@ -1,0 +1,132 @@
+//! What a controller accepts before it has the cluster's metadata.
+
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use jackdaw_security::sasl::Mechanism;
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::messages::ApiVersionsRequest;
+use jackdaw_test_support::{Client, Cluster, ClusterOptions, PATIENCE};
+
+use crate::sasl::{self, log_in, password};
+
+const STANDARD: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+/// API 31000, version 1, which asks a node for its id, its cluster and the voters.
+const WHO: &[u8] = b"\x79\x18\0\x01\0\0\0\x01\xff\xff";
+
+fn scram(user: &str, password: &str) -> String {
+    format!(
+        "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{user}\" password=\"{password}\";"
+    )
+}
+
+fn connect(cluster: &Cluster, id: i32) -> Client {
+    cluster.wait_for("the controller listener", |cluster| Client::try_connect(cluster.controller_address(id)))
+}
+
+fn is_identified_to(mut client: Client) -> bool {
+    client.send_frame(WHO);
+    client.try_recv_frame().is_some()
+}
+
+#[test]
+fn early_listener_serves_only_super_users_and_delays_and_logs_wrong_passwords() {
+    let nodes = sasl::nodes("PLAIN", sasl::USERS)
+        .set("authorizer.class.name", STANDARD)
+        .set("super.users", "User:admin")
+        .set("connection.failed.authentication.delay.ms", 300);
+    // Without the other voters it does not get beyond the early listener.
+    let mut cluster = nodes.prepare();
+    cluster.launch(1);
+    let authenticate = |name, secret| {
+        let mut client = connect(&cluster, 1);
+        (log_in(&mut client, &password(Mechanism::Plain, name, secret)).error_code == 0).then_some(client)
+    };
+    assert!(is_identified_to(authenticate("admin", "geheim").unwrap()));
+    assert!(!is_identified_to(authenticate("alice", "auch geheim").unwrap()));
+    let begun = Instant::now();
+    assert!(authenticate("alice", "wrong").is_none());
+    assert!(begun.elapsed() >= Duration::from_millis(300));
+    for line in ["if User:alice is a node, add it to super.users", "Invalid username or password (user \"alice\")"] {
+        cluster.wait_for(line, |cluster| cluster.said(1).contains(line).then_some(()));
+    }
+}
+
+/// A process that ends with the test.
+struct Process(Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn controller_without_metadata_does_not_allow_everyone() {
+    let nodes = sasl::nodes("PLAIN", sasl::USERS)
+        .set("authorizer.class.name", STANDARD)
+        .set("super.users", "User:admin")
+        .set("allow.everyone.if.no.acl.found", true);
+    let cluster = nodes.prepare();
+    // With a cluster id it opens the controller listener, and then waits for a quorum.
+    let mut serve = Command::new(binary());
+    serve.args(["serve", "--config"]).arg(cluster.config(1)).env("CLUSTER_ID", "MkU3OEVBNTcwNTJENDM2Qg");
+    let _node = Process(serve.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    // The early listener does not serve ApiVersions.
+    cluster.wait_for("the end of the early listener", |cluster| {
+        connect(cluster, 1).try_call(0, &ApiVersionsRequest::default(), PATIENCE)
+    });
+    for (name, secret, is_served) in [("admin", "geheim", true), ("alice", "auch geheim", false)] {
+        let mut client = connect(&cluster, 1);
+        assert_eq!(log_in(&mut client, &password(Mechanism::Plain, name, secret)).error_code, 0);
+        assert_eq!(is_identified_to(client), is_served, "{name}");
+    }
+}
+
+#[test]
+fn controller_with_a_new_disk_rejects_a_removed_bootstrap_user() {
+    let nodes = sasl::nodes("SCRAM-SHA-256", &scram("admin", "geheim"));
+    let mut cluster = nodes.argument("--add-scram").argument("SCRAM-SHA-256=[name=removed,password=old]").start();
+    let accepts = |cluster: &Cluster, name, secret| {
+        log_in(&mut connect(cluster, 3), &password(Mechanism::ScramSha256, name, secret)).error_code == 0
+    };
+    assert!(accepts(&cluster, "removed", "old"));
+    cluster.wait_for("the user to be removed", |cluster| cluster.try_jackdaw(&["user", "remove", "removed"]).ok());
+    cluster.kill_all(&[1, 2, 3]);
+    cluster.wipe(3);
+    cluster.launch(3);
+    assert!(accepts(&cluster, "admin", "geheim"));
+    assert!(!accepts(&cluster, "removed", "old"));
+}
+
+#[test]
+fn new_cluster_forms_with_one_scram_user_per_node() {
+    let mut nodes: ClusterOptions = sasl::nodes("SCRAM-SHA-256", &scram("admin", "geheim"));
+    for id in 1..=3 {
+        let (user, secret) = (format!("node{id}"), format!("secret{id}"));
+        nodes = nodes.set_of(id, "sasl.jaas.config", scram(&user, &secret));
+        nodes = nodes.argument("--add-scram").argument(&format!("SCRAM-SHA-256=[name={user},password={secret}]"));
+    }
+    nodes.start().create_topic("t", 1, 3, &[]);
+}
+
+#[test]
+fn restarted_controllers_authorize_each_other_by_their_stored_acls() {
+    let nodes = ClusterOptions::nodes(3).set("authorizer.class.name", STANDARD).set("super.users", "User:ANONYMOUS");
+    let mut cluster = nodes.start();
+    cluster.jackdaw(&["acl", "add", "--allow-principal", "User:ANONYMOUS", "--operation", "all", "--cluster"]);
+    // Each node has applied the ACL once it knows a later change.
+    cluster.create_topic("t", 1, 3, &[]);
+    for id in cluster.ids() {
+        let has_topic =
+            |cluster: &Cluster| cluster.metadata_of(id, Some("t")).filter(|known| known.topics[0].error_code == 0);
+        cluster.wait_for("the topic on every node", has_topic);
+    }
+    for id in cluster.ids() {
+        cluster.configure(id, "super.users", "User:admin");
+        cluster.stop(id);
+    }
+    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
+    cluster.ids().into_iter().for_each(|id| cluster.wait_ready(id));
+}
