@@ -262,12 +262,29 @@ fn deletion_filter(filter: &Filter) -> DeleteAclsFilter {
         .with_permission_type(filter.permission.map_or(ANY, Permission::code))
 }
 
-/// The filters that delete the ACLs which `filter` has `found`, each with the number of ACLs that it counts for. If they
-/// are too many for one request, each ACL gets a filter of its own.
-fn deletion_filters(filter: &Filter, found: &[DescribeAclsResource]) -> Vec<(DeleteAclsFilter, usize)> {
-    let count = each_acl(found).count();
-    if count <= MAX_PER_REQUEST {
-        return vec![(deletion_filter(filter), count.max(1))];
+/// The requests that delete what each filter has found. If there are several, the denials come last, in requests of their
+/// own: an ACL that allows must not outlast the denial that restricts it.
+fn deletion_requests(found: &[(&Filter, Vec<DescribeAclsResource>)]) -> Vec<Vec<DeleteAclsFilter>> {
+    let total: usize = found.iter().map(|(_, resources)| each_acl(resources).count().max(1)).sum();
+    if total <= MAX_PER_REQUEST {
+        return vec![found.iter().map(|(filter, _)| deletion_filter(filter)).collect()];
+    }
+    let requests = |permission: Permission| {
+        split(found.iter().flat_map(|(filter, resources)| deletion_filters(filter, resources, permission)))
+    };
+    [Permission::Allow, Permission::Deny].into_iter().flat_map(requests).collect()
+}
+
+/// The filters that delete the ACLs with this permission type which `filter` has `found`, each with the number of ACLs that
+/// it counts for. If they are too many for one request, each ACL gets a filter of its own.
+fn deletion_filters(
+    filter: &Filter,
+    found: &[DescribeAclsResource],
+    permission: Permission,
+) -> Vec<(DeleteAclsFilter, usize)> {
+    let acls: Vec<_> = each_acl(found).filter(|(_, acl)| acl.permission_type == permission.code()).collect();
+    if (1..=MAX_PER_REQUEST).contains(&acls.len()) {
+        return vec![(deletion_filter(filter).with_permission_type(permission.code()), acls.len())];
     }
     let exact = |(resource, acl): (&DescribeAclsResource, &AclDescription)| {
         DeleteAclsFilter::default()
@@ -279,7 +296,7 @@ fn deletion_filters(filter: &Filter, found: &[DescribeAclsResource]) -> Vec<(Del
             .with_operation(acl.operation)
             .with_permission_type(acl.permission_type)
     };
-    each_acl(found).map(|acl| (exact(acl), 1)).collect()
+    acls.into_iter().map(|acl| (exact(acl), 1)).collect()
 }
 
 /// The JSON entry of `acl remove --dry-run`.
@@ -297,11 +314,11 @@ async fn remove(
     dry_run: bool,
     report: &mut Report,
 ) -> Result<(), CliError> {
-    let (mut due, mut deletions) = (BTreeSet::new(), Vec::new());
+    let (mut due, mut found) = (BTreeSet::new(), Vec::new());
     for filter in filters {
-        let found = describe(client, filter).await?;
-        due.extend(each_acl(&found).map(|(resource, acl)| Shown::read(resource, acl)));
-        deletions.extend(deletion_filters(filter, &found));
+        let resources = describe(client, filter).await?;
+        due.extend(each_acl(&resources).map(|(resource, acl)| Shown::read(resource, acl)));
+        found.push((filter, resources));
     }
     if due.is_empty() {
         return report.say("there is no such rule");
@@ -316,7 +333,8 @@ async fn remove(
             return Err(CliError::Failed("nothing was removed".to_owned()));
         }
     }
-    for filters in split(deletions) {
+    let mut requests = deletion_requests(&found).into_iter();
+    while let Some(filters) = requests.next() {
         let response = client.controller().await?.send(&DeleteAclsRequest::default().with_filters(filters)).await?;
         let mut gone = BTreeSet::new();
         for result in &response.filter_results {
@@ -326,6 +344,9 @@ async fn remove(
             }
         }
         gone.iter().try_for_each(|rule| report.done(format!("removed {}", rule.line()), rule))?;
+        if !requests.as_slice().is_empty() && response.filter_results.iter().any(|result| result.error_code != 0) {
+            return Err(CliError::Failed("the remaining ACLs were not removed".to_owned()));
+        }
     }
     Ok(())
 }
@@ -363,13 +384,12 @@ mod tests {
 
     #[test]
     fn a_filter_that_matches_too_many_acls_becomes_exact_filters() {
-        let entry = |n: usize| AclDescription::default().with_principal(text(&format!("User:{n}")));
-        let found = |count| [DescribeAclsResource::default().with_acls((0..count).map(entry).collect())];
-        assert_eq!(
-            split(deletion_filters(&Filter::any(), &found(MAX_PER_REQUEST))),
-            [[deletion_filter(&Filter::any())]]
-        );
-        let requests = split(deletion_filters(&Filter::any(), &found(MAX_PER_REQUEST + 1)));
+        let allowed = AclDescription::default().with_permission_type(Permission::Allow.code());
+        let entry = |n: usize| allowed.clone().with_principal(text(&format!("User:{n}")));
+        let found = |count: usize| vec![DescribeAclsResource::default().with_acls((0..count).map(entry).collect())];
+        let any = Filter::any();
+        assert_eq!(deletion_requests(&[(&any, found(MAX_PER_REQUEST))]), [[deletion_filter(&any)]]);
+        let requests = deletion_requests(&[(&any, found(MAX_PER_REQUEST + 1))]);
         assert_eq!(requests.iter().map(Vec::len).collect::<Vec<_>>(), [MAX_PER_REQUEST, 1]);
         assert_eq!(requests[1][0].principal_filter.as_deref(), Some("User:10000"));
     }

@@ -57,8 +57,11 @@ fn more_acls_than_one_request_takes_are_added_and_removed() {
         outcome.out.lines().filter(|line| line.starts_with(start)).count()
     };
     assert_eq!(lines(&[&["acl", "add"], &users[..]].concat(), "added "), 10_010);
-    assert_eq!(lines(&["acl", "remove", "--dry-run"], "would remove "), 10_010);
-    assert_eq!(lines(&["acl", "remove", "--yes"], "removed "), 10_010);
+    cli.ok(&["acl", "add", "--topic=t0", "--deny-principal=User:u0"]);
+    assert_eq!(lines(&["acl", "remove", "--dry-run"], "would remove "), 10_011);
+    let removed = cli.ok(&[&["acl", "remove", "--yes"], &topics[..]].concat());
+    assert_eq!(removed.lines().count(), 10_011);
+    assert_eq!(removed.lines().position(|line| line.contains("DENY")), Some(10_010), "the denial is removed last");
     assert_eq!(cli.ok(&["acl", "list", "--json"]).trim(), "[]");
 }
 
