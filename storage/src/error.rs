@@ -6,6 +6,13 @@ use std::sync::Arc;
 
 use rustix::io::Errno;
 
+/// A path as an argument of a suggested command, quoted if a shell would split or expand it.
+fn shell_argument(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    let is_plain = text.chars().all(|character| character.is_ascii_alphanumeric() || "-_./".contains(character));
+    if is_plain { text.into_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
+
 /// A failure of the disk below a log, or damage found on it.
 ///
 /// It is `Clone`, because one failed sync answers every append that waited for it, and because the first failure of a
@@ -179,7 +186,7 @@ pub enum OpenError {
     #[error(
         "data directory {} is Apache Kafka's: {found} holds its metadata, which this broker does not read. \
          Stop that broker and take its topics over into a new directory: \
-         jackdaw log import --from {} --data-dir NEW_DIR; then serve NEW_DIR", path.display(), path.display()
+         jackdaw log import --from {} --data-dir NEW_DIR; then serve NEW_DIR", path.display(), shell_argument(path)
     )]
     KafkasMetadata {
         /// The directory.

@@ -202,5 +202,7 @@ fn print(setting: &Setting) -> Result<(), CliError> {
     output::field("setting  ", format!("{} of {}", setting.key, setting.of))?;
     output::field("value    ", format!("{shown}{words}"))?;
     output::field("source   ", source(setting))?;
-    output::field("meaning  ", setting.meaning.as_deref().unwrap_or("not told by this broker"))
+    // Apache Kafka's documentation of some settings contains line breaks.
+    let meaning = setting.meaning.as_deref().unwrap_or("not told by this broker");
+    output::field("meaning  ", meaning.split_whitespace().collect::<Vec<_>>().join(" "))
 }

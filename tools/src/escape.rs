@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 use std::io::{self, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 
 use jackdaw_security::text::needs_escape;
 
@@ -44,6 +46,14 @@ pub(crate) fn last_argument(name: &str) -> String {
     format!("{end_of_options}{}", shell_word(name))
 }
 
+/// A path as the value of an option in a suggested command.
+pub(crate) fn path_argument(path: &Path) -> String {
+    let bytes = path.as_os_str().as_bytes();
+    // A value that starts with a dash would be read as another option.
+    let prefix = if bytes.starts_with(b"-") { "./" } else { "" };
+    format!("{prefix}{}", path.to_str().map_or_else(|| with_octal_escapes(bytes), shell_word))
+}
+
 /// Quotes text as one word for a shell, if it needs quotes.
 pub(crate) fn shell_word(text: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_.,:/@+".contains(character);
@@ -53,14 +63,22 @@ pub(crate) fn shell_word(text: &str) -> String {
     if !text.contains(needs_escape) {
         return format!("'{}'", text.replace('\'', r"'\''"));
     }
-    // Only `$'...'` can spell a character that must not be printed.
+    with_octal_escapes(text.as_bytes())
+}
+
+/// Quotes bytes as `$'...'`, the only form that can spell invalid UTF-8 or a character that must not be printed.
+fn with_octal_escapes(bytes: &[u8]) -> String {
+    let octal = |byte: u8| format!("\\{byte:03o}");
     let mut word = String::from("$'");
-    for character in text.chars() {
-        if needs_escape(character) || matches!(character, '\'' | '\\' | '!') {
-            word.extend(character.encode_utf8(&mut [0; 4]).bytes().map(|byte| format!("\\{byte:03o}")));
-        } else {
-            word.push(character);
+    for chunk in bytes.utf8_chunks() {
+        for character in chunk.valid().chars() {
+            if needs_escape(character) || matches!(character, '\'' | '\\' | '!') {
+                word.extend(character.encode_utf8(&mut [0; 4]).bytes().map(octal));
+            } else {
+                word.push(character);
+            }
         }
+        word.extend(chunk.invalid().iter().copied().map(octal));
     }
     word + "'"
 }

@@ -137,6 +137,13 @@ pub(crate) fn complain(message: &dyn std::fmt::Display) {
     let _ = writeln!(io::stderr(), "jackdaw: {}", indented(&message.to_string()));
 }
 
+/// Prints a message of several lines to standard error. Each line is escaped.
+pub(crate) fn complain_in_lines(lines: &[String]) {
+    let lines: Vec<String> = lines.iter().map(|line| visible(line)).collect();
+    // There is nowhere to report that standard error is closed.
+    let _ = writeln!(io::stderr(), "jackdaw: {}", lines.join("\n"));
+}
+
 /// Prints escaped text. After a line break it continues indented, so that the rest cannot pass for another line.
 pub(crate) fn line(text: &str) -> Result<(), CliError> {
     print(&indented(text)).map_err(CliError::stdout)
@@ -147,9 +154,14 @@ pub(crate) fn field(label: &str, value: impl std::fmt::Display) -> Result<(), Cl
     line(&visible(&format!("{label}{value}")))
 }
 
-/// Like [`line`], for commands with their own error type. The text may be a line of JSON: the escapes are JSON's.
+/// Prints escaped text on exactly one line, for commands with their own error type.
 pub(crate) fn write_line(text: &str) -> io::Result<()> {
-    print(&indented(&escape::json(text)))
+    print(&visible(text))
+}
+
+/// Prints a JSON value on one line, for commands with their own error type.
+pub(crate) fn write_json_line(value: &serde_json::Value) -> io::Result<()> {
+    print(&escape::json(&value.to_string()))
 }
 
 fn indented(text: &str) -> String {
@@ -237,11 +249,15 @@ pub(crate) fn confirmed(question: &str) -> Result<bool, CliError> {
     if !io::stdin().is_terminal() {
         return Err(CliError::Usage("there is no terminal to ask on: pass --yes to go on".to_owned()));
     }
-    let mut err = io::stderr();
-    write!(err, "{}", visible(question)).and_then(|()| err.flush()).map_err(CliError::io("standard error"))?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).map_err(CliError::io("standard input"))?;
-    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
+    ask(question).map_err(CliError::io("the terminal"))
+}
+
+/// Prints an escaped question to standard error, and returns whether the reply on standard input is yes.
+pub(crate) fn ask(question: &str) -> io::Result<bool> {
+    write!(io::stderr(), "{}", visible(question))?;
+    let mut reply = String::new();
+    io::stdin().read_line(&mut reply)?;
+    Ok(matches!(reply.trim(), "y" | "Y" | "yes"))
 }
 
 /// Asks on a terminal, and is `true` elsewhere: for commands that scripts may run without `--yes`.

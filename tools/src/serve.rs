@@ -192,7 +192,7 @@ fn announce(running: &Running) {
     // Standard output may be closed (a daemon): the broker serves all the same.
     let mut out = std::io::stdout().lock();
     for line in lines {
-        let _ = writeln!(out, "{line}");
+        let _ = writeln!(out, "{}", crate::output::visible(&line));
     }
     let _ = out.flush();
 }

@@ -39,6 +39,7 @@ fn a_clean_history_ends_with_0_and_says_what_was_judged() {
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     let out = text(&output.stdout);
     assert!(out.contains("2 operations") && out.ends_with("no anomalies.\n"), "{out}");
+    assert!(out.contains(" faults\n1 records acknowledged"), "{out}");
 }
 
 #[test]

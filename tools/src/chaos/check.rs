@@ -92,7 +92,7 @@ pub(super) fn print(name: &str, report: &Report) -> Result<(), CliError> {
         output::table(&["ANOMALY", "COUNT", "VERDICT", "MEANS"], &rows)?;
         output::line("")?;
     }
-    output::line(&summary(name, report))?;
+    summary(name, report).iter().try_for_each(|line| output::line(&output::visible(line)))?;
     for missing in &report.not_exercised {
         let kinds: Vec<&str> = missing.kinds.iter().map(|kind| kind.name()).collect();
         output::line(&format!("not exercised: no {}, so that {} could not be found", missing.what, kinds.join(", ")))?;
@@ -127,7 +127,7 @@ fn row(finding: &Finding) -> Vec<String> {
     vec![kind.name().to_owned(), finding.count.to_string(), verdict.to_owned(), kind.means().to_owned()]
 }
 
-fn summary(name: &str, report: &Report) -> String {
+fn summary(name: &str, report: &Report) -> [String; 2] {
     let Summary { operations, ok, failed, unknown, processes, keys, groups, faults, .. } = &report.summary;
     let Summary { acknowledged_sends, polled, .. } = &report.summary;
     let duration = std::time::Duration::from_millis(report.summary.duration_ms);
@@ -136,14 +136,17 @@ fn summary(name: &str, report: &Report) -> String {
         true => format!("{ms} ms"),
         false => "not measured".to_owned(),
     };
-    format!(
+    let history = format!(
         "{name}: {operations} operations in {duration:?} ({ok} ok, {failed} failed, {unknown} unknown) by {processes} processes \
-         on {keys} keys in {} groups, {} faults\n\
-         {acknowledged_sends} records acknowledged, {polled} polled; worst lag of a poll {}, longest \
-         wait of a last stable offset {}",
+         on {keys} keys in {} groups, {} faults",
         some(groups),
         some(faults),
+    );
+    let records = format!(
+        "{acknowledged_sends} records acknowledged, {polled} polled; worst lag of a poll {}, longest \
+         wait of a last stable offset {}",
         measured(Kind::RealtimeLag, report.summary.worst_realtime_lag_ms),
         measured(Kind::LsoStall, report.summary.longest_lso_wait_ms),
-    )
+    );
+    [history, records]
 }

@@ -4,7 +4,7 @@ mod folder;
 mod notes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -370,10 +370,10 @@ fn tell(
                 "type": "topic", "topic": topic, "topic_id": id_to_text(ids[topic]),
                 "partitions": found.iter().map(|one| one.partition).collect::<Vec<_>>(), "bytes": size(found),
             });
-            output::write_line(&line.to_string())?;
+            output::write_json_line(&line)?;
         }
         for note in notes {
-            output::write_line(&json!({"type": "note", "note": note}).to_string())?;
+            output::write_json_line(&json!({"type": "note", "note": note}))?;
         }
         return Ok(());
     }
@@ -389,11 +389,11 @@ fn tell(
 }
 
 fn say(args: &ExportArgs, text: &str) -> Result<(), ExportError> {
-    let line = match args.format {
-        Format::Json => json!({"type": "result", "exported": !args.dry_run, "text": text}).to_string(),
-        Format::Table => text.to_owned(),
+    let printed = match args.format {
+        Format::Json => output::write_json_line(&json!({"type": "result", "exported": !args.dry_run, "text": text})),
+        Format::Table => output::write_line(text),
     };
-    Ok(output::write_line(&line)?)
+    Ok(printed?)
 }
 
 /// `others_lead`: brokers that do not have what is exported may lead.
@@ -406,8 +406,6 @@ fn confirm(args: &ExportArgs, replaced: usize, others_lead: bool) -> Result<(), 
     }
     let what = if replaced == 0 { String::new() } else { format!(", replacing {replaced} folders") };
     let risk = if others_lead { ", though it is lost unless the other brokers named above get it too" } else { "" };
-    write!(std::io::stderr(), "export to {}{what}{risk}? [y/N] ", args.to.display())?;
-    let mut answer = String::new();
-    std::io::stdin().lock().read_line(&mut answer)?;
-    if matches!(answer.trim(), "y" | "Y" | "yes") { Ok(()) } else { Err(ExportError::NotConfirmed) }
+    let question = format!("export to {}{what}{risk}? [y/N] ", args.to.display());
+    if output::ask(&question)? { Ok(()) } else { Err(ExportError::NotConfirmed) }
 }

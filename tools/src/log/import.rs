@@ -3,7 +3,7 @@
 mod target;
 mod transactions;
 
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -22,7 +22,7 @@ use super::files::{FileError, bytes};
 use super::plan::{self, Plan, PlanError, PlannedTopic, Wishes};
 use super::source::{self, SourceError};
 use super::{CANNOT, DAMAGED, Format};
-use crate::output;
+use crate::{escape, output};
 use target::Target;
 
 /// Take topics over from the log directories of a stopped Apache Kafka
@@ -77,6 +77,8 @@ pub(crate) struct ImportArgs {
     format: Format,
 }
 
+const CORRUPT_COPIES: &str = "copies are damaged, as their sources are:";
+
 /// Why nothing was imported.
 #[derive(Debug, Error)]
 enum ImportError {
@@ -109,7 +111,7 @@ enum ImportError {
          topics out with --topic, and have a client copy them while Kafka runs"
     )]
     OldMessages(String),
-    #[error("copies are damaged, as their sources are:\n{}", .0.join("\n"))]
+    #[error("{CORRUPT_COPIES}\n{}", .0.join("\n"))]
     Damaged(Vec<String>),
     #[error(
         "transactions are open in {0}, and whether they were committed is told by partitions of __transaction_state that are not \
@@ -123,6 +125,15 @@ enum ImportError {
 }
 
 impl ImportError {
+    /// The message, divided at its own line breaks and not at those in a path.
+    fn lines(&self) -> Vec<String> {
+        match self {
+            ImportError::Plan(PlanError::Missing(topics)) => topics.clone(),
+            ImportError::Damaged(copies) => [&[CORRUPT_COPIES.to_owned()], copies.as_slice()].concat(),
+            other => vec![other.to_string()],
+        }
+    }
+
     fn code(&self) -> u8 {
         match self {
             ImportError::Source(SourceError::Image(_))
@@ -152,7 +163,7 @@ pub(super) fn run(args: &ImportArgs) -> ExitCode {
     match import(args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            output::complain(&error);
+            output::complain_in_lines(&error.lines());
             ExitCode::from(error.code())
         }
     }
@@ -221,10 +232,10 @@ fn tell(plan: &Plan<'_>, args: &ImportArgs) -> Result<(), ImportError> {
                 "partitions": topic.partitions.len(), "made_empty": missing, "bytes": topic.bytes(),
                 "leader_epochs": topic.leader_epochs, "configs": topic.configs,
             });
-            output::write_line(&line.to_string())?;
+            output::write_json_line(&line)?;
         }
         for note in &plan.notes {
-            output::write_line(&json!({"type": "note", "note": note}).to_string())?;
+            output::write_json_line(&json!({"type": "note", "note": note}))?;
         }
         return Ok(());
     }
@@ -247,11 +258,14 @@ fn tell(plan: &Plan<'_>, args: &ImportArgs) -> Result<(), ImportError> {
 fn say(args: &ImportArgs, text: &str) -> Result<(), ImportError> {
     if args.format == Format::Json {
         let line = json!({"type": "result", "imported": !args.dry_run, "text": text});
-        return Ok(output::write_line(&line.to_string())?);
+        return Ok(output::write_json_line(&line)?);
     }
     output::write_line(text)?;
     if !args.dry_run {
-        output::write_line(&format!("serve them with: jackdaw serve --data-dir {}", args.data_dir.display()))?;
+        output::write_line(&format!(
+            "serve them with: jackdaw serve --data-dir {}",
+            escape::path_argument(&args.data_dir)
+        ))?;
     }
     Ok(())
 }
@@ -263,10 +277,8 @@ fn confirm(args: &ImportArgs) -> Result<(), ImportError> {
     if !std::io::stdin().is_terminal() {
         return Err(ImportError::NotConfirmed);
     }
-    write!(std::io::stderr(), "import these topics into {}? [y/N] ", args.data_dir.display())?;
-    let mut answer = String::new();
-    std::io::stdin().lock().read_line(&mut answer)?;
-    if matches!(answer.trim(), "y" | "Y" | "yes") { Ok(()) } else { Err(ImportError::NotConfirmed) }
+    let question = format!("import these topics into {}? [y/N] ", args.data_dir.display());
+    if output::ask(&question)? { Ok(()) } else { Err(ImportError::NotConfirmed) }
 }
 
 /// Shown on a terminal only.

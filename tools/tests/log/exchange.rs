@@ -1,6 +1,7 @@
 //! `import` and `export`. `tests/kafka` imports directories that Kafka itself wrote; here its directories are made by
 //! hand.
 
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -502,4 +503,70 @@ fn a_reader_that_has_seen_enough_stops_neither_an_import_nor_an_export() {
     }
     assert!(out.join("unread-0").exists());
     assert_eq!(values(&read_all(&mut serve(&ours).client(), "unread", 0)), expected);
+}
+
+/// A directory name that a shell would split and a terminal would interpret, and how commands print it.
+const ODD_NAME: &str = "a b\n\u{1b}[31m\u{202e}";
+const ODD_NAME_ESCAPED: &str = r"a b\n\u{1b}[31m\u{202e}";
+
+/// Runs `jackdaw log` on a pseudo-terminal, with `$ODD` set to a path, and confirms. Both output streams are in `out`.
+fn confirmed_on_terminal(arguments: &str, odd: &Path) -> String {
+    let line = format!("'{}' log {arguments}", env!("CARGO_BIN_EXE_jackdaw"));
+    let mut script = Command::new("script");
+    jackdaw_test_support::commands::run(script.args(["-qec", &line, "/dev/null"]).env("ODD", odd), "y\n").expect(0).out
+}
+
+#[test]
+fn import_and_verify_escape_paths_and_the_suggested_command_is_quoted() {
+    let (scratch, source, _) = without_metadata("odd");
+    let target = scratch.path().join(ODD_NAME);
+    let shown = confirmed_on_terminal(&format!("import --from '{}' --data-dir \"$ODD\"", source.display()), &target);
+    assert!(shown.contains(&format!("{ODD_NAME_ESCAPED}? [y/N]")), "{shown:?}");
+    assert!(!shown.contains('\u{202e}'), "{shown:?}");
+    let argument = shown.split("jackdaw serve --data-dir ").nth(1).unwrap().trim_end();
+    let read = Command::new("bash").args(["-c", &format!("printf %s {argument}")]).output().unwrap();
+    assert_eq!(read.stdout, target.to_str().unwrap().as_bytes());
+
+    let table = log(&[Path::new("verify"), &target]).expect(0).out;
+    assert!(table.contains(&format!("{ODD_NAME_ESCAPED}: sound")), "{table:?}");
+    let json = verify(&target).expect(0);
+    assert!(!json.out.contains('\u{202e}'), "{json:?}");
+    assert_eq!(json.of_type("summary")[0]["dir"], target.to_str().unwrap());
+
+    let not_utf8 = scratch.path().join(std::ffi::OsStr::from_bytes(b"\xff"));
+    std::fs::rename(&target, &not_utf8).unwrap();
+    assert!(verify(&not_utf8).expect(0).of_type("summary")[0]["dir"].as_str().unwrap().ends_with('\u{fffd}'));
+}
+
+#[test]
+fn export_escapes_the_path_in_its_prompt() {
+    let mut broker = broker_with("leaving", 1);
+    assert!(broker.stop().success());
+    let (scratch, kafka, _) = without_metadata("leaving");
+    add_metadata(&kafka, "leaving", 2);
+    let target = scratch.path().join(ODD_NAME);
+    std::fs::rename(&kafka, &target).unwrap();
+    let arguments = format!("export --data-dir '{}' --to \"$ODD\" --replace", broker.data_dir().display());
+    let shown = confirmed_on_terminal(&arguments, &target);
+    assert!(shown.contains(&format!("{ODD_NAME_ESCAPED}, replacing")) && !shown.contains('\u{202e}'), "{shown:?}");
+}
+
+#[test]
+fn the_import_hint_of_serve_quotes_the_directory() {
+    let (scratch, source, _) = without_metadata("hinted");
+    add_metadata(&source, "hinted", 2);
+    std::fs::write(source.join("__cluster_metadata-0/quorum-state"), "{}").unwrap();
+    let directory = scratch.path().join("kafka's logs");
+    std::fs::rename(&source, &directory).unwrap();
+    let error = String::from_utf8(Options::new().data_dir(&directory).refused().stderr).unwrap();
+    let hint = format!(r"--from '{}/kafka'\''s logs' --data-dir", scratch.path().display());
+    assert!(error.contains(&hint), "{error}");
+}
+
+#[test]
+fn each_topic_with_missing_partitions_gets_an_unindented_line() {
+    let (scratch, source, _) = without_metadata("present");
+    write_metadata(&source, &[topic_records("first", 1, 1, &[1]), topic_records("second", 2, 1, &[1])].concat());
+    let error = import(&source, &scratch.path().join("ours"), &[]).expect(2).err;
+    assert!(error.contains("--create-missing\npartitions of topic second"), "{error}");
 }

@@ -7,6 +7,7 @@ use jackdaw_quorum::inspect::{Entry, FileKind as QuorumFile, Record, What, journ
 use jackdaw_storage::inspect::{FileKind, directory_meta, snapshot_producers};
 
 use super::{Destination, ExportError, Topics, folder};
+use crate::escape;
 use crate::log::files::{self, FileError};
 use crate::log::plan::CONSUMER_OFFSETS;
 use crate::log::quorum::{Command, State};
@@ -25,7 +26,8 @@ pub(super) fn open_transactions(topics: &Topics<'_>) -> Result<Vec<String>, Expo
             notes.push(format!(
                 "the transaction of producer {id} in {topic}-{partition}, open since offset {from}, is not ended, and readers of \
                  committed records stop there: start this broker until it has ended, and stop it again; or have Kafka abort it \
-                 (kafka-transactions.sh abort --topic {topic} --partition {partition} --start-offset {from})"
+                 (kafka-transactions.sh abort --topic {} --partition {partition} --start-offset {from})",
+                escape::shell_word(topic)
             ));
         }
     }

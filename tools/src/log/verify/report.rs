@@ -1,7 +1,7 @@
 //! What a check found, and how it is told.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use jackdaw_quorum::At;
@@ -117,15 +117,16 @@ pub(super) fn print(dir: &Path, report: &Report, format: Format) -> io::Result<(
 }
 
 fn print_json(dir: &Path, report: &Report) -> io::Result<()> {
-    let mut out = io::stdout().lock();
     for finding in report.all() {
         let kind = match finding.kind {
             Kind::Damage => "damage",
             Kind::Note => "note",
             Kind::Unread => "unread",
         };
-        let line = json!({"type": kind, "file": finding.file, "position": finding.position, "what": finding.what});
-        writeln!(out, "{line}")?;
+        // `json!` panics on a path that is not UTF-8.
+        let file = finding.file.to_string_lossy();
+        let line = json!({"type": kind, "file": file, "position": finding.position, "what": finding.what});
+        output::write_json_line(&line)?;
     }
     for partition in &report.partitions {
         let line = json!({
@@ -134,28 +135,27 @@ fn print_json(dir: &Path, report: &Report) -> io::Result<()> {
             "bytes": partition.bytes, "first_offset": partition.first_offset, "end_offset": partition.end_offset,
             "damages": partition.count(Kind::Damage),
         });
-        writeln!(out, "{line}")?;
+        output::write_json_line(&line)?;
     }
     if let Some(quorum) = &report.quorum {
         let line = json!({
             "type": "quorum", "entries": quorum.entries, "last": quorum.last, "snapshot": quorum.snapshot, "bytes": quorum.bytes,
         });
-        writeln!(out, "{line}")?;
+        output::write_json_line(&line)?;
     }
     let total = |of: fn(&PartitionReport) -> u64| report.partitions.iter().map(of).sum::<u64>();
     let line = json!({
-        "type": "summary", "dir": dir, "in_use": report.is_in_use, "clean_shutdown": report.is_clean,
+        "type": "summary", "dir": dir.to_string_lossy(), "in_use": report.is_in_use, "clean_shutdown": report.is_clean,
         "partitions": report.partitions.len(), "segments": total(|p| p.segments), "batches": total(|p| p.batches),
         "records": report.partitions.iter().map(|p| p.records).sum::<Option<u64>>(), "bytes": total(|p| p.bytes),
         "damages": report.damages(), "unread": report.unread(), "sound": report.damages() + report.unread() == 0,
     });
-    writeln!(out, "{line}")
+    output::write_json_line(&line)
 }
 
 fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
-    let mut out = io::stdout();
     if report.is_in_use {
-        writeln!(out, "{} is in use: the findings are of a moving target", dir.display())?;
+        output::write_line(&format!("{} is in use: the findings are of a moving target", dir.display()))?;
     }
     for finding in report.all() {
         let kind = match finding.kind {
@@ -164,7 +164,7 @@ fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
             Kind::Unread => "CANNOT READ",
         };
         let place = finding.position.map_or(String::new(), |position| format!(" at byte {position}"));
-        writeln!(out, "{kind}: {}{place}: {}", finding.file.display(), finding.what)?;
+        output::write_line(&format!("{kind}: {}{place}: {}", finding.file.display(), finding.what))?;
     }
     let rows = by_topic(report);
     let headings = ["TOPIC", "PARTITIONS", "SEGMENTS", "BATCHES", "RECORDS", "SIZE", "DAMAGES"];
@@ -174,7 +174,7 @@ fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
             .last
             .map_or("nothing yet".to_owned(), |at| format!("{} entries up to {}", quorum.entries, place(at)));
         let snapshot = quorum.snapshot.map_or("none".to_owned(), |at| format!("up to {}", place(at)));
-        writeln!(out, "metadata: {last}; snapshot: {snapshot}; {}", bytes(quorum.bytes))?;
+        output::write_line(&format!("metadata: {last}; snapshot: {snapshot}; {}", bytes(quorum.bytes)))?;
     }
     let verdict = match (report.damages(), report.unread()) {
         (0, 0) => "sound".to_owned(),
@@ -183,7 +183,7 @@ fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
         (damages, _) => format!("{damages} damages found"),
     };
     let stop = if report.is_clean || report.is_in_use { "" } else { ", not closed in order: the next start checks it" };
-    writeln!(out, "{}: {verdict}{stop}", dir.display())
+    output::write_line(&format!("{}: {verdict}{stop}", dir.display()))
 }
 
 /// A line for each topic, and one for all.
