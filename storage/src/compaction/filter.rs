@@ -11,12 +11,15 @@ use jackdaw_protocol::records::{
 };
 
 use super::map::{KeyHash, KeyMap};
-use super::removal::MayRemove;
 use super::transactions::{Control, Transactions};
 use crate::producers::{LastBatch, transaction_marker};
 
 /// Most bytes that one compressed batch may unfold to.
 const DECODED_MAX: usize = 128 << 20;
+
+/// Decides whether an expired tombstone or marker may be removed, given the last offset of its batch and the milliseconds
+/// since its delete horizon.
+pub(crate) type MayRemove<'a> = &'a dyn Fn(i64, i64) -> bool;
 
 /// What holds for the whole round.
 #[derive(Debug, Clone, Copy)]

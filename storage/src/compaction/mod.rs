@@ -4,14 +4,13 @@
 //! offset of each key of the dirty part, in bounded memory. `superseded`: a bit for each record that the map saw
 //! overwritten. `transactions`: which batches were aborted, and which markers nobody needs any more. `filter`: one batch
 //! in, what stays of it out. `rewrite`: segments in, one segment out. `sink`: its file, which two threads (`helper`)
-//! write and sync meanwhile. `removal`: the offset below which tombstones and markers may be missing.
+//! write and sync meanwhile.
 //! The log's side (which thread, which lock, the swap) is in `log/compact.rs` and `log/replace.rs`.
 
 pub(crate) mod filter;
 mod helper;
 pub(crate) mod map;
 pub(crate) mod plan;
-pub(crate) mod removal;
 pub(crate) mod rewrite;
 mod sink;
 pub(crate) mod superseded;

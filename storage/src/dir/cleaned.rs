@@ -14,7 +14,6 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::shared::Shared;
 use crate::checkpoint::{CLEANER_OFFSETS, Offsets, REMOVAL_OFFSETS, decode_offsets, encode_offsets};
-use crate::compaction::removal::RemovalOffsets;
 use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::Log;
@@ -34,6 +33,10 @@ impl Default for Cleaned {
 impl Cleaned {
     pub(super) fn offset_of(&self, log: &Log) -> Option<i64> {
         self.cleaned.get(log)
+    }
+
+    pub(super) fn removal_offset_of(&self, log: &Log) -> Option<i64> {
+        self.removal.get(log)
     }
 
     fn files(&self) -> [&OffsetFile; 2] {
@@ -149,14 +152,8 @@ impl Shared {
         let [cleaned, removal] = self.cleaned.files().map(|file| file.forget(&self.disk, logs));
         cleaned.and(removal)
     }
-}
 
-impl RemovalOffsets for Shared {
-    fn stored_removal_offset(&self, log: &Log) -> Option<i64> {
-        self.cleaned.removal.get(log)
-    }
-
-    fn store_removal_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
+    pub(super) fn write_removal_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
         let file = &self.cleaned.removal;
         let writing = file.writing.lock();
         if file.get(log).is_some_and(|stored| stored >= offset) {

@@ -273,6 +273,14 @@ impl Directory for Shared {
         self.write_cleaned_offset(log, offset)
     }
 
+    fn stored_removal_offset(&self, log: &Log) -> Option<i64> {
+        self.cleaned.removal_offset_of(log)
+    }
+
+    fn store_removal_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
+        self.write_removal_offset(log, offset)
+    }
+
     fn leave_journal(&self, log: &Key) -> Result<(), StorageError> {
         self.journal.leave(&self.disk, &|keys| self.flush_named(keys), log)
     }

@@ -112,6 +112,8 @@ impl Log {
 
     /// Below this offset, tombstones and transaction markers may have been removed. Where nothing is stored (the log had no
     /// other replica, an earlier release compacted it, or the file is lost), that may be so in all of the compacted part.
+    ///
+    /// A replica that continues copying this log from below that offset may keep deleted keys and open transactions.
     pub fn removal_offset(&self) -> i64 {
         self.stored_removal_offset().or_else(|| self.cleaned_offset()).unwrap_or(0)
     }

@@ -1,12 +1,11 @@
 //! What a log asks and tells of the directory that it shares with others.
 
 use super::Log;
-use crate::compaction::removal::RemovalOffsets;
 use crate::error::StorageError;
 use crate::journal::Key;
 
 /// The directory of a log, as the log sees it.
-pub(crate) trait Directory: RemovalOffsets + Send + Sync {
+pub(crate) trait Directory: Send + Sync {
     /// Something happened that may bring records nearer to their end: retention has to look. A log says so once until it was
     /// looked at.
     fn look_at(&self, log: &Log);
@@ -20,6 +19,10 @@ pub(crate) trait Directory: RemovalOffsets + Send + Sync {
     fn cleaned_offset(&self, log: &Log) -> Option<i64>;
     /// Remembers it, on the disk too.
     fn set_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
+    /// The stored [`Log::removal_offset`]. Only logs that have been replicated have one.
+    fn stored_removal_offset(&self, log: &Log) -> Option<i64>;
+    /// Stores it durably, unless a higher one is stored.
+    fn store_removal_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
     /// Makes sure that the recovery point of `log` on the disk is not above `offset`, nor its start if that moved back.
     fn lower_checkpoint(&self, log: &Log, offset: i64, start_moved: bool) -> Result<(), StorageError>;
     /// Makes sure that the recovery point of `log` on the disk is not below `offset`, up to which it has been flushed.

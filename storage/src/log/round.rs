@@ -7,9 +7,8 @@ use std::sync::atomic::Ordering;
 
 use super::Log;
 use super::replace::Replaced;
-use crate::compaction::filter::{BatchRetention, RetainRules, Rules, control_of};
+use crate::compaction::filter::{BatchRetention, MayRemove, RetainRules, Rules, control_of};
 use crate::compaction::plan::{self, Facts};
-use crate::compaction::removal::MayRemove;
 use crate::compaction::rewrite::{Output, WriteError, Written};
 use crate::compaction::transactions::{Control, Transactions};
 use crate::compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
