@@ -41,6 +41,28 @@ fn a_broker_is_drained_and_filled_again_and_no_record_is_lost_on_the_way() {
 }
 
 #[test]
+fn a_drained_broker_gets_no_replicas_until_it_is_uncordoned() {
+    let cluster = Cluster::start(3);
+    cluster.create_topic("moved", 6, 1, &[]);
+    let wait_all_on = |id: i32| {
+        let is_there = |cluster: &Cluster, index| replicas(cluster, "moved", index) == Some(vec![id]);
+        cluster.wait_for("one broker to hold everything", |cluster| {
+            (0..6).all(|index| is_there(cluster, index)).then_some(())
+        });
+    };
+    cluster.jackdaw(&["broker", "drain", "3", "--yes"]);
+    cluster.jackdaw(&["broker", "drain", "2", "--yes"]);
+    wait_all_on(1);
+    let rejected = cluster.try_jackdaw(&["broker", "drain", "1", "--yes"]).unwrap_err();
+    assert!(rejected.contains("jackdaw broker uncordon"), "{rejected}");
+    let rejected = cluster.try_jackdaw(&["topic", "reassign", "moved", "-r", "2", "--yes"]).unwrap_err();
+    assert!(rejected.contains("not drained"), "{rejected}");
+    cluster.jackdaw(&["broker", "uncordon", "3"]);
+    cluster.wait_for("the next drain", |cluster| cluster.try_jackdaw(&["broker", "drain", "1", "--yes"]).ok());
+    wait_all_on(3);
+}
+
+#[test]
 fn a_preferred_leader_leads_again_when_it_is_asked_for_and_the_replicas_of_a_topic_grow_and_shrink() {
     let mut cluster = Cluster::start(3);
     cluster.create_topic("led", 1, 3, &[]);

@@ -8,8 +8,7 @@ use jackdaw_protocol::messages::{DescribeLogDirsRequest, ResponseError};
 use serde::Serialize;
 
 use crate::client::{Client, ClientError};
-use crate::cluster::plan::{self, Move};
-use crate::cluster::{self, MovingArgs, health, state};
+use crate::cluster::{MovingArgs, drain, health, plan, state};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
 
@@ -28,13 +27,19 @@ pub(crate) struct BrokerArgs {
 enum BrokerCommand {
     /// List brokers and what they carry
     List,
-    /// Move everything that a broker holds to the others
+    /// Move everything that a broker holds to the others, and cordon it so that it gets no new replicas
     Drain {
         /// node.id of the broker
         #[arg(value_name = "NODE")]
         id: i32,
         #[command(flatten)]
         moving: MovingArgs,
+    },
+    /// Let a drained broker take new replicas again
+    Uncordon {
+        /// node.id of the broker
+        #[arg(value_name = "NODE")]
+        id: i32,
     },
 }
 
@@ -45,7 +50,12 @@ pub(crate) async fn run(args: BrokerArgs) -> Result<(), CliError> {
         BrokerCommand::List => list(&client, args.output).await,
         BrokerCommand::Drain { id, moving } => {
             let mut report = Report::new(args.output);
-            let result = drain(&client, id, &moving, &mut report).await;
+            let result = drain::drain(&client, id, &moving, &mut report).await;
+            report.end(result)
+        }
+        BrokerCommand::Uncordon { id } => {
+            let mut report = Report::new(args.output);
+            let result = drain::uncordon(&client, id, &mut report).await;
             report.end(result)
         }
     }
@@ -153,26 +163,4 @@ fn print(listed: &[ListedBroker]) -> Result<(), CliError> {
     };
     let rows: Vec<Vec<String>> = listed.iter().map(row).collect();
     output::table(&["BROKER", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADING", "PREFERRED", "SIZE"], &rows)
-}
-
-async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &mut Report) -> Result<(), CliError> {
-    let layout = state::to_plan(client).await?;
-    if !layout.nodes.iter().any(|node| node.id == id) {
-        let known = layout.nodes.iter().map(|node| node.id.to_string()).collect::<Vec<_>>().join(", ");
-        return Err(CliError::Failed(format!("there is no broker {id}; there are {known}")));
-    }
-    let (moves, stuck) = plan::drain(&layout.nodes, &layout.parts, id);
-    if !stuck.is_empty() {
-        let some: Vec<String> = stuck.iter().take(5).map(|(topic, index)| format!("{topic}[{index}]")).collect();
-        return Err(CliError::Failed(format!(
-            "{} partitions have a replica on every other broker already, so that of broker {id} has nowhere to go ({}{}): \
-             add a broker, or lower their replication factor with `jackdaw topic reassign`",
-            stuck.len(),
-            some.join(", "),
-            if stuck.len() > some.len() { ", …" } else { "" }
-        )));
-    }
-    let leaves = |m: &Move| m.from.contains(&id) && !m.to.contains(&id);
-    let nothing = format!("broker {id} holds nothing");
-    cluster::follow(client, &layout, &moves, &leaves, &nothing, args, report).await
 }

@@ -1,5 +1,7 @@
 //! `jackdaw cluster`: who belongs to the cluster, who votes, and what should move.
 
+mod cordon;
+pub(crate) mod drain;
 pub(crate) mod health;
 pub(crate) mod moves;
 pub(crate) mod plan;
@@ -115,9 +117,21 @@ pub(super) fn id_list(ids: &[i32]) -> String {
 }
 
 async fn rebalance(client: &Client, args: &MovingArgs, report: &mut Report) -> Result<(), CliError> {
-    let layout = state::to_plan(client).await?;
+    let mut layout = state::to_plan(client).await?;
+    let mut drained = cordon::close(client, &mut layout).await;
+    layout.nodes.iter_mut().for_each(|node| node.open |= drained.contains(&node.id));
     let moves = plan::even(&layout.nodes, &layout.parts);
-    follow(client, &layout, &moves, &|_| true, "load is even: nothing moves", args, report).await
+    drained.retain(|id| moves.iter().any(|m| m.to.contains(id)));
+    for id in &drained {
+        report.say(format!("broker {id} was drained: this plan uncordons and refills it"))?;
+    }
+    let Some(in_flight) = approve(&layout, &moves, &|_| true, "load is even: nothing moves", args, report)? else {
+        return Ok(());
+    };
+    for id in drained {
+        cordon::set(client, &layout, id, false).await?;
+    }
+    moves::carry_out(client, &moves, &in_flight, usize::from(args.at_once), report).await
 }
 
 /// Shows a plan, asks, carries it out, and waits for all of it, and for what is under way already and concerns it. `nothing`
@@ -131,10 +145,26 @@ pub(crate) async fn follow(
     args: &MovingArgs,
     report: &mut Report,
 ) -> Result<(), CliError> {
+    match approve(layout, moves, concerns, nothing, args, report)? {
+        Some(in_flight) => moves::carry_out(client, moves, &in_flight, usize::from(args.at_once), report).await,
+        None => Ok(()),
+    }
+}
+
+/// Shows a plan and asks for confirmation. Returns the reassignments in flight that concern it, or `None` if there is nothing
+/// to carry out or wait for.
+fn approve(
+    layout: &Layout,
+    moves: &[Move],
+    concerns: &dyn Fn(&Move) -> bool,
+    nothing: &str,
+    args: &MovingArgs,
+    report: &mut Report,
+) -> Result<Option<Vec<Move>>, CliError> {
     let is_planned = |m: &Move| moves.iter().any(|planned| planned.topic == m.topic && planned.index == m.index);
     let under_way: Vec<Move> = layout.moving.iter().filter(|m| concerns(m) && !is_planned(m)).cloned().collect();
     if moves.is_empty() && under_way.is_empty() {
-        return report.say(nothing);
+        return report.say(nothing).map(|()| None);
     }
     if !moves.is_empty() {
         show(layout, moves, args, report)?;
@@ -144,7 +174,8 @@ pub(crate) async fn follow(
     }
     if args.dry_run {
         let told = moves.iter().map(|m| (m, "would move")).chain(under_way.iter().map(|m| (m, "moving")));
-        return told.into_iter().try_for_each(|(step, result)| report.entry(moves::Ended { step, result }));
+        told.into_iter().try_for_each(|(step, result)| report.entry(moves::Ended { step, result }))?;
+        return Ok(None);
     }
     let under = layout.topics.values().flat_map(|topic| topic.partitions.values());
     let under = under.filter(|partition| partition.in_sync.len() < partition.replicas.len()).count();
@@ -152,7 +183,7 @@ pub(crate) async fn follow(
     if !moves.is_empty() && !args.yes && !output::confirmed(&format!("Move them?{note} [y/N] "))? {
         return Err(CliError::Failed("nothing was moved".to_owned()));
     }
-    moves::carry_out(client, moves, &under_way, usize::from(args.at_once), report).await
+    Ok(Some(under_way))
 }
 
 /// Shows a plan to people.

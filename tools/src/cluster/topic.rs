@@ -4,7 +4,7 @@ use clap::{ArgGroup, Args};
 use serde_json::json;
 
 use super::plan::{self, Move, Part};
-use super::{MovingArgs, follow, moves, state};
+use super::{MovingArgs, cordon, follow, moves, state};
 use crate::client::Client;
 use crate::output::{self, CliError};
 use crate::report::Report;
@@ -53,7 +53,10 @@ pub(crate) struct ElectArgs {
 }
 
 pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut Report) -> Result<(), CliError> {
-    let layout = state::to_plan(client).await?;
+    let mut layout = state::to_plan(client).await?;
+    if args.replication_factor.is_some() {
+        cordon::close(client, &mut layout).await;
+    }
     let known = layout.topics.get(&args.name);
     let Some(topic) = known else {
         return Err(CliError::Failed(format!(
@@ -73,7 +76,9 @@ pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut 
             let moves = plan::resize(&layout.nodes, &layout.parts, &args.name, usize::from(factor));
             let mut moves = moves.ok_or_else(|| {
                 let open = layout.nodes.iter().filter(|node| node.open).count();
-                CliError::Failed(format!("{factor} copies need as many brokers, and {open} are there"))
+                CliError::Failed(format!(
+                    "{factor} copies need as many brokers, and {open} are there that are active and not drained"
+                ))
             })?;
             moves.retain(|m| wanted(m.index));
             moves

@@ -429,7 +429,11 @@ pub fn unregister(image: &Image, broker: i32, defaults: ElectionDefaults) -> Res
     let known = image.brokers.get(&broker).ok_or(BrokerEpochError::NotRegistered { broker })?;
     let (epoch, defaults) = (known.registration.epoch, least(image, defaults));
     let fenced = (!known.fenced).then_some(Record::BrokerFenced { broker, epoch, defaults });
-    Ok(fenced.into_iter().chain([Record::BrokerUnregistered { broker }]).collect())
+    // A later broker with this id must not inherit the cordon that `broker drain` has set.
+    let mut configs = image.broker_configs.get(&broker).cloned().unwrap_or_default();
+    let was_cordoned = configs.remove("cordoned.log.dirs").is_some();
+    let uncordoned = was_cordoned.then_some(Record::BrokerConfigsChanged { broker: Some(broker), configs });
+    Ok(fenced.into_iter().chain([Record::BrokerUnregistered { broker }]).chain(uncordoned).collect())
 }
 
 /// The record that fences a broker which is not heard any more, if that is news.

@@ -471,3 +471,13 @@ fn nobody_is_eligible_beside_a_leader_whose_file_has_a_lower_minimum_than_the_co
     start(&mut catalog, 1, 1);
     assert_eq!(state(&catalog), (1, vec![]));
 }
+
+#[test]
+fn unregistering_a_broker_lifts_its_cordon() {
+    let mut cluster = crate::controller::testing::Cluster::of(2);
+    let configs = [("cordoned.log.dirs".to_owned(), "*".to_owned())].into();
+    cluster.apply(&Record::BrokerConfigsChanged { broker: Some(2), configs });
+    let records = unregister(cluster.image(), 2, crate::controller::testing::DEFAULTS).unwrap();
+    records.iter().for_each(|record| cluster.apply(record));
+    assert!(cluster.image().broker_configs.is_empty());
+}
