@@ -32,7 +32,7 @@ use crate::net::listener::{Bound, ListenError, bind, serve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls, metrics as metrics_listener};
 use crate::topics::Topics;
 use crate::topics::quorum::Threads;
-use crate::topics::store::{MetadataError, Place, Store};
+use crate::topics::store::{Place, Store};
 use crate::verification::state::Verification;
 use crate::{balance, dirs, housekeeping, producer_expiry, replication, retention, sketches};
 
@@ -189,11 +189,9 @@ impl Broker {
             place.check_is_mounted(&log_dirs)?;
         }
         let Place { folder, earlier } = place;
-        if let Some(earlier) = earlier.as_ref().filter(|earlier| earlier.has_no_heir() && !node::is_alone(&config)) {
-            return Err(MetadataError::WasAlone { path: earlier.path() }.into());
-        }
         let directory_id = dirs::fresh_id(&log_dirs, &folder);
-        let quorum = Arc::new(node::join(&config, &tls, threads, &folder, directory_id, &cluster_id)?);
+        let quorum =
+            Arc::new(node::join(&config, &tls, threads, &folder, directory_id, &cluster_id, earlier.as_ref())?);
         let budget = config.queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
         let cluster = Arc::new(Cluster::new(&config, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;

@@ -2,7 +2,7 @@
 
 mod recovery;
 
-use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+use jackdaw_test_support::{Cluster, ClusterOptions, Options, requests};
 
 #[test]
 fn three_nodes_started_from_the_properties_of_kafkas_example_are_one_cluster() {
@@ -112,6 +112,62 @@ fn two_voters_with_unmounted_disks_wait_and_nothing_is_lost() {
     [2, 3].into_iter().for_each(|id| cluster.wait_ready(id));
     cluster.wait_isr("kept", 0, &[1, 2, 3]);
     assert_eq!(crate::texts(&cluster.read_all("kept", 0)), crate::expected(10));
+}
+
+/// Imports a topic of ten records into the directories of these nodes.
+fn import(cluster: &Cluster, ids: &[i32]) {
+    let root = tempfile::tempdir().unwrap();
+    let (ours, kafkas) = (root.path().join("ours"), root.path().join("kafka"));
+    let mut source = Options::new().data_dir(&ours).start();
+    requests::create_topic(&mut source.client(), "imported", 1);
+    requests::produce(&mut source.client(), "imported", 0, &crate::numbered(0, 10));
+    assert!(source.stop().success());
+    let run = |args: &[&str]| {
+        let mut command = std::process::Command::new(jackdaw_test_support::broker::binary());
+        let output = command.arg("log").args(args).arg("--yes").output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    run(&["export", "--data-dir", ours.to_str().unwrap(), "--to", kafkas.to_str().unwrap()]);
+    for id in ids {
+        let (from, to) = (kafkas.to_str().unwrap(), cluster.data_dir(*id).to_str().unwrap());
+        run(&["import", "--from", from, "--data-dir", to, "--node-id", &id.to_string(), "--unclean"]);
+    }
+}
+
+#[test]
+fn an_imported_directory_starts_as_one_of_three_voters() {
+    let mut cluster = ClusterOptions::nodes(3).prepare();
+    // Not the lowest id, which otherwise chooses the cluster id.
+    import(&cluster, &[2]);
+    [1, 3, 2].into_iter().for_each(|id| cluster.launch(id));
+    [1, 3, 2].into_iter().for_each(|id| cluster.wait_ready(id));
+    assert_eq!(crate::texts(&cluster.read_all("imported", 0)), crate::expected(10));
+    cluster.wait_for("three brokers", |cluster| (cluster.metadata_of(1, None)?.brokers.len() == 3).then_some(()));
+    cluster.wait_for("the topic to be replicated", |cluster| {
+        cluster.try_jackdaw(&["topic", "reassign", "imported", "-r", "3", "--yes"]).ok()
+    });
+    cluster.wait_isr("imported", 0, &[1, 2, 3]);
+    cluster.kill(2);
+    cluster.wait_leader("imported", 0, |leader| leader > 0 && leader != 2);
+    assert_eq!(crate::texts(&cluster.read_all("imported", 0)), crate::expected(10));
+    cluster.start_node(2);
+}
+
+#[test]
+fn an_imported_directory_does_not_join_a_cluster_that_has_metadata() {
+    let mut cluster = Cluster::start(3);
+    let ours = cluster.metadata(None).unwrap().cluster_id.unwrap().to_string();
+    cluster.kill(3);
+    cluster.wipe(3);
+    import(&cluster, &[3]);
+    // As if both had come from the same Kafka cluster.
+    let meta = cluster.data_dir(3).join("meta.properties");
+    let text = std::fs::read_to_string(&meta).unwrap();
+    let others: Vec<&str> = text.lines().filter(|line| !line.starts_with("cluster.id=")).collect();
+    std::fs::write(&meta, format!("{}\ncluster.id={ours}\n", others.join("\n"))).unwrap();
+    let log = cluster.refused(3);
+    assert!(log.contains("Import into one node only"), "{log}");
+    assert!(cluster.data_dir(3).join("imported-0").is_dir());
 }
 
 #[test]

@@ -20,7 +20,7 @@ use crate::broker::Broker;
 use crate::net::{Peer, PeerConfig, PeerError, Tls};
 use crate::topics::MetadataQuorum;
 use crate::topics::quorum::{Threads, VoterOptions};
-use crate::topics::store::MetadataError;
+use crate::topics::store::{MetadataError, Store};
 
 /// What one node has to say who it is.
 const ASK: Duration = Duration::from_millis(1000);
@@ -173,6 +173,7 @@ async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option
 }
 
 /// Begins this node's part in the quorum, with its files in `folder`, to which `directory_id` is given if it is new.
+/// `earlier` is the metadata log of an import or of an earlier release.
 pub(crate) fn join(
     config: &Config,
     tls: &Arc<Tls>,
@@ -180,13 +181,19 @@ pub(crate) fn join(
     folder: &std::path::Path,
     directory_id: Option<DirectoryId>,
     cluster_id: &str,
+    earlier: Option<&Store>,
 ) -> Result<MetadataQuorum, MetadataError> {
+    let imported = earlier.filter(|earlier| earlier.has_no_heir() && !is_alone(config));
+    let is_founder = config.process_roles.controller && config.listed_voters().contains(&config.node_id);
+    if let Some(imported) = imported.filter(|_| !is_founder) {
+        return Err(MetadataError::WasAlone { path: imported.path() });
+    }
     if !config.process_roles.controller {
         return Ok(MetadataQuorum::observer(threads, cluster_id));
     }
     let quorum = Options { directory_id, ..quorum_options(config, folder, cluster_id) };
     let transport = Arc::new(Wire::new(config, tls));
-    MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds: false })
+    MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds: imported.is_some() })
 }
 
 /// What the settings say of a controller's part in the quorum.

@@ -93,8 +93,9 @@ pub enum MetadataError {
     Thread(std::io::Error),
     /// Its topics would be lost to the cluster, or the cluster's to it.
     #[error(
-        "{} holds the metadata of a node that was alone, written by an earlier release: start it once alone (with itself only in \
-         controller.quorum.voters), then add the other controllers with jackdaw cluster add-voter", path.display()
+        "{} holds the metadata of an import or of a single node, which can only form a new cluster: start this node as a \
+         controller that is listed in controller.quorum.voters, and the other voters with empty directories. To join an existing \
+         cluster and discard that metadata, delete this directory", path.display()
     )]
     WasAlone { path: PathBuf },
 }
