@@ -301,6 +301,7 @@ impl Running {
                 () = node::catch_up(&broker) => {}
                 never = confirm::run(&broker.authentication, &config, &broker.tls) => match never {},
             }
+            broker.topics.quorum().check_running()?;
             // Before the logs are opened, which can take long: brokers wait to register with this controller.
             tokio::task::block_in_place(|| broker.topics.wait_published());
             broker.set_metadata_state(MetadataState::Current);

@@ -362,7 +362,7 @@ fn without_vote(broker: &Broker, why: &str) {
 }
 
 /// Waits until this node knows what the active controller knew when it was asked.
-/// Also returns when this node has left the quorum; hosting its logs then fails with the reason.
+/// Also returns when this node has left the quorum, which the caller has to check.
 pub(crate) async fn catch_up(broker: &Arc<Broker>) {
     let knows = |version: u64| broker.topics.quorum().catalog().image().version >= version;
     let mut target = None;

@@ -215,11 +215,15 @@ impl MetadataQuorum {
         }
     }
 
-    /// On a node alone, waits until its own state is whole. Fails on any node that has left the quorum, whose state is stale.
+    /// Fails if this node has left the quorum, so that its metadata is stale.
+    pub(crate) fn check_running(&self) -> Result<(), MetadataError> {
+        let Some(error) = self.as_voter().and_then(Quorum::failure) else { return Ok(()) };
+        Err(MetadataError::Quorum(Box::new(jackdaw_quorum::StartError::Raft { error })))
+    }
+
+    /// On a node alone, waits until its own state is whole.
     pub(super) fn wait_alone(&self) -> Result<(), MetadataError> {
-        if let Some(error) = self.as_voter().and_then(Quorum::failure) {
-            return Err(MetadataError::Quorum(Box::new(jackdaw_quorum::StartError::Raft { error })));
-        }
+        self.check_running()?;
         if !self.is_alone() {
             return Ok(());
         }
