@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use jackdaw_broker_core::config::table::METRICS_LISTENER;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::quota::{Door, Rates, Worked};
 use socket2::SockRef;
@@ -37,8 +38,8 @@ impl Bound {
 pub enum ListenError {
     /// Another process has the port.
     #[error(
-        "listener {name}: port {port} of {host} is in use by another process; stop it, or listen elsewhere: \
-         --listen {host}:PORT or listeners={name}://{host}:PORT"
+        "listener {name}: port {port} of {host} is in use by another process; stop it, or listen elsewhere: {}",
+        other_port_advice(name, host)
     )]
     InUse {
         /// Listener name.
@@ -60,6 +61,14 @@ pub enum ListenError {
         /// The system's reason.
         source: io::Error,
     },
+}
+
+/// How to move the listener `name` to another port. The metrics listener has its own setting.
+fn other_port_advice(name: &str, host: &str) -> String {
+    match name {
+        METRICS_LISTENER => format!("{METRICS_LISTENER}={host}:PORT"),
+        _ => format!("--listen {host}:PORT or listeners={name}://{host}:PORT"),
+    }
 }
 
 /// Connections that the system takes before they are accepted.
