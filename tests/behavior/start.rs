@@ -142,6 +142,19 @@ fn a_port_that_is_taken_is_named_with_the_way_to_change_it() {
 }
 
 #[test]
+fn a_taken_metrics_port_is_reported_with_its_own_setting() {
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let output = Options::new().set("metrics.listener", taken.local_addr().unwrap()).refused();
+    says(&output, &["in use", "listen elsewhere: metrics.listener=127.0.0.1:PORT"]);
+}
+
+#[test]
+fn an_initial_scram_user_whose_name_cannot_authenticate_fails_startup() {
+    let user = format!("SCRAM-SHA-256=[name={},password=secret]", "x".repeat(1_100));
+    says(&Options::new().environment("JACKDAW_ADD_SCRAM", &user).refused(), &["too long to authenticate", "960 bytes"]);
+}
+
+#[test]
 fn a_node_that_is_only_a_controller_says_where_it_listens() {
     let dir = TempDir::new().unwrap();
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();

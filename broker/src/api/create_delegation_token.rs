@@ -2,6 +2,7 @@
 //! than who asks (KIP-373).
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::growth::MAX_TOKEN_RENEWERS;
 use jackdaw_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, ResponseError, StrBytes,
 };
@@ -25,7 +26,9 @@ impl Handler for CreateDelegationTokenRequest {
         if owner != requester && !ctx.is_allowed(Operation::CreateTokens, ResourceType::User, &owner.to_string()) {
             return Reply::Now(refuse(ResponseError::DelegationTokenAuthorizationFailed));
         }
-        let renewers = self.renewers.iter().map(|one| principal(&one.principal_type, &one.principal_name)).collect();
+        // One renewer above the limit is enough for the change to be rejected, so the rest are not copied.
+        let renewers = self.renewers.iter().take(MAX_TOKEN_RENEWERS + 1);
+        let renewers = renewers.map(|one| principal(&one.principal_type, &one.principal_name)).collect();
         let tokens = ctx.broker.authentication.tokens();
         let parties = (owner.clone(), requester.clone());
         let created = match tokens.create(parties, renewers, self.max_lifetime_ms, ctx.broker.clock.now_ms()) {

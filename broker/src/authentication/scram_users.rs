@@ -5,15 +5,11 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use jackdaw_broker_core::metadata::access::{Access, AccessChange, ScramCredential};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::sasl::Mechanism;
-use jackdaw_security::sasl::scram::users::ScramUser;
+use jackdaw_security::sasl::scram::users::{MAX_NAME_BYTES, ScramUser, is_name_too_long};
 use jackdaw_security::sasl::scram::{Credential, MAX_ITERATIONS, MIN_ITERATIONS, random_bytes};
 
 /// No user has this name. Its credentials are what those of users who do not exist are made from, the same on all brokers.
 pub const NOBODY: &str = "";
-
-/// The longest user name as SCRAM writes it, with three bytes for each `,` and `=`. A client's first message can have
-/// 1,024 bytes, and its header and nonce need the rest.
-const MAX_NAME_BYTES: usize = 960;
 
 /// What AlterUserScramCredentials asks for one user.
 #[derive(Clone, Debug)]
@@ -110,9 +106,7 @@ fn grant(
             let is_there = access.scram.get(user).is_some_and(|of_user| of_user.contains_key(mechanism.name()));
             if is_there { Ok((mechanism, None)) } else { Err(NotAltered::NotThere) }
         }
-        ScramChange::Upsert { .. } if user.len() + 2 * user.matches([',', '=']).count() > MAX_NAME_BYTES => {
-            Err(NotAltered::NameTooLong)
-        }
+        ScramChange::Upsert { .. } if is_name_too_long(user) => Err(NotAltered::NameTooLong),
         ScramChange::Upsert { iterations, .. } if iterations < MIN_ITERATIONS => Err(NotAltered::TooFew),
         ScramChange::Upsert { iterations, .. } if iterations > MAX_ITERATIONS => Err(NotAltered::TooMany),
         ScramChange::Upsert { iterations, salt, salted_password } => {

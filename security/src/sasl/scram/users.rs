@@ -36,6 +36,9 @@ pub fn parse_with_credentials(text: &str) -> Result<(ScramUser, Option<Credentia
     }
     let name =
         parts.remove("name").filter(|name| !name.is_empty()).ok_or_else(|| format!("it has no name: {example}"))?;
+    if is_name_too_long(name) {
+        return Err(format!("its name is too long to authenticate with SCRAM: it can have {MAX_NAME_BYTES} bytes"));
+    }
     let base64 = |value: &str, what: &str| decode(value).ok_or_else(|| format!("its {what} is not base64"));
     let given_salt = parts.remove("salt").map(|salt| base64(salt, "salt")).transpose()?;
     let iterations = match parts.remove("iterations") {
@@ -71,6 +74,15 @@ pub fn parse_with_credentials(text: &str) -> Result<(ScramUser, Option<Credentia
         is_token: false,
     });
     Ok((ScramUser { name, mechanism, credential }, credentials))
+}
+
+/// The longest user name as SCRAM writes it. A client's first message can have 1,024 bytes, and its header and nonce need
+/// the rest.
+pub const MAX_NAME_BYTES: usize = 960;
+
+/// Whether a user of this name could not authenticate. SCRAM writes three bytes for each `,` and `=`.
+pub fn is_name_too_long(name: &str) -> bool {
+    name.len() + 2 * name.matches([',', '=']).count() > MAX_NAME_BYTES
 }
 
 #[cfg(test)]
