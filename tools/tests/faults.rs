@@ -16,8 +16,8 @@ use jackdaw_test_support::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 use jackdaw_test_support::messages::{
-    ApiKey, BrokerId, FetchRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, ListGroupsResponse,
-    MetadataRequest, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest,
+    ApiKey, BrokerId, DescribeConfigsRequest, DescribeLogDirsRequest, FetchRequest, FindCoordinatorRequest, GroupId,
+    ListGroupsRequest, ListGroupsResponse, MetadataRequest, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest,
 };
 use jackdaw_test_support::{Broker, Client, requests};
 use rustix::process::{Pid, Signal, kill_process};
@@ -604,4 +604,53 @@ fn topic_describe_does_not_count_an_unavailable_partition_as_empty() {
     let nodes = topic.behind(1, |partition| if partition == 0 { 1 } else { -1 }, |_, _| None);
     let described = topic.ask(&nodes[0], &["topic", "describe", topic.name]);
     assert!(described.out.contains("nothing to compact (not counting 1 unavailable partitions)"), "{described:?}");
+}
+
+#[test]
+fn a_plan_does_not_show_an_unreported_size_as_zero() {
+    let topic = Topic::new("unmeasured", 1);
+    topic.write(&[], "a\n");
+    let real = topic.real();
+    let nodes = topic.behind(
+        1,
+        |_| 1,
+        move |_, asked| {
+            (asked.api == ApiKey::DescribeLogDirs)
+                .then(|| asked.forward_changed::<DescribeLogDirsRequest>(real, |response| response.results.clear()))
+        },
+    );
+    let plan = |broker: &str, more: &[&str]| {
+        let arguments = [&["topic", "reassign", topic.name, "--replicas", "2", "--dry-run"], more].concat();
+        topic.ask(broker, &arguments).expect(0).out
+    };
+    let shown = plan(&nodes[0], &[]);
+    assert!(shown.contains("1 partitions, an unknown size to copy"), "{shown}");
+    assert!(shown.lines().any(|line| line.starts_with("unmeasured ") && line.ends_with(" -")), "{shown}");
+    assert!(!shown.contains(" 0 B →"), "{shown}");
+    let bytes = |broker: &str| {
+        serde_json::from_str::<serde_json::Value>(&plan(broker, &["--json"])).unwrap()[0].get("bytes").cloned().unwrap()
+    };
+    assert!(bytes(&nodes[0]).is_null());
+    assert!(bytes(&real.to_string()).as_u64().unwrap() > 0);
+}
+
+#[test]
+fn line_breaks_in_the_documentation_of_a_setting_become_spaces() {
+    let topic = Topic::new("documented", 1);
+    let real = topic.real();
+    let nodes = topic.behind(
+        1,
+        |_| 1,
+        move |_, asked| {
+            (asked.api == ApiKey::DescribeConfigs).then(|| {
+                asked.forward_changed::<DescribeConfigsRequest>(real, |response| {
+                    response.results[0].configs.iter_mut().for_each(|config| {
+                        config.documentation = Some(requests::text("One.\n Two."));
+                    });
+                })
+            })
+        },
+    );
+    let shown = topic.ask(&nodes[0], &["config", "get", "retention.ms", "--topic", topic.name]).expect(0).out;
+    assert!(shown.ends_with("meaning  One. Two.\n"), "{shown}");
 }

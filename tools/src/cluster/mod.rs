@@ -191,6 +191,7 @@ fn show(layout: &Layout, moves: &[Move], args: &MovingArgs, report: &Report) -> 
     let (before, after) = (plan::loads(&layout.parts), plan::loads(&plan::after(&layout.parts, moves)));
     let of = |loads: &BTreeMap<i32, Load>, id: i32| loads.get(&id).copied().unwrap_or_default();
     let change = |before: String, after: String| if before == after { after } else { format!("{before} → {after}") };
+    let size = |load: Load| if load.unknown_sizes == 0 { HumanBytes(load.bytes).to_string() } else { "-".to_owned() };
     let row = |node: &plan::Node| {
         let (old, new) = (of(&before, node.id), of(&after, node.id));
         vec![
@@ -198,13 +199,13 @@ fn show(layout: &Layout, moves: &[Move], args: &MovingArgs, report: &Report) -> 
             node.rack.clone().unwrap_or_default(),
             change(old.replicas.to_string(), new.replicas.to_string()),
             change(old.leaders.to_string(), new.leaders.to_string()),
-            change(HumanBytes(old.bytes).to_string(), HumanBytes(new.bytes).to_string()),
+            change(size(old), size(new)),
         ]
     };
     let rows: Vec<Vec<String>> = layout.nodes.iter().map(row).collect();
     if args.dry_run {
         let row = |m: &Move| {
-            let bytes = HumanBytes(m.bytes).to_string();
+            let bytes = m.bytes.map(|bytes| HumanBytes(bytes).to_string()).unwrap_or_default();
             vec![m.topic.to_string(), m.index.to_string(), id_list(&m.from), id_list(&m.to), bytes]
         };
         let rows: Vec<Vec<String>> = moves.iter().map(row).collect();
@@ -212,9 +213,8 @@ fn show(layout: &Layout, moves: &[Move], args: &MovingArgs, report: &Report) -> 
         report.say("")?;
     }
     report.table(&["BROKER", "RACK", "REPLICAS", "LEADERS", "SIZE"], &rows)?;
-    let bytes: u64 = moves.iter().map(|m| m.bytes).sum();
     let verb = if args.dry_run { "would move" } else { "to move" };
-    report.say(format!("{verb}: {} partitions, {} to copy", moves.len(), HumanBytes(bytes)))
+    report.say(format!("{verb}: {} partitions, {} to copy", moves.len(), moves::total_size(moves)))
 }
 
 /// Gives up what is moving, of all topics or of some partitions of one.

@@ -225,7 +225,7 @@ pub(crate) async fn carry_out(
     report: &mut Report,
 ) -> Result<(), CliError> {
     let count = moves.len() + under_way.len();
-    let bar = ProgressBar::new(moves.iter().chain(under_way).map(|m| m.bytes).sum());
+    let bar = ProgressBar::new(moves.iter().chain(under_way).filter_map(|m| m.bytes).sum());
     if let Ok(style) = ProgressStyle::with_template("{bar:30} {bytes}/{total_bytes} {bytes_per_sec} {msg}") {
         bar.set_style(style);
     }
@@ -244,7 +244,7 @@ pub(crate) async fn carry_out(
         }
         bar.set_message(format!("{} of {count} partitions", journey.arrived().count()));
         bar.set_position(
-            journey.arrived().map(|m| m.bytes).sum::<u64>() + underway(client, &journey.moving, &bar).await,
+            journey.arrived().filter_map(|m| m.bytes).sum::<u64>() + underway(client, &journey.moving, &bar).await,
         );
         if journey.is_over() {
             break Ok(());
@@ -255,7 +255,7 @@ pub(crate) async fn carry_out(
     bar.finish_and_clear();
     let arrived: Vec<(String, i32)> = journey.arrived().map(Move::key).collect();
     let led = lead(client, &arrived).await;
-    let bytes = HumanBytes(journey.arrived().map(|m| m.bytes).sum());
+    let bytes = total_size(journey.arrived());
     report.say(format!("moved {} of {count} partitions ({bytes}); {led} changed their leader", arrived.len()))?;
     for ended in &journey.ended {
         if ended.result == GIVEN_UP {
@@ -270,6 +270,16 @@ pub(crate) async fn carry_out(
             "{error}; {moving} partitions go on moving, and {waiting} have not begun: run this again"
         ))
     })
+}
+
+/// How much these moves copy: a size, a lower bound if some sizes are unknown, or "an unknown size".
+pub(super) fn total_size<'a>(moves: impl IntoIterator<Item = &'a Move>) -> String {
+    let sizes: Vec<Option<u64>> = moves.into_iter().map(|m| m.bytes).collect();
+    match (sizes.iter().flatten().sum::<u64>(), sizes.contains(&None)) {
+        (known, false) => HumanBytes(known).to_string(),
+        (0, true) => "an unknown size".to_owned(),
+        (known, true) => format!("at least {}", HumanBytes(known)),
+    }
 }
 
 /// Lets the preferred leaders lead; gives how many do now. One that cannot yet will when leaders are balanced next: the move has
@@ -298,7 +308,7 @@ async fn underway(client: &Client, moving: &BTreeMap<(String, i32), Moving<'_>>,
     let copied = |((topic, index), Moving { step: m, .. }): (&(String, i32), &Moving<'_>)| {
         let new = m.to.iter().filter(|id| !m.from.contains(id));
         let bytes: u64 = new.filter_map(|id| sizes.get(&(*id, topic.clone(), *index))).sum();
-        bytes.min(m.bytes)
+        bytes.min(m.bytes.unwrap_or(0))
     };
     moving.iter().map(copied).sum()
 }
@@ -309,7 +319,7 @@ mod tests {
 
     #[test]
     fn a_move_has_arrived_only_if_the_partition_has_the_replicas_it_was_to_have() {
-        let step = Move { topic: "t".into(), index: 0, from: vec![1, 2], to: vec![3, 2], bytes: 1 };
+        let step = Move { topic: "t".into(), index: 0, from: vec![1, 2], to: vec![3, 2], bytes: Some(1) };
         assert_eq!(end_of(&step, Some(&[2, 3]), false), Some(MOVED));
         for (replicas, end) in [(Some(&[1, 2][..]), GIVEN_UP), (Some(&[3, 2, 1]), GIVEN_UP), (None, TOPIC_DELETED)] {
             assert_eq!((end_of(&step, replicas, false), end_of(&step, replicas, true)), (None, Some(end)));

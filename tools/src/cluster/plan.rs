@@ -27,7 +27,15 @@ pub(crate) struct Part {
     pub(crate) topic: Arc<str>,
     pub(crate) index: i32,
     pub(crate) replicas: Vec<i32>,
-    pub(crate) bytes: u64,
+    /// Unknown if no replica reports its size. Plans count such a partition as empty.
+    pub(crate) bytes: Option<u64>,
+}
+
+impl Part {
+    /// The bytes that are copied to create this many new replicas.
+    pub(crate) fn bytes_to_copy(&self, new_replicas: u64) -> Option<u64> {
+        if new_replicas == 0 { Some(0) } else { self.bytes.map(|bytes| bytes * new_replicas) }
+    }
 }
 
 /// What a broker carries.
@@ -36,7 +44,10 @@ pub(crate) struct Load {
     pub(crate) replicas: usize,
     /// Partitions that it leads when all is well.
     pub(crate) leaders: usize,
+    /// The sum of the known sizes.
     pub(crate) bytes: u64,
+    /// The number of replicas whose size is unknown.
+    pub(crate) unknown_sizes: usize,
 }
 
 /// Other replicas for one partition.
@@ -48,8 +59,8 @@ pub(crate) struct Move {
     pub(crate) index: i32,
     pub(crate) from: Vec<i32>,
     pub(crate) to: Vec<i32>,
-    /// What is copied for it.
-    pub(crate) bytes: u64,
+    /// What is copied for it, if that is known.
+    pub(crate) bytes: Option<u64>,
 }
 
 impl Move {
@@ -71,7 +82,8 @@ pub(crate) fn loads(parts: &[Part]) -> BTreeMap<i32, Load> {
             let load = loads.entry(*replica).or_default();
             load.replicas += 1;
             load.leaders += usize::from(at == 0);
-            load.bytes += part.bytes;
+            load.bytes += part.bytes.unwrap_or(0);
+            load.unknown_sizes += usize::from(part.bytes.is_none());
         }
     }
     loads
@@ -170,7 +182,7 @@ impl Board {
         let mut board = Board {
             rack,
             replicas: parts.iter().map(|part| part.replicas.iter().map(|id| place[id]).collect()).collect(),
-            size: parts.iter().map(|part| part.bytes).collect(),
+            size: parts.iter().map(|part| part.bytes.unwrap_or(0)).collect(),
             held: vec![BTreeSet::new(); ids.len()],
             bytes: vec![0; ids.len()],
             open,
@@ -370,7 +382,7 @@ impl Board {
                 index: part.index,
                 from: part.replicas.clone(),
                 to,
-                bytes: new * part.bytes,
+                bytes: part.bytes_to_copy(new),
             })
         };
         parts.iter().zip(&self.replicas).filter_map(moved).collect()

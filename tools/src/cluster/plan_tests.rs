@@ -11,7 +11,7 @@ fn nodes(count: i32) -> Vec<Node> {
 }
 
 fn part(index: i32, replicas: &[i32], bytes: u64) -> Part {
-    Part { topic: "t".into(), index, replicas: replicas.to_vec(), bytes }
+    Part { topic: "t".into(), index, replicas: replicas.to_vec(), bytes: Some(bytes) }
 }
 
 /// Numbers that look random and are the same each time.
@@ -42,16 +42,19 @@ fn nothing_moves_where_load_is_even() {
 fn a_new_broker_gets_its_share_and_no_byte_more_moves() {
     let parts: Vec<Part> = (0..12).map(|index| part(index, &[1 + index % 3], 100)).collect();
     let moves = even(&nodes(4), &parts);
-    assert_eq!(moves.iter().map(|m| m.bytes).sum::<u64>(), 300, "a quarter of 1,200");
+    assert_eq!(moves.iter().filter_map(|m| m.bytes).sum::<u64>(), 300, "a quarter of 1,200");
     let loads = loads(&after(&parts, &moves));
-    assert!(loads.values().all(|load| *load == Load { replicas: 3, leaders: 3, bytes: 300 }), "{loads:?}");
+    assert!(
+        loads.values().all(|load| *load == Load { replicas: 3, leaders: 3, bytes: 300, unknown_sizes: 0 }),
+        "{loads:?}"
+    );
 }
 
 #[test]
 fn leadership_becomes_even_without_moving_a_byte() {
     let parts: Vec<Part> = (0..9).map(|index| part(index, &[1, 2, 3], 50)).collect();
     let moves = even(&nodes(3), &parts);
-    assert_eq!(moves.iter().map(|m| m.bytes).sum::<u64>(), 0);
+    assert_eq!(moves.iter().filter_map(|m| m.bytes).sum::<u64>(), 0);
     let loads = loads(&after(&parts, &moves));
     assert!(loads.values().all(|load| load.leaders == 3), "{loads:?}");
 }
@@ -97,7 +100,7 @@ fn draining_leaves_nothing_spreads_it_evenly_and_keeps_racks() {
     let parts: Vec<Part> = (0..20).map(|index| part(index, &[1 + index % 2, 3 + index % 2], 100)).collect();
     let (moves, stuck) = drain(&nodes, &parts, 4);
     assert_eq!((stuck.len(), moves.len()), (0, 10));
-    assert!(moves.iter().all(|m| m.from.contains(&4) && m.to.contains(&3) && m.bytes == 100));
+    assert!(moves.iter().all(|m| m.from.contains(&4) && m.to.contains(&3) && m.bytes == Some(100)));
     let (moves, stuck) = drain(&nodes[..3], &parts[..1], 9);
     assert!(moves.is_empty() && stuck.is_empty(), "a broker that nobody knows holds nothing");
 }
@@ -158,7 +161,10 @@ fn plans_of_random_clusters_are_even_valid_and_move_no_more_than_the_surplus() {
         if factor > 1 && count as usize == factor {
             assert!(spread(leaders) <= 1, "round {round}");
         }
-        assert!(even(&nodes, &then).iter().map(|m| m.bytes).sum::<u64>() <= moves.iter().map(|m| m.bytes).sum::<u64>());
+        assert!(
+            even(&nodes, &then).iter().filter_map(|m| m.bytes).sum::<u64>()
+                <= moves.iter().filter_map(|m| m.bytes).sum::<u64>()
+        );
     }
 }
 

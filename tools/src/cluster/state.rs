@@ -86,7 +86,7 @@ pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
         let name: Arc<str> = topic.name.as_str().into();
         for (&index, partition) in &topic.partitions {
             let of = |replica: &i32| sizes.get(&(*replica, topic.name.clone(), index)).copied();
-            let bytes = partition.replicas.iter().filter_map(of).max().unwrap_or(0);
+            let bytes = partition.replicas.iter().filter_map(of).max();
             parts.push(Part { topic: name.clone(), index, replicas: partition.replicas.clone(), bytes });
         }
     }
@@ -119,7 +119,7 @@ fn arrive(parts: &mut [Part], ongoing: &ListPartitionReassignmentsResponse) -> V
         };
         let (from, to) = (without(&partition.adding_replicas), without(&partition.removing_replicas));
         part.replicas.clone_from(&to);
-        let bytes = part.bytes * partition.adding_replicas.len() as u64;
+        let bytes = part.bytes_to_copy(partition.adding_replicas.len() as u64);
         Some(Move { topic: part.topic.clone(), index: part.index, from, to, bytes })
     });
     arrived.collect()
@@ -148,7 +148,7 @@ pub(crate) async fn sizes(
         };
         for topic in answer.results.iter().flat_map(|result| &result.topics) {
             for partition in topic.partitions.iter().filter(|partition| !partition.is_future_key) {
-                let bytes = u64::try_from(partition.partition_size).unwrap_or(0);
+                let Ok(bytes) = u64::try_from(partition.partition_size) else { continue };
                 sizes.insert((broker.id, topic.name.to_string(), partition.partition_index), bytes);
             }
         }
@@ -199,11 +199,12 @@ mod tests {
         let topic =
             OngoingTopicReassignment::default().with_name(topic_name("t")).with_partitions(vec![partition.clone()]);
         let ongoing = ListPartitionReassignmentsResponse::default().with_topics(vec![topic]);
-        let part = |index, replicas: &[i32]| Part { topic: "t".into(), index, replicas: replicas.to_vec(), bytes: 7 };
+        let part =
+            |index, replicas: &[i32]| Part { topic: "t".into(), index, replicas: replicas.to_vec(), bytes: Some(7) };
         let mut parts = [part(0, &[1, 3]), part(1, &[4, 1, 3])];
         let moving = arrive(&mut parts, &ongoing);
         assert_eq!(parts, [part(0, &[1, 3]), part(1, &[4, 1])]);
-        assert_eq!(moving, [Move { topic: "t".into(), index: 1, from: vec![1, 3], to: vec![4, 1], bytes: 7 }]);
+        assert_eq!(moving, [Move { topic: "t".into(), index: 1, from: vec![1, 3], to: vec![4, 1], bytes: Some(7) }]);
         assert_eq!(named(&ongoing).collect::<Vec<_>>(), [("t".to_owned(), 1)]);
     }
 }

@@ -99,7 +99,7 @@ fn to_replicas(part: &Part, replicas: &[i32]) -> Option<Move> {
         index: part.index,
         from: part.replicas.clone(),
         to: replicas.to_vec(),
-        bytes: new * part.bytes,
+        bytes: part.bytes_to_copy(new),
     })
 }
 
