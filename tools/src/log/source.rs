@@ -1,10 +1,11 @@
 //! A log directory of a stopped Apache Kafka, looked over before anything is taken from it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 use jackdaw_storage::inspect::{
-    DirectoryMeta, FileKind, Item, checkpoint_entries, directory_meta, epoch_starts, partition_dir, topic_id_of,
+    DirectoryMeta, FileKind, Item, abort_flag_base, checkpoint_entries, directory_meta, epoch_starts, partition_dir,
+    topic_id_of,
 };
 use thiserror::Error;
 use uuid::Uuid;
@@ -233,6 +234,12 @@ fn partition_in(entry: &Entry, topic: &str, partition: i32, is_clean: bool) -> R
         _ => None,
     });
     let last = last.max().unwrap_or(0);
+    let mut lacks_txn_index: BTreeSet<i64> = entries.iter().filter_map(|entry| abort_flag_base(&entry.name)).collect();
+    for entry in &entries {
+        if let FileKind::TxnIndex { base } = FileKind::of(&entry.name) {
+            lacks_txn_index.remove(&base);
+        }
+    }
     for file in entries.into_iter().filter(|entry| !entry.is_dir) {
         let bad = |reason| SourceError::BadFile { path: file.path.clone(), reason };
         let bytes = || files::small(&file.path).map(Option::unwrap_or_default);
@@ -247,6 +254,8 @@ fn partition_in(entry: &Entry, topic: &str, partition: i32, is_clean: bool) -> R
                 true
             }
             FileKind::Segment { .. } | FileKind::TxnIndex { .. } | FileKind::ProducerSnapshot { .. } => true,
+            // Kafka takes a missing transaction index for an empty one, and rebuilds it only if the offset index is missing.
+            FileKind::OffsetIndex { base } if lacks_txn_index.contains(&base) => false,
             // Of a segment that was being written, they are as large as they may become, and are made again.
             FileKind::OffsetIndex { base } | FileKind::TimeIndex { base } => is_clean || base < last,
             FileKind::Leftover { suffix } => suffix == "swap" || suffix == "cleaned",

@@ -9,7 +9,7 @@ use jackdaw_test_support::requests::{create_topic_with, produce};
 use jackdaw_test_support::transactions::{self, COMMITTED, UNVERIFIED};
 use serde_json::Value;
 
-use crate::log::{Lines as _, broker_with, flip, verify};
+use crate::log::{Lines as _, broker_with, flip, log, verify};
 
 /// The findings of one kind, as "file: text".
 fn findings(dir: &Path, exit_code: i32, kind: &str) -> Vec<String> {
@@ -43,6 +43,13 @@ fn abort_markers_without_index_entries_are_reported_and_startup_rebuilds_the_ent
     std::fs::remove_file(&index).unwrap();
     let notes = findings(&root, 0, "note");
     assert!(matches!(&notes[..], [one] if one.contains("0.txnindex: is missing")), "{notes:?}");
+    let temp = tempfile::tempdir().unwrap();
+    let exported = temp.path().join("kafka");
+    log(&["export", "--data-dir", root.to_str().unwrap(), "--to", exported.to_str().unwrap()]).expect(0);
+    let names =
+        |dir: &Path, kind| Vec::from_iter(files(dir, kind).iter().map(|file| file.file_name().unwrap().to_owned()));
+    assert_eq!(names(&exported.join("t-0"), "index"), names(&partition, "index")[1..], "so that Kafka rebuilds both");
+    assert!(names(&exported.join("t-0"), "aborts").is_empty());
     std::fs::remove_file(index.with_extension("aborts")).unwrap();
     assert_eq!(findings(&root, 1, "damage").len(), 1, "startup would not notice it");
 
