@@ -207,6 +207,55 @@ fn transactions_whose_marker_may_be_in_a_corrupt_range_are_not_served_as_committ
 }
 
 #[test]
+fn a_corrupt_segment_without_indexes_can_be_truncated_while_a_transaction_is_open() {
+    let temp = fast_temp();
+    let all = write_transactions(temp.path(), true);
+    let segment = &data_files(&partition_path(temp.path()))[1];
+    let batches: Vec<Batch> = Batch::split_all(bytes_of(segment)).map(Result::unwrap).collect();
+    let [.., first_removed, corrupt] = &batches[..] else { panic!("{} batches", batches.len()) };
+    let mut bytes = bytes_of(segment).to_vec();
+    let position = bytes.len() - corrupt.size_in_bytes();
+    bytes[position..].fill(0xff);
+    std::fs::write(segment, bytes).unwrap();
+    delete(temp.path(), &INDEXES);
+    let dir = open(temp.path(), &tiny());
+    let (log, offset) = (only_log(&dir), first_removed.header().base_offset());
+    log.truncate_to(offset).unwrap();
+    assert_eq!(log.log_end_offset(), offset);
+    assert_eq!(aborted(&log), all.into_iter().filter(|txn| txn.last_offset < offset).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_reader_can_load_the_transaction_indexes_before_it_searches_them() {
+    let temp = fast_temp();
+    write_transactions(temp.path(), true);
+    let dir = open(temp.path(), &tiny());
+    let log = only_log(&dir);
+    assert!(!log.aborted_probably_cold(log.log_end_offset()));
+    delete(temp.path(), &[".txnindex"]);
+    assert!(log.aborted_probably_cold(0));
+    log.load_aborted(0).unwrap();
+    assert!(!log.aborted_probably_cold(0));
+    assert_eq!(files_with(&partition_path(temp.path()), "txnindex").len(), 2, "only the next two are rebuilt");
+}
+
+#[test]
+fn abort_flags_that_an_earlier_release_left_after_removing_transactions_are_ignored() {
+    let temp = fast_temp();
+    let expected = write_transactions(temp.path(), true);
+    let partition = partition_path(temp.path());
+    let flags = files_with(&partition, "aborts");
+    assert!(flags.len() < data_files(&partition).len());
+    for segment in data_files(&partition).into_iter().chain([partition.join("00000000000000009999.log")]) {
+        std::fs::write(segment.with_extension("aborts"), b"").unwrap();
+    }
+    let dir = open(temp.path(), &tiny());
+    assert_eq!(aborted(&only_log(&dir)), expected);
+    dir.close().unwrap();
+    assert_eq!(files_with(&partition, "aborts"), flags);
+}
+
+#[test]
 fn compaction_after_the_loss_of_the_indexes_removes_the_aborted_value_and_keeps_the_committed_one() {
     struct Unthrottled;
     impl CompactionHooks for Unthrottled {

@@ -191,7 +191,8 @@ impl Fetch {
         wanted.any(|(wanted, target)| {
             target.as_ref().is_ok_and(|partition| {
                 let limit = usize::try_from(wanted.params.max_bytes).unwrap_or(0).min(self.max_bytes);
-                partition.log().probably_cold(wanted.params.fetch_offset, limit)
+                let (log, offset) = (partition.log(), wanted.params.fetch_offset);
+                log.probably_cold(offset, limit) || (self.read_committed && log.aborted_probably_cold(offset))
             })
         })
     }
@@ -411,7 +412,7 @@ impl Fetch {
             let limit = usize::try_from(wanted.params.max_bytes).unwrap_or(0);
             Some((partition.clone(), wanted.params.fetch_offset, limit, self.bound(partition)))
         });
-        let (places, mut left) = (places.collect::<Vec<_>>(), self.max_bytes);
+        let (places, mut left, read_committed) = (places.collect::<Vec<_>>(), self.max_bytes, self.read_committed);
         // Finding the records reads an index and the heads of batches: these are as cold as the records.
         let read_in = move || {
             let mut is_first = true;
@@ -420,6 +421,11 @@ impl Fetch {
                     left = left.saturating_sub(slice.bytes.len());
                     is_first &= slice.bytes.is_empty();
                     slice.populate();
+                    if read_committed {
+                        // This caches the transaction indexes. The read for the response repeats any error.
+                        let _ = partition.log().load_aborted(offset);
+                        let _ = aborted(&partition, &slice, offset);
+                    }
                 }
             }
         };

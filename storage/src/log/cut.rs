@@ -231,9 +231,7 @@ impl Log {
         let Some(old) = kept.pop() else { return Err(self.deleted_error()) };
         let offset = offset.min(old.base() + REACH);
         let source = old.open_read()?;
-        let mut txns = Vec::new();
-        old.find_txns(self.above_start(&kept), (old.base(), offset), &mut txns)?;
-        txns.retain(|txn| txn.last_offset < offset);
+        let txns = old.txns_below(self.above_start(&kept), offset)?;
         let below = below(&old, &source, offset)?;
         let mut end = End { offset, size: below.size };
         let aside = old.path("log.cleaned");

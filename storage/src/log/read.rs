@@ -10,6 +10,9 @@ use crate::error::{ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::segment::Segment;
 
+/// The number of transaction indexes that a read usually searches: the marker of a transaction may be in the next one.
+const INDEXES_PER_READ: usize = 2;
+
 impl Log {
     /// Whole batches from the one that holds `offset` on, out of one segment: at most `max_bytes`, all below
     /// `upper_bound` (exclusive: the high watermark, the last stable offset or the log end). With `at_least_one`, the
@@ -80,6 +83,24 @@ impl Log {
         let segments = self.segments.load();
         let first = segments.partition_point(|s| s.base() <= from).saturating_sub(1);
         segments[first..].iter().any(|segment| segment.has_txns())
+    }
+
+    /// Whether [`Log::aborted_transactions`] from `from` on would probably read a whole transaction index, or rebuild it. Then
+    /// [`Log::load_aborted`] should run first, on a thread that may block.
+    pub fn aborted_probably_cold(&self, from: i64) -> bool {
+        let segments = self.segments.load();
+        let first = segments.partition_point(|s| s.base() <= from).saturating_sub(1);
+        let sealed = segments[first..].iter().take_while(|segment| segment.is_sealed());
+        sealed.filter_map(|segment| segment.txns_need_loading()).take(INDEXES_PER_READ).any(|is_cold| is_cold)
+    }
+
+    /// Validates the transaction indexes that a reader from `from` on needs next, and rebuilds those that are missing or corrupt.
+    pub fn load_aborted(&self, from: i64) -> Result<(), StorageError> {
+        self.with_segments(|segments| {
+            let first = segments.partition_point(|s| s.base() <= from).saturating_sub(1);
+            let mut needed = (first..segments.len()).filter(|at| segments[*at].has_txns()).take(INDEXES_PER_READ);
+            needed.try_for_each(|at| segments[at].check_txns(self.above_start(&segments[..at])))
+        })
     }
 
     /// The aborted transactions that a reader of `from..to` needs to know.

@@ -6,6 +6,8 @@
 use std::io::ErrorKind;
 use std::sync::Arc;
 
+use parking_lot::MutexGuard;
+
 use super::Segment;
 use super::rebuild::store_indexes;
 use super::scan::{Replay, Scan, scan};
@@ -42,6 +44,47 @@ impl Segment {
     /// Whether a transaction may have been aborted in this segment.
     pub(crate) fn has_txns(&self) -> bool {
         !matches!(&*self.txns.lock(), Txns::InMemory(txns) if txns.is_empty())
+    }
+
+    /// Whether a search would first validate or rebuild the file, or wait for another thread that does; `None` if the segment
+    /// has no aborted transactions. Never blocks.
+    pub(crate) fn txns_need_loading(&self) -> Option<bool> {
+        match self.txns.try_lock().as_deref() {
+            Some(Txns::InMemory(txns)) if txns.is_empty() => None,
+            Some(Txns::Unchecked) | None => Some(true),
+            Some(_) => Some(false),
+        }
+    }
+
+    /// Locks the list, after validating or rebuilding its file if that was not done yet.
+    fn loaded_txns(&self, earlier: &[Arc<Segment>]) -> Result<MutexGuard<'_, Txns>, StorageError> {
+        let mut state = self.txns.lock();
+        if matches!(*state, Txns::Unchecked) {
+            *state = self.load_txns(earlier)?;
+        }
+        Ok(state)
+    }
+
+    /// Validates or rebuilds the file, so that [`Segment::find_txns`] need not.
+    pub(crate) fn check_txns(&self, earlier: &[Arc<Segment>]) -> Result<(), StorageError> {
+        self.loaded_txns(earlier).map(drop)
+    }
+
+    /// The aborted transactions that remain after a truncation to `offset`. The caller must check that the batches below
+    /// `offset` are intact.
+    pub(crate) fn txns_below(&self, earlier: &[Arc<Segment>], offset: i64) -> Result<Vec<AbortedTxn>, StorageError> {
+        // Transactions whose outcome is unknown do not matter here: the truncation reopens them.
+        let partial = match &*self.loaded_txns(earlier)? {
+            Txns::Partial(partial) => Some(partial.txns.clone()),
+            _ => None,
+        };
+        let mut txns = Vec::new();
+        match partial {
+            Some(known) => txns = known,
+            None => _ = self.find_txns(earlier, (self.base, offset), &mut txns)?,
+        }
+        txns.retain(|txn| txn.last_offset < offset);
+        Ok(txns)
     }
 
     /// Moves newly aborted transactions into the list of the active segment.
@@ -104,10 +147,7 @@ impl Segment {
     ) -> Result<bool, StorageError> {
         let found_before = found.len();
         for _ in 0..2 {
-            let mut state = self.txns.lock();
-            if matches!(*state, Txns::Unchecked) {
-                *state = self.load_txns(earlier)?;
-            }
+            let state = self.loaded_txns(earlier)?;
             let entries = match &*state {
                 Txns::InMemory(txns) => return Ok(collect_txns(txns, from, to, found)),
                 Txns::Partial(partial) if to > partial.known_below => return Err(partial.error.clone()),
