@@ -165,7 +165,15 @@ impl Cleaner {
     fn removal_limits(&self, log: &Log) -> Option<RemovalLimits> {
         let wait_ms = self.config.load().get("log.cleaner.replica.wait.ms").and_then(|ms| ms.parse().ok());
         let wait = wait_ms.map_or(Duration::MAX, Duration::from_millis);
-        match self.topics.as_ref()?.partition(log.topic(), log.partition()) {
+        let topics = self.topics.as_ref()?;
+        let image = topics.image();
+        let state =
+            image.topic(log.topic()).and_then(|topic| topic.partitions.get(usize::try_from(log.partition()).ok()?));
+        // The role does not show this while the only replica is not the leader, as before its broker has registered.
+        if state.is_some_and(|state| state.replicas.len() == 1) {
+            return None;
+        }
+        match topics.partition(log.topic(), log.partition()) {
             Some(partition) => partition.removal_limits(wait),
             None => Some(RemovalLimits::unknown(wait)),
         }
@@ -350,12 +358,32 @@ mod tests {
 
     use jackdaw_broker_core::config::TopicConfig;
     use jackdaw_broker_core::config::testing::config;
+    use jackdaw_broker_core::metadata::image::{Configs, PartitionImage};
+    use jackdaw_broker_core::metadata::record::{PartitionState, Record};
     use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
     use jackdaw_storage::{Append, FileSystem, LogConfig, LogDirOptions, Operation, Origin};
     use rustix::io::Errno;
     use uuid::Uuid;
 
     use super::*;
+    use crate::api::testing::TestBroker;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn leaderless_partition_limits_removal_only_if_it_has_other_replicas() {
+        let test = TestBroker::start(&[]).await;
+        let (broker, id) = (test.broker(), Uuid::from_u128(7_000));
+        let (node, name) = (broker.node_id(), "t".to_owned());
+        let created = Record::TopicCreated { name, id, assignments: vec![vec![node]], configs: Configs::new() };
+        broker.topics.change(|_| (vec![created], ())).unwrap();
+        for (epoch, replicas, is_limited) in [(8, vec![node], false), (9, vec![node, 11], true)] {
+            let state = PartitionState { replicas, leader: PartitionImage::NO_LEADER, ..PartitionState::default() };
+            let state = PartitionState { leader_epoch: epoch, partition_epoch: epoch, ..state };
+            broker.topics.change(|_| (vec![Record::PartitionChanged { id, partition: 0, state }], ())).unwrap();
+            let partition = broker.topics.partition("t", 0).unwrap();
+            assert!(!partition.is_leader());
+            assert_eq!(broker.cleaner.removal_limits(&partition.log()).is_some(), is_limited, "epoch {epoch}");
+        }
+    }
 
     /// Appends a record for each of these keys.
     fn append(log: &Log, keys: std::ops::Range<u32>, value: &[u8]) {
