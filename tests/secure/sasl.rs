@@ -463,7 +463,9 @@ fn jwks_url_is_logged_without_its_secrets() {
 fn ignored_java_class_is_logged_as_an_error() {
     let broker = start(&[("principal.builder.class", "org.example.Builder")]);
     broker.wait_for_log("org.example.Builder has no effect");
-    assert!(broker.said().lines().any(|line| line.contains("ERROR") && line.contains("org.example.Builder")));
+    let log = broker.said();
+    let lines: Vec<&str> = log.lines().filter(|line| line.contains("org.example.Builder has no effect")).collect();
+    assert!(matches!(lines[..], [line] if line.contains("ERROR")), "{log}");
 }
 
 fn base64(bytes: &[u8]) -> String {

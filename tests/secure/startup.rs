@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::messages::ApiVersionsRequest;
-use jackdaw_test_support::{Client, Cluster, ClusterOptions, PATIENCE};
+use jackdaw_test_support::{Client, Cluster, ClusterOptions, PATIENCE, requests};
 
 use crate::sasl::{self, log_in, password};
 
@@ -50,6 +50,18 @@ fn early_listener_serves_only_super_users_and_delays_and_logs_wrong_passwords() 
     for line in ["if User:alice is a node, add it to super.users", "Invalid username or password (user \"alice\")"] {
         cluster.wait_for(line, |cluster| cluster.said(1).contains(line).then_some(()));
     }
+}
+
+#[test]
+fn single_node_without_super_users_serves_clients_also_after_a_restart() {
+    let settings = [("authorizer.class.name", STANDARD), ("allow.everyone.if.no.acl.found", "true")];
+    let mut broker = crate::support::start(&["PLAINTEXT"], &settings);
+    let create =
+        |mut client: Client, name| client.call(7, &requests::create_request(name, 1, &[])).topics[0].error_code;
+    assert_eq!(create(broker.client(), "first"), 0);
+    assert!(broker.stop().success());
+    broker.start_again();
+    assert_eq!(create(broker.client(), "second"), 0);
 }
 
 /// A process that ends with the test.

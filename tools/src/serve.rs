@@ -60,7 +60,9 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
     for note in &loaded.notes {
         tracing::info!("{note}");
     }
-    for warning in &loaded.warnings {
+    // The broker logs these itself, as errors.
+    let ignored_classes = loaded.config.ignored_classes();
+    for warning in loaded.warnings.iter().filter(|warning| !ignored_classes.contains(warning)) {
         tracing::warn!("{warning}");
     }
     raise_open_files();

@@ -56,7 +56,7 @@ impl BootstrapUsers {
         for first in &sasl.first_users {
             let (key, mut credential) = ((first.name.clone(), first.mechanism), first.credential.clone());
             let is_for_it = |credentials: &&Credentials| key_of(credentials).as_ref() == Some(&key);
-            let mut unconfirmed = sasl.first_credentials.iter().rfind(is_for_it).cloned();
+            let mut unconfirmed = sasl.first_credentials(first);
             if let (Some(Credentials::Password { password, .. }), Some(hash)) =
                 (own.filter(is_for_it), first.mechanism.hash())
             {

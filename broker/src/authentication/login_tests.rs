@@ -248,10 +248,10 @@ fn controller_without_metadata() -> Scene {
         ("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
     ]);
     for name in ["node", "admin"] {
-        let (first, credentials) =
-            users::parse_with_credentials(&format!("SCRAM-SHA-256=[name={name},password=old]")).unwrap();
-        config.sasl.first_users.push(first);
-        config.sasl.first_credentials.extend(credentials);
+        config.sasl.first_users.push(users::parse(&format!("SCRAM-SHA-256=[name={name},password=old]")).unwrap());
+        for accepted in config.sasl.listeners.values_mut().flatten() {
+            accepted.users.insert(name.to_owned(), "old".into());
+        }
     }
     let own = user(Mechanism::ScramSha256, "node", "new");
     config.sasl.to_controllers = Some(jackdaw_broker_core::config::sasl::NodeLogin::With(own));

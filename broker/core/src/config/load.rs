@@ -20,7 +20,7 @@ use super::values::{Given, Origin, Values};
 #[derive(Clone, Debug)]
 pub struct Loaded {
     pub config: Config,
-    /// Probably mistakes: unknown names, values without effect.
+    /// Probably mistakes: unknown names, values without effect. They include [`Config::ignored_classes`].
     pub warnings: Vec<String>,
     /// Worth a line in the log.
     pub notes: Vec<String>,
@@ -59,7 +59,7 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     checks::check_start(&values, &mut errors, &mut warnings);
     quorum::check(&values, &listeners, &mut errors, &mut warnings);
     let mut sasl = sasl::read(&values, &listeners, &mut errors, &mut warnings);
-    (sasl.first_users, sasl.first_credentials) = sasl::first_users(&sources.add_scram, &mut errors);
+    sasl::add_first_users(&mut sasl, &sources.add_scram, &mut errors);
     if !errors.is_empty() {
         return Err(ConfigErrors(errors));
     }
@@ -75,6 +75,7 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     config.inter_broker_listener_name = listeners.inter_broker;
     config.cluster_id = collected.cluster_id;
     config.sasl = sasl;
+    warnings.extend(config.ignored_classes());
     Ok(Loaded { config, warnings, notes })
 }
 

@@ -37,8 +37,6 @@ pub struct Sasl {
     pub to_controllers: Option<NodeLogin>,
     /// Users by SCRAM that a cluster without any is to have (`--add-scram`).
     pub first_users: Vec<ScramUser>,
-    /// The passwords of those of them that were given with one.
-    pub first_credentials: Vec<Credentials>,
     pub delegation_tokens: DelegationTokens,
     /// The longest request before a login.
     pub max_receive_size: usize,
@@ -57,6 +55,14 @@ impl Sasl {
             ..Self::default()
         }
     }
+
+    /// What a client needs to authenticate as one of [`Sasl::first_users`]. None if the user was given with a salted password, or
+    /// if no listener accepts its mechanism.
+    pub fn first_credentials(&self, user: &ScramUser) -> Option<Credentials> {
+        let mut accepted = self.listeners.values().flatten().filter(|accepted| accepted.mechanism == user.mechanism);
+        let password = accepted.find_map(|accepted| accepted.users.get(&user.name))?.clone();
+        Some(Credentials::Password { mechanism: user.mechanism, name: user.name.clone(), password, is_token: false })
+    }
 }
 
 /// One mechanism of one listener.
@@ -65,7 +71,8 @@ pub struct Accepted {
     pub mechanism: Mechanism,
     /// `connections.max.reauth.ms`: after this time a client has to log in again; none lets it stay.
     pub session_ms: Option<u64>,
-    /// Users of PLAIN with their passwords.
+    /// Users with their passwords: for PLAIN those of `sasl.jaas.config`, for SCRAM those of `--add-scram` that were given with
+    /// one. SCRAM does not authenticate against these: see [`Sasl::first_credentials`].
     pub users: BTreeMap<String, Secret>,
     /// What tokens of OAUTHBEARER must say.
     pub tokens: Option<TokenRules>,
@@ -177,16 +184,23 @@ pub(super) fn read(
 }
 
 /// Reads the users of `--add-scram`.
-pub(super) fn first_users(texts: &[String], errors: &mut Vec<ConfigError>) -> (Vec<ScramUser>, Vec<Credentials>) {
-    let read = |text: &String| match users::parse_with_credentials(text) {
-        Ok(user) => Some(user),
-        Err(why) => {
-            errors.push(ConfigError::new("--add-scram", None, format!("Cannot read a value of --add-scram: {why}.")));
-            None
+pub(super) fn add_first_users(sasl: &mut Sasl, texts: &[String], errors: &mut Vec<ConfigError>) {
+    for text in texts {
+        match users::parse_with_credentials(text) {
+            Ok((user, credentials)) => {
+                if let Some(Credentials::Password { mechanism, name, password, .. }) = credentials {
+                    for accepted in sasl.listeners.values_mut().flatten().filter(|own| own.mechanism == mechanism) {
+                        accepted.users.insert(name.clone(), password.clone());
+                    }
+                }
+                sasl.first_users.push(user);
+            }
+            Err(why) => {
+                let message = format!("Cannot read a value of --add-scram: {why}.");
+                errors.push(ConfigError::new("--add-scram", None, message));
+            }
         }
-    };
-    let (users, credentials): (Vec<_>, Vec<_>) = texts.iter().filter_map(read).unzip();
-    (users, credentials.into_iter().flatten().collect())
+    }
 }
 
 /// The places where a setting of a listener's mechanism may stand, the narrowest first.

@@ -176,3 +176,38 @@ fn a_configuration_prints_no_password() {
     let told = crate::config::describe::broker(&config, 0);
     assert!(!format!("{told:?}").contains("geheim"));
 }
+
+#[test]
+fn bootstrap_passwords_are_kept_per_mechanism_and_are_not_plain_users() {
+    // Without `..`: programs may build and destructure `Sasl`, so a new field would break them.
+    let Sasl {
+        listeners,
+        to_brokers,
+        to_controllers,
+        first_users,
+        delegation_tokens,
+        max_receive_size,
+        failure_delay_ms,
+    } = with_plain(&[("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")]).sasl;
+    let mut sasl = Sasl {
+        listeners,
+        to_brokers,
+        to_controllers,
+        first_users,
+        delegation_tokens,
+        max_receive_size,
+        failure_delay_ms,
+    };
+    let salted = format!("SCRAM-SHA-256=[name=alice,salt=c2FsdA==,saltedpassword={}=]", "A".repeat(43));
+    let texts = ["SCRAM-SHA-256=[name=bob,password=one]", "SCRAM-SHA-512=[name=bob,password=two]", &salted];
+    let mut errors = Vec::new();
+    add_first_users(&mut sasl, &texts.map(str::to_owned), &mut errors);
+    assert_eq!(errors, []);
+    let bob = |mechanism, password: &str| {
+        Some(Credentials::Password { mechanism, name: "bob".to_owned(), password: password.into(), is_token: false })
+    };
+    let found: Vec<_> = sasl.first_users.iter().map(|user| sasl.first_credentials(user)).collect();
+    assert_eq!(found, [bob(Mechanism::ScramSha256, "one"), bob(Mechanism::ScramSha512, "two"), None]);
+    let mut plain = sasl.listeners.values().flatten().filter(|accepted| accepted.mechanism == Mechanism::Plain);
+    assert!(plain.all(|accepted| !accepted.users.contains_key("bob")));
+}

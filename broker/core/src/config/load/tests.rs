@@ -466,7 +466,9 @@ fn custom_classes_that_earlier_releases_warned_about_start_with_an_error_message
         "create.topic.policy.class.name",
         "principal.builder.class",
     ] {
-        let messages = loaded(&[(key, "org.example.Custom")]).config.ignored_classes();
+        let Loaded { config, warnings, .. } = loaded(&[(key, "org.example.Custom")]);
+        let messages = config.ignored_classes();
+        assert_eq!(warnings, messages, "a program that only loads the configuration reports them too");
         assert!(matches!(&messages[..], [message] if message.contains(key)), "{messages:?}");
     }
 }
