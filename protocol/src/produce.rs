@@ -8,6 +8,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
 
 use crate::messages::StrBytes;
+use crate::splice::Appender;
 use crate::wire::put_varint;
 
 const FLEXIBLE_SINCE: i16 = 9;
@@ -218,6 +219,7 @@ pub fn write_answer(
     throttle_ms: i32,
     out: &mut BytesMut,
 ) {
+    let out = &mut Appender(out);
     if let ([topic], [outcome]) = (topics, outcomes)
         && version >= TOPIC_ID_SINCE
         && outcome.error_message.is_none()
@@ -256,7 +258,7 @@ pub fn write_answer(
 }
 
 /// One tagged field, number 0: an id, an epoch, and no tagged field.
-fn put_leader(leader: i32, epoch: i32, out: &mut BytesMut) {
+fn put_leader(leader: i32, epoch: i32, out: &mut impl BufMut) {
     out.put_slice(&[1, 0, 9]);
     out.put_i32(leader);
     out.put_i32(epoch);
@@ -264,7 +266,7 @@ fn put_leader(leader: i32, epoch: i32, out: &mut BytesMut) {
 }
 
 /// One tagged field, number 0: a list.
-fn put_nodes(nodes: &[Node], out: &mut BytesMut) {
+fn put_nodes(nodes: &[Node], out: &mut impl BufMut) {
     let mut list = BytesMut::new();
     put_count(nodes.len(), true, &mut list);
     for node in nodes {
@@ -304,7 +306,7 @@ fn fixed_fields(outcome: &PartitionResponse) -> [u8; 30] {
     fixed
 }
 
-fn put_outcome(version: i16, outcome: &PartitionResponse, out: &mut BytesMut) {
+fn put_outcome(version: i16, outcome: &PartitionResponse, out: &mut impl BufMut) {
     let flexible = version >= FLEXIBLE_SINCE;
     let fixed = fixed_fields(outcome);
     out.put_slice(if version >= LOG_START_OFFSET_SINCE { &fixed } else { &fixed[..22] });
@@ -323,7 +325,7 @@ fn put_outcome(version: i16, outcome: &PartitionResponse, out: &mut BytesMut) {
     }
 }
 
-fn put_count(count: usize, flexible: bool, out: &mut BytesMut) {
+fn put_count(count: usize, flexible: bool, out: &mut impl BufMut) {
     if flexible {
         put_varint(count + 1, out);
     } else {
@@ -331,7 +333,7 @@ fn put_count(count: usize, flexible: bool, out: &mut BytesMut) {
     }
 }
 
-fn put_string(text: &str, flexible: bool, out: &mut BytesMut) {
+fn put_string(text: &str, flexible: bool, out: &mut impl BufMut) {
     if flexible {
         put_varint(text.len() + 1, out);
     } else {
@@ -340,7 +342,7 @@ fn put_string(text: &str, flexible: bool, out: &mut BytesMut) {
     out.put_slice(text.as_bytes());
 }
 
-fn put_no_tags(flexible: bool, out: &mut BytesMut) {
+fn put_no_tags(flexible: bool, out: &mut impl BufMut) {
     if flexible {
         out.put_u8(0);
     }

@@ -116,6 +116,7 @@ unsafe impl BufMut for Parts {
         self.current.chunk_mut()
     }
 
+    #[inline]
     fn put_slice(&mut self, src: &[u8]) {
         if src.len() >= SPLICE_MIN
             && let Some(records) = self.take_expected(src)
@@ -141,6 +142,46 @@ impl ByteBufMut for Parts {
 
     fn range(&mut self, range: Range<usize>) -> &mut [u8] {
         &mut self.current[range]
+    }
+}
+
+/// Appends to a [`BytesMut`]. The compiler cannot inline that type's own `put_slice` into another crate, so each integer of a
+/// message would cost a call and a `memcpy`.
+pub struct Appender<'a>(pub &'a mut BytesMut);
+
+#[expect(unsafe_code, reason = "BufMut is an unsafe trait; every method only forwards to BytesMut")]
+// SAFETY: `chunk_mut` and `advance_mut` are those of `BytesMut` on one and the same buffer, so its guarantees hold.
+unsafe impl BufMut for Appender<'_> {
+    fn remaining_mut(&self) -> usize {
+        self.0.remaining_mut()
+    }
+
+    unsafe fn advance_mut(&mut self, count: usize) {
+        // SAFETY: the caller initialised `count` bytes of the chunk, which was that of the inner buffer.
+        unsafe { self.0.advance_mut(count) }
+    }
+
+    fn chunk_mut(&mut self) -> &mut UninitSlice {
+        self.0.chunk_mut()
+    }
+
+    #[inline]
+    fn put_slice(&mut self, src: &[u8]) {
+        self.0.extend_from_slice(src);
+    }
+}
+
+impl ByteBufMut for Appender<'_> {
+    fn offset(&self) -> usize {
+        self.0.offset()
+    }
+
+    fn seek(&mut self, offset: usize) {
+        self.0.seek(offset);
+    }
+
+    fn range(&mut self, range: Range<usize>) -> &mut [u8] {
+        self.0.range(range)
     }
 }
 
@@ -205,6 +246,15 @@ mod tests {
                 assert!(parts.iter().all(|part| !part.is_empty()));
             }
         }
+    }
+
+    #[test]
+    fn an_appender_writes_the_same_bytes_as_its_buffer() {
+        let message = FetchResponse::default().with_throttle_time_ms(7).with_session_id(9);
+        let (mut plain, mut appended) = (BytesMut::from("before"), BytesMut::from("before"));
+        message.encode(&mut plain, 12).unwrap();
+        message.encode(&mut Appender(&mut appended), 12).unwrap();
+        assert_eq!(appended, plain);
     }
 
     #[test]

@@ -30,6 +30,7 @@ use jackdaw_protocol::messages::{
     SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
     UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
+use jackdaw_protocol::splice::Appender;
 use jackdaw_security::acl::Operation::{self, *};
 use jackdaw_security::acl::ResourceType::{self, *};
 
@@ -173,7 +174,7 @@ pub trait Handler: Request<Response: Send + Throttled> + Send + 'static {
     /// Writes an answer behind what `out` holds. Only Fetch, which must not copy records, has an encoding of its own.
     fn encode(response: Self::Response, correlation_id: i32, version: i16, out: &mut Outgoing) -> Result<(), String> {
         let flexible = <Self::Response as HeaderVersion>::header_version(version) >= 1;
-        out.frame(correlation_id, flexible, |tail| response.encode(tail, version))
+        out.frame(correlation_id, flexible, |tail| response.encode(&mut Appender(tail), version))
             .map_err(|error| format!("the answer does not fit version {version}: {error}"))
     }
 }

@@ -191,7 +191,7 @@ fn string<'a, const FLEXIBLE: bool>(nullable: bool, rest: &'a [u8], found: &mut 
         return found.fail(Fault::LongString { claimed: len }, rest);
     }
     match left.split_at_checked(len) {
-        Some((text, left)) if std::str::from_utf8(text).is_ok() => Some(left),
+        Some((text, left)) if text.is_ascii() || std::str::from_utf8(text).is_ok() => Some(left),
         Some(_) => found.not_utf8(rest, left, len),
         None => found.fail(Fault::Truncated { claimed: len, remaining: left.len() }, left),
     }
