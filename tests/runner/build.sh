@@ -31,7 +31,8 @@ compile_tests() {
     cargo test --workspace --no-run --message-format json-render-diagnostics --test kafka; } >"$scratch/artifacts" &&
     tests/runner/list_programs.py <"$scratch/artifacts" >"$scratch/programs" && link_binary debug
 }
-compile_release() { [[ -n $given_binary ]] || { gently cargo build --release && link_binary release; }; }
+# Less gently, because other lanes wait for it.
+compile_release() { [[ -n $given_binary ]] || { nice -n 5 cargo build --release && link_binary release; }; }
 
 build_broker() { [[ -n $given_binary ]] || build build-broker compile_broker; }
 build_tests() { [[ -s $scratch/programs ]] || build build-tests compile_tests; }

@@ -9,6 +9,7 @@ need() { # TIER or PART: installs missing programs if it can; otherwise names th
   command -v cargo >/dev/null || cannot "Rust 1.95 or later is missing. Install it with rustup."
   case $1 in
     basic) wanted+=(python3 node npm javac mvn) ;;
+    programs) wanted+=(python3) ;;
     scripts) wanted+=(python3 shellcheck) ;;
     instructions) wanted+=(python3 valgrind) ;;
     clients | secure | suites | real-data | misuse | cluster | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
@@ -37,7 +38,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
   local name part=$1 tools='tests/clients/java/tool 4.3.1 install'
   shift
   case $part in
-    cargo) (($#)) || printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
+    cargo) (($#)) && [[ ! " $* " =~ \ (format|pages|kafka)\  ]] || printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
     kafka) printf '%s\n' "$tools" 'benches/peers/kafka install '{4.3.1,3.9.1,2.8.2} ;;
     clients | suites)
       (($#)) || mapfile -t names < <(names "$part")
@@ -58,8 +59,10 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
 }
 
 install_each() { # PART [NAME...]: a failed installation is retried, and judged, by the test that needs it
+  local niceness=10
+  [[ $1 != compiled ]] || niceness=19
   installers "$@" | awk '!seen[$0]++' |
-    JACKDAW_BIN=none nice -n 10 xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"'
+    JACKDAW_BIN=none nice -n "$niceness" xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"'
 }
 install_for() { # PART [NAME...]
   within "$build_limit" judge install "install-$1" install_each "$@"

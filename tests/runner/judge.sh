@@ -12,7 +12,7 @@ most=3      # so many may fail at first and pass alone, and all has passed
 ran=$scratch/ran # KIND NAME of whatever was started, a line each
 : >"$ran"
 mkfifo "$scratch/silence" && exec {silence}<>"$scratch/silence" # to wait on without a process that could be left over
-rm -f "$logs"/*.status "$logs"/*.again-*
+rm -f "$logs"/*.status
 declare -A mended=() # by name: how many of its pieces passed when they were tried again
 unsteady=()          # a line about each of these
 
@@ -68,6 +68,7 @@ attempt() { # NAME CMD...: output to $logs/NAME.log; exit status, wall seconds a
 
 judge() { # KIND NAME CMD...
   echo "$1 $2" >>"$ran"
+  rm -f "$logs/$2".again-*
   attempt "${@:2}" && return
   ! is_loss "$1" "$2" || lost "$2"
 }

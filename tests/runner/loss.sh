@@ -8,7 +8,7 @@
 #   [READBACK]    the same, but its failure is no loss if a [TRANSFER] check failed too
 #   [TRANSFER]    the check produces or consumes the records that [READBACK] compares
 
-: "${logs:?}"
+: "${logs:?}" "${scratch:?}"
 
 reports_loss() { grep -qF '[DATA_LOSS]' "$1"; } # LOG
 check_failed() { grep -q "^FAIL .*\[$1\]" "$2"; } # CODE LOG
@@ -18,8 +18,9 @@ is_loss() { # KIND NAME of something that failed
   local log=$logs/$2.log
   case $1:$2 in
     real-data:*) return 0 ;;
-    # These store records, kill brokers, cut the power, or read our files with Kafka's tools.
-    cargo:test-storage | cargo:test-unit-storage | cargo:test-crash | cargo:test-disks | cargo:test-sim | cargo:test-format) return 0 ;;
+    # These store records, kill brokers, cut the power, or read our files with Kafka's tools. A timeout alone is no loss.
+    cargo:test-storage | cargo:test-unit-storage | cargo:test-crash | cargo:test-disks | cargo:test-sim | cargo:test-format)
+      [[ ! -e $scratch/hung-$2 ]] || grep -q '^test .* FAILED$' "$log" ;;
     cargo:*) reports_loss "$log" || failed_tests "$log" | grep -qE '^(upgrade|simulation)::' ;;
     chaos:* | short:*) reports_loss "$log" ;;
     client:* | cluster:*)

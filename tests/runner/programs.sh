@@ -9,9 +9,10 @@ declare -gA subsets=(
   [pages]='behavior pages::'
   [idle]='behavior idle::'
   [memory]='bad_input memory::'
+  [secure-memory]='secure little_memory'
   [pipes]='commands faults:: pipe:: bench::'
 )
-release_subsets=(idle memory) # they measure the broker's memory
+release_subsets=(idle memory secure-memory) # they measure the broker's memory
 # For programs that mostly wait; the others run one test for each core.
 declare -gA threads=([wire]=4 [behavior]=4 [secure]=4 [kafka]=12)
 
@@ -31,7 +32,10 @@ execute() { # NAME ARGUMENT...: the executable that has these tests, against the
   "$@"
 }
 
-run_test() { execute "$1" --exact "$2"; } # NAME TEST
+run_tests() { # NAME ARGUMENT...: fails if the arguments select no test
+  execute "$@" | tee "$scratch/tests-$1" || return
+  grep -q '^test .* ok$' "$scratch/tests-$1" || { echo "FAIL $1 ran no test"; return 1; }
+}
 run_program() { # NAME [FILTER...]
   local arguments=("${@:2}") subset words filter
   for subset in "${!subsets[@]}"; do
@@ -42,8 +46,7 @@ run_program() { # NAME [FILTER...]
     done
   done
   [[ -z ${threads[$1]:-} ]] || arguments+=(--test-threads "${threads[$1]}")
-  execute "$1" "${arguments[@]}" | tee "$scratch/tests-$1" || return
-  grep -q '^test .* ok$' "$scratch/tests-$1" || { echo "FAIL $1 ran no test"; return 1; }
+  run_tests "$1" "${arguments[@]}"
 }
 
 programs() { local name; for name; do judge cargo "test-$name" run_program "$name"; done; } # NAME...

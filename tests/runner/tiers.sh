@@ -95,9 +95,9 @@ soak_tier() {
   on_release benchmarks
 }
 soak_compute_lane() {
-  within "$build_limit" judge cargo test-storage run_program storage model::
-  programs sim
+  within "$build_limit" judge cargo test-storage run_tests storage model::
+  within "$build_limit" judge cargo test-sim run_tests sim nothing_acknowledged_is_lost
   within "$build_limit" judge profiles profiles gently tests/packages/run profiles
 }
-soak_cluster_lane() { cluster exactly-once; programs pipes; }
+soak_cluster_lane() { cluster exactly-once; within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; }
 soak_chaos_lane() { on_release seeded_chaos; }

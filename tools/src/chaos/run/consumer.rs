@@ -267,16 +267,11 @@ async fn read(process: &Process<'_>, consumer: &mut Consumer) -> (Read, Option<S
 
 /// What was wrong with a poll, if anything was; what no fault excuses is complained of.
 pub(super) fn why(process: &Process<'_>, errors: &[ClientError]) -> Option<String> {
-    for error in errors.iter().filter(|error| is_never_right(error)) {
+    for error in errors.iter().filter(|error| loss::is_read_error(error)) {
         process.complain(&loss::mark(error));
     }
     let why: Vec<String> = errors.iter().map(ToString::to_string).collect();
     Some(why.join("; ")).filter(|why| !why.is_empty())
-}
-
-/// Whether no fault excuses an answer: records that are damaged, or gone from the log, where nothing may be deleted.
-fn is_never_right(error: &ClientError) -> bool {
-    matches!(error, ClientError::Garbled { .. }) || error.code() == Some(ResponseError::OffsetOutOfRange)
 }
 
 /// A commit of all positions that is written down.
@@ -416,9 +411,9 @@ mod tests {
         let mut bytes = numbers(7..8, 10, None).to_vec();
         assert_eq!(read(bytes.clone()).unwrap(), (vec![(0, 7)], 1));
         *bytes.last_mut().unwrap() ^= 1;
-        assert!(is_never_right(&read(bytes).unwrap_err()), "its checksum is wrong");
+        assert!(loss::is_read_error(&read(bytes).unwrap_err()), "its checksum is wrong");
         let answer = |code: ResponseError| ClientError::check("chaos-0", code.code(), None).unwrap_err();
-        assert!(is_never_right(&answer(ResponseError::OffsetOutOfRange)));
-        assert!(!is_never_right(&answer(ResponseError::NotLeaderOrFollower)));
+        assert!(loss::is_read_error(&answer(ResponseError::OffsetOutOfRange)));
+        assert!(!loss::is_read_error(&answer(ResponseError::NotLeaderOrFollower)));
     }
 }

@@ -62,7 +62,7 @@ pub(super) async fn judge(bootstrap: &[String], acknowledged: Option<Acknowledge
     };
     match side::read(bootstrap, TOPIC).await {
         Ok(left) => missing(&acknowledged, &left.records),
-        Err(error) => vec![format!("the compacted topic cannot be read: {error}")],
+        Err(error) => vec![loss::unreadable(TOPIC, &error)],
     }
 }
 

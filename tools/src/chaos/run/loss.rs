@@ -3,6 +3,9 @@
 use std::fmt::Display;
 
 use jackdaw_checker::{Kind, Report, Weight};
+use jackdaw_protocol::messages::ResponseError;
+
+use crate::client::ClientError;
 
 /// `rdkafka.py` and `tests/runner/loss.sh` have the same code.
 pub(super) const CODE: &str = "[DATA_LOSS]";
@@ -14,6 +17,17 @@ pub(super) fn mark(complaint: impl Display) -> String {
 
 pub(super) fn is_marked(complaint: &str) -> bool {
     complaint.contains(CODE)
+}
+
+/// Whether a failed read shows corrupt records, or records that are missing from the log.
+pub(super) fn is_read_error(error: &ClientError) -> bool {
+    matches!(error, ClientError::Garbled { .. }) || error.code() == Some(ResponseError::OffsetOutOfRange)
+}
+
+/// The complaint that a topic cannot be read at the end of a run.
+pub(super) fn unreadable(topic: &str, error: &ClientError) -> String {
+    let complaint = format!("{topic} cannot be read: {error}");
+    if is_read_error(error) { mark(complaint) } else { complaint }
 }
 
 /// Whether the checker found an anomaly in the data. A consumer that was only late is not one.

@@ -138,7 +138,7 @@ pub(super) async fn judge(
                 let wrong = wrong(told, &left, retention).into_iter();
                 complaints.extend(wrong.map(|why| loss::mark(format!("{topic}-0 is not what was promised: {why}"))));
             }
-            Err(error) => complaints.push(format!("{topic} cannot be read: {error}")),
+            Err(error) => complaints.push(loss::unreadable(topic, &error)),
         }
     }
 }
