@@ -12,7 +12,7 @@ fn a_replicated_topic_is_led_by_the_broker_that_is_measured_and_the_report_says_
     cluster.wait_for("both brokers", |cluster| (cluster.metadata_of(2, None)?.brokers.len() == 2).then_some(()));
     let report = tempfile::NamedTempFile::new().unwrap();
     let bench = |arguments: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_jackdaw"));
+        let mut command = Command::new(jackdaw_test_support::broker::binary());
         command.args(["bench", "produce", "--requests", "10", "--acks", "all", "--partitions", "3"]).args(arguments);
         command.arg("--bootstrap-server").arg(cluster.address(2).to_string());
         command.arg("--json").arg(report.path()).output().unwrap()

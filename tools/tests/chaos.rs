@@ -13,7 +13,7 @@ const CLEAN: &str = r#"{"time":1,"process":0,"type":"invoke","f":"send","ops":[[
 "#;
 
 fn check(arguments: &[&str], history: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_jackdaw"));
+    let mut command = Command::new(jackdaw_test_support::broker::binary());
     command
         .args(["chaos", "check"])
         .args(arguments)
@@ -99,7 +99,11 @@ fn limits_come_from_the_command_line() {
 }
 
 fn plan(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_jackdaw")).args(["chaos", "run", "--dry-run"]).args(arguments).output().unwrap()
+    Command::new(jackdaw_test_support::broker::binary())
+        .args(["chaos", "run", "--dry-run"])
+        .args(arguments)
+        .output()
+        .unwrap()
 }
 
 #[test]
@@ -122,7 +126,7 @@ fn what_this_machine_lacks_for_a_fault_is_said() {
 
 #[test]
 fn with_strict_nothing_is_run_where_a_kind_of_fault_cannot_be() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_jackdaw"));
+    let mut command = Command::new(jackdaw_test_support::broker::binary());
     let output =
         command.args(["chaos", "run", "--loopback", "--strict", "--faults", "power-cut,kill-one"]).output().unwrap();
     assert_eq!(output.status.code(), Some(2), "{output:?}");

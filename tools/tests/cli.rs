@@ -22,7 +22,7 @@ impl Cli {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_jackdaw"));
+        let mut command = Command::new(jackdaw_test_support::broker::binary());
         command.args(arguments).env("JACKDAW_BOOTSTRAP_SERVER", self.broker.address().to_string());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
@@ -38,7 +38,8 @@ impl Cli {
 
     /// Runs a shell command line of arguments on a pseudo-terminal. Both output streams are in `out`.
     fn on_terminal(&self, arguments: &str, input: &str) -> Ended {
-        let line = format!("'{}' {arguments} -b {}", env!("CARGO_BIN_EXE_jackdaw"), self.broker.address());
+        let line =
+            format!("'{}' {arguments} -b {}", jackdaw_test_support::broker::binary().display(), self.broker.address());
         commands::run(Command::new("script").args(["-qec", &line, "/dev/null"]), input)
     }
 

@@ -73,7 +73,7 @@ impl Topic {
 
     /// A command about this topic, at these brokers.
     fn command(&self, brokers: &str, verb: &str, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_jackdaw"));
+        let mut command = Command::new(jackdaw_test_support::broker::binary());
         command.args([verb, self.name, "-b", brokers]).args(arguments);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
@@ -81,7 +81,7 @@ impl Topic {
 
     /// A command that is not about one topic.
     fn ask(&self, broker: &str, arguments: &[&str]) -> Ended {
-        commands::run(Command::new(env!("CARGO_BIN_EXE_jackdaw")).args(arguments).args(["-b", broker]), "")
+        commands::run(Command::new(jackdaw_test_support::broker::binary()).args(arguments).args(["-b", broker]), "")
     }
 
     fn run(&self, brokers: &str, verb: &str, arguments: &[&str], input: &str) -> Ended {

@@ -27,7 +27,7 @@ const PATIENCE: Duration = Duration::from_secs(90);
 
 /// A command of the product at this cluster, whose complaints go to a file.
 fn jackdaw(cluster: &Cluster, log: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_jackdaw"));
+    let mut command = Command::new(jackdaw_test_support::broker::binary());
     command.args(arguments).args(["-b", &cluster.bootstrap()]).stderr(File::create(log).unwrap());
     command
 }

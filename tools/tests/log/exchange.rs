@@ -497,7 +497,7 @@ fn a_reader_that_has_seen_enough_stops_neither_an_import_nor_an_export() {
     {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_jackdaw"));
+        let mut command = Command::new(jackdaw_test_support::broker::binary());
         command.args(["log", verb, "--yes"]).arg(options[0]).arg(dirs[0]).arg(options[1]).arg(dirs[1]);
         assert_eq!(command.stdin(Stdio::null()).stdout(writer).status().unwrap().code(), Some(0), "{verb}");
     }
@@ -511,7 +511,7 @@ const ODD_NAME_ESCAPED: &str = r"a b\n\u{1b}[31m\u{202e}";
 
 /// Runs `jackdaw log` on a pseudo-terminal, with `$ODD` set to a path, and confirms. Both output streams are in `out`.
 fn confirmed_on_terminal(arguments: &str, odd: &Path) -> String {
-    let line = format!("'{}' log {arguments}", env!("CARGO_BIN_EXE_jackdaw"));
+    let line = format!("'{}' log {arguments}", jackdaw_test_support::broker::binary().display());
     let mut script = Command::new("script");
     jackdaw_test_support::commands::run(script.args(["-qec", &line, "/dev/null"]).env("ODD", odd), "y\n").expect(0).out
 }

@@ -30,7 +30,7 @@ impl Lines for Ended {
 
 /// Runs `jackdaw log`.
 fn log<A: AsRef<std::ffi::OsStr>>(arguments: &[A]) -> Ended {
-    commands::run(Command::new(env!("CARGO_BIN_EXE_jackdaw")).arg("log").args(arguments), "")
+    commands::run(Command::new(jackdaw_test_support::broker::binary()).arg("log").args(arguments), "")
 }
 
 fn verify(dir: &Path) -> Ended {
