@@ -224,6 +224,17 @@ fn a_checkpoint_that_nothing_was_written_to_yet_is_sound() {
 }
 
 #[test]
+fn removal_offset_checkpoint_may_exceed_the_log_end_but_must_parse() {
+    let (broker, _) = with_segments("copying");
+    let path = broker.data_dir().join("removal-offset-checkpoint");
+    std::fs::write(&path, "0\n1\ncopying 0 1000000\n").unwrap();
+    assert_eq!(verify(broker.data_dir()).expect(0).of_type("note"), Vec::<Value>::new());
+    std::fs::write(&path, "corrupt").unwrap();
+    let found = verify(broker.data_dir()).expect(1).of_type("damage");
+    assert_eq!((found.len(), found[0]["file"].as_str().unwrap()), (1, path.to_str().unwrap()));
+}
+
+#[test]
 fn files_that_belong_to_no_log_are_named() {
     let (broker, bases) = with_segments("visited");
     let folder = broker.data_dir().join("visited-0");

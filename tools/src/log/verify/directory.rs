@@ -45,6 +45,8 @@ pub(super) fn verify(dir: &Path, with_records: bool, threads: usize, report: &mu
     for (name, what) in CHECKPOINTS {
         checkpoints.push((name, what, checkpoint(&root.join(name), report)?));
     }
+    // Only its format is checked: a replica that is copying its log stores an offset beyond the log end.
+    checkpoint(&root.join("removal-offset-checkpoint"), report)?;
     let context = Context {
         with_records,
         is_settled: report.is_clean && !report.is_in_use,
