@@ -252,7 +252,7 @@ pub(crate) fn check_options(options: &Options) -> Result<(), StartError> {
 /// Checks the configured voters against those of the quorum. Addresses may differ: the configured ones are used.
 pub(crate) fn check_voters(
     options: &Options,
-    founders: Option<&BTreeMap<u64, String>>,
+    identities: Option<&Identities>,
     membership: &Membership<u64, Peer>,
 ) -> Result<(), StartError> {
     let Voters::Founding(configured) = &options.voters else {
@@ -262,10 +262,16 @@ pub(crate) fn check_voters(
         .voter_ids()
         .filter_map(|id| membership.get_node(&id).map(|peer| (id, peer.address.clone())))
         .collect();
+    let founders = identities.and_then(Identities::founders);
+    // After a recovery, the list still names the former voters, which are added again one by one.
+    let is_recovered = identities.is_some_and(|identities| identities.generation() != Generation::default());
+    if is_recovered && voters.keys().all(|id| configured.contains_key(id)) {
+        return Ok(());
+    }
     let same = |others: &BTreeMap<u64, String>| others.keys().eq(configured.keys());
     // A list that was right when the quorum was made need not be touched when the quorum changes.
-    let agreed = founders.is_some_and(same) || same(&voters) || (voters.is_empty() && founders.is_none());
-    let stored = if voters.is_empty() { founders.cloned().unwrap_or_default() } else { voters };
+    let agreed = founders.as_ref().is_some_and(same) || same(&voters) || (voters.is_empty() && founders.is_none());
+    let stored = if voters.is_empty() { founders.unwrap_or_default() } else { voters };
     let refused = || StartError::OtherVoters { stored: listed(&stored), configured: listed(configured) };
     if agreed { Ok(()) } else { Err(refused()) }
 }

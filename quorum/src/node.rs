@@ -200,8 +200,7 @@ impl<M: Machine> Quorum<M> {
         store.keep_what_is_in_no_snapshot(machine.kept());
         let membership = store.last_membership().unwrap_or_else(|| machine.membership());
         store.lead_no_more(options.id, &membership);
-        let founders = identities.as_ref().and_then(Identities::founders);
-        identity::check_voters(&options, founders.as_ref(), &membership)?;
+        identity::check_voters(&options, identities.as_ref(), &membership)?;
         let identities = match identities {
             Some(identities) => identities,
             None if !store.is_fresh() => return Err(StartError::NoIdentity { path: PathBuf::from(disk.name()) }),

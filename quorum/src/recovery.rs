@@ -7,16 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::thread::JoinHandle;
 
 use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, Membership, Vote};
 
-use crate::disk::Disk;
+use crate::disk::{Append, Disk};
 use crate::identity::{self, IDENTITY};
 use crate::inspect;
 use crate::journal::Directory;
 use crate::machine::{self, At, Machine, SNAPSHOT};
 use crate::options::StartError;
 use crate::store::{Command, JOURNAL, Peer, Record, Store};
+use crate::writer::Writer;
 
 /// What the files of a surviving member hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,10 +34,46 @@ pub struct Survivor {
     pub voters: BTreeMap<u64, String>,
 }
 
-/// A recovery that has read the files and has not changed the quorum yet. No node may run on the directory meanwhile.
+/// A disk that is only read. Opening a journal for writing truncates its tail, which a running node may have synced meanwhile.
+struct ReadOnly(Arc<dyn Disk>);
+
+impl Disk for ReadOnly {
+    fn load(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
+        self.0.load(name)
+    }
+
+    fn replace(&self, _: &str, _: &[u8]) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+
+    fn append(&self, _: &str, _: u64) -> io::Result<Box<dyn Append>> {
+        Ok(Box::new(ReadOnly(Arc::clone(&self.0))))
+    }
+
+    fn run(&self, _: Writer) -> io::Result<Option<JoinHandle<()>>> {
+        Ok(None)
+    }
+
+    fn name(&self) -> String {
+        self.0.name()
+    }
+}
+
+impl Append for ReadOnly {
+    fn write(&mut self, _: &[u8]) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+}
+
+/// A recovery that has read the files and has not changed any of them yet.
 pub struct Recovery {
     disk: Arc<dyn Disk>,
-    store: Store,
+    /// The journal as it was read.
+    journal: Vec<u8>,
     survivor: Survivor,
     /// This node in the new membership.
     peer: Peer,
@@ -54,8 +92,9 @@ impl Recovery {
         let disk: Arc<dyn Disk> = Arc::new(Directory::open(directory).map_err(io)?);
         let required = |name: &str| disk.load(name).map_err(io)?.ok_or_else(|| invalid(format!("{name} is missing")));
         let own = inspect::identity(&required(IDENTITY)?).map_err(|why| invalid(format!("{IDENTITY}: {why}")))?;
-        required(JOURNAL)?;
-        let store = Store::on(&disk)?;
+        let journal = required(JOURNAL)?;
+        let read_only: Arc<dyn Disk> = Arc::new(ReadOnly(Arc::clone(&disk)));
+        let store = Store::on(&read_only)?;
         let (mut last, mut membership) = (None, Membership::default());
         if let Some(bytes) = disk.load(SNAPSHOT).map_err(io)? {
             let corrupt = |why| invalid(format!("{SNAPSHOT}: {why}"));
@@ -83,7 +122,7 @@ impl Recovery {
         let voters = membership.voter_ids().map(|id| (id, address(id))).collect();
         let peer = Peer { address: address(own.node), directory: Some(own.directory) };
         let survivor = Survivor { cluster: own.cluster, node: own.node, last: At::of(&last), voters };
-        Ok(Recovery { disk, store, survivor, peer, last })
+        Ok(Recovery { disk, journal, survivor, peer, last })
     }
 
     /// What was found.
@@ -95,13 +134,19 @@ impl Recovery {
     /// generations that were recovered from the same files. An interrupted recovery can be repeated.
     ///
     /// # Errors
-    /// A file cannot be written.
+    /// A file cannot be written, or a node has written to the journal since [`Recovery::open`].
     pub fn finish(self, commands: Vec<Command>, now_ms: u64) -> Result<(), StartError> {
         let io = |error| StartError::Io { path: PathBuf::from(self.disk.name()), error };
+        if self.disk.load(JOURNAL).map_err(io)?.as_ref() != Some(&self.journal) {
+            let why =
+                format!("{JOURNAL} has changed since it was read: stop the node that is running on it, and retry");
+            return Err(io(io::Error::other(why)));
+        }
+        let store = Store::on(&self.disk)?;
         let node = self.survivor.node;
-        let term = self.store.term().max(self.last.leader_id.term) + 1;
+        let term = store.term().max(self.last.leader_id.term) + 1;
         let mut records = vec![Record::Vote(Vote::new_committed(term, node))];
-        if self.store.last().is_none_or(|last| last.index < self.last.index) {
+        if store.last().is_none_or(|last| last.index < self.last.index) {
             // The node stopped after it had installed a snapshot, and before it purged the log.
             records.push(Record::Purge(self.last));
         }
@@ -116,7 +161,7 @@ impl Recovery {
         // The generation comes first, so that the new entries never reach a former voter.
         identity::start_generation(&self.disk, now_ms).map_err(io)?;
         // A full disk is an error here; a running node would wait for space.
-        self.store.room().close();
-        self.store.record_blocking(records).map_err(io)
+        store.room().close();
+        store.record_blocking(records).map_err(io)
     }
 }

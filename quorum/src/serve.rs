@@ -205,6 +205,10 @@ async fn install<M: Machine>(
 
 /// Answers an observer when there is news, or it has waited long enough.
 async fn pulled<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(Answer, Bytes), Refusal> {
+    // An observer stays with a voter that responds, and this one may never get the metadata.
+    if inner.store.last().is_none() {
+        return Err(Refusal::Ended("its log is empty".to_owned()));
+    }
     let mut applied = inner.machine.applied();
     let mut leadership = inner.leadership.clone();
     let anything = async {

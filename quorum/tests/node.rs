@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use jackdaw_quorum::{
     At, COMMAND_MAX, Call, CallError, Command, DirectoryId, Machine, NoTransport, ObserveError, Observer, Options,
-    ProposeError, Quorum, Reply, Target, Transport, Voters,
+    ProposeError, Quorum, Recovery, Reply, Target, Transport, Voters,
 };
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -250,12 +250,13 @@ async fn bytes_that_are_no_request_are_answered_and_do_no_harm() {
     other.shutdown().await;
     let vote = tap.0.lock()[0].clone();
     let pull = Observer::new("a cluster", Words::default()).request(100, Duration::ZERO);
+    let leader = start(options(directory.path())).await;
 
     let mut rng = StdRng::seed_from_u64(7);
     let refusals = {
         let mut refusals = 0;
         for round in 0..3_000 {
-            let mut bytes = if round % 2 == 0 { vote.to_vec() } else { pull.to_vec() };
+            let (node, mut bytes) = if round % 2 == 0 { (&node, vote.to_vec()) } else { (&leader, pull.to_vec()) };
             match round % 3 {
                 0 => bytes.truncate(rng.random_range(0..bytes.len())),
                 1 => bytes[rng.random_range(0..5)] = rng.random(),
@@ -273,9 +274,60 @@ async fn bytes_that_are_no_request_are_answered_and_do_no_harm() {
     let long = node.handle(Bytes::from(vec![1; jackdaw_quorum::MESSAGE_MAX + 1])).await;
     assert!(String::from_utf8_lossy(&long).contains("are more than"));
     // It still answers what can be understood.
-    let answer = node.handle(pull).await;
+    let answer = leader.handle(pull).await;
     assert!(String::from_utf8_lossy(&answer).contains("pulled"), "{answer:?}");
     node.shutdown().await;
+    leader.shutdown().await;
+}
+
+fn one_of_three(directory: &Path) -> Options {
+    let voters = Voters::Founding((1..=3).map(|id| (id, format!("node{id}:1"))).collect());
+    Options { voters, ..options(directory) }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_voter_with_an_empty_log_rejects_observers() {
+    let directory = in_memory();
+    let empty = Quorum::start(one_of_three(directory.path()), Words::default(), Arc::new(NoTransport)).await.unwrap();
+    let observer = Observer::new("a cluster", Words::default());
+    assert!(matches!(pull(&empty, &observer, 100).await, Err(ObserveError::Refused(_))));
+    empty.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn recovery_does_not_write_to_the_journal_of_a_running_node() {
+    let directory = in_memory();
+    let files = directory.path().join("quorum");
+    let quorum = start(options(directory.path())).await;
+    let recovery = Recovery::open(&files, &mut Words::default()).unwrap();
+    quorum.propose(Command("later".to_owned())).await.unwrap();
+    let error = recovery.finish(Vec::new(), 1).unwrap_err().to_string();
+    assert!(error.contains("has changed since it was read"), "{error}");
+    quorum.shutdown().await;
+
+    // A write in flight looks like a torn tail.
+    let journal = directory.path().join("copy/quorum.journal");
+    std::fs::create_dir(journal.parent().unwrap()).unwrap();
+    std::fs::copy(files.join("quorum.json"), journal.with_file_name("quorum.json")).unwrap();
+    let bytes = [std::fs::read(files.join("quorum.journal")).unwrap(), vec![1, 2, 3]].concat();
+    std::fs::write(&journal, &bytes).unwrap();
+    drop(Recovery::open(journal.parent().unwrap(), &mut Words::default()).unwrap());
+    assert_eq!(std::fs::read(&journal).unwrap(), bytes);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovered_node_starts_with_a_voter_list_that_grew_after_formation() {
+    let directory = in_memory();
+    let quorum = start(options(directory.path())).await;
+    quorum.propose(Command("kept".to_owned())).await.unwrap();
+    quorum.shutdown().await;
+    drop(quorum);
+    // The journal's writer may still append its last record, and then the recovery is repeated.
+    let recover = || Recovery::open(&directory.path().join("quorum"), &mut Words::default())?.finish(Vec::new(), 1);
+    recover().or_else(|_| recover()).unwrap();
+    let quorum = start(one_of_three(directory.path())).await;
+    assert_eq!(quorum.read(|words| words.0.clone()), ["kept"]);
+    quorum.shutdown().await;
 }
 
 /// An earlier release: it does not know the word "news".
