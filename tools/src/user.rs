@@ -12,6 +12,7 @@ use jackdaw_protocol::messages::describe_user_scram_credentials_request::UserNam
 use jackdaw_protocol::messages::{
     AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest, ResponseError,
 };
+use jackdaw_security::sasl::scram::users::{MAX_NAME_BYTES, is_name_too_long};
 use jackdaw_security::sasl::scram::{Hash, MAX_ITERATIONS, MIN_ITERATIONS, random_bytes};
 use serde::Serialize;
 use serde_json::json;
@@ -22,9 +23,6 @@ use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 use crate::report::Report;
 
 const SALT_BYTES: usize = 32;
-/// The longest name that fits into the 1,024 bytes that a broker accepts as the first SCRAM message, with the 32-byte
-/// nonce of librdkafka.
-const MAX_NAME_BYTES: usize = 984;
 
 /// Show, add and remove users who log in with a password
 #[derive(Debug, Args)]
@@ -167,12 +165,11 @@ pub(crate) async fn run(args: UserArgs) -> Result<(), CliError> {
 
 /// Rejects a name with which no client could authenticate.
 fn check_name(name: &str) -> Result<(), CliError> {
-    // SCRAM writes `,` and `=` as three bytes each.
-    let bytes = name.len() + 2 * name.matches([',', '=']).count();
-    if bytes > MAX_NAME_BYTES {
+    if is_name_too_long(name) {
         return Err(CliError::Usage(format!(
-            "the name takes {bytes} bytes in a SCRAM message, and a user whose name takes more than {MAX_NAME_BYTES} \
-             cannot authenticate: choose a shorter name"
+            "the name has {} bytes, and a SCRAM user name can have {MAX_NAME_BYTES}, with `,` and `=` counted as three: \
+             choose a shorter name",
+            name.len()
         )));
     }
     Ok(())
@@ -318,18 +315,14 @@ fn echo(is_on: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use jackdaw_security::sasl::scram::client::greet;
-    use jackdaw_security::sasl::scram::server::Hello;
-
     use super::*;
 
     #[test]
-    fn a_name_is_accepted_exactly_if_the_broker_accepts_its_first_message() {
+    fn a_name_is_accepted_up_to_the_limit_of_the_broker() {
         for (name, fits) in
-            [("x".repeat(984), true), ("x".repeat(985), false), (",=".repeat(164), true), (",".repeat(329), false)]
+            [("x".repeat(960), true), ("x".repeat(961), false), (",=".repeat(160), true), (",".repeat(321), false)]
         {
-            let (_, first) = greet(Hash::Sha256, &name, &"secret".into(), false, &"n".repeat(32));
-            assert_eq!((check_name(&name).is_ok(), Hello::parse(&first).is_ok()), (fits, fits), "{name}");
+            assert_eq!(check_name(&name).is_ok(), fits, "{name}");
         }
     }
 

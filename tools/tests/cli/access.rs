@@ -15,7 +15,7 @@ fn with_authorizer(super_user: &str) -> Cli {
 fn a_user_who_could_never_authenticate_is_not_added() {
     let cli = Cli::new();
     let error = cli.feed(&["user", "add", &"x".repeat(1100)], "secret\n").expect(2).err;
-    assert!(error.contains("1100 bytes") && error.contains("984"), "{error}");
+    assert!(error.contains("1100 bytes") && error.contains("960"), "{error}");
     assert!(!cli.ok(&["user", "list"]).contains("xxx"));
 }
 
