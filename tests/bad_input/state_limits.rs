@@ -14,6 +14,7 @@ use crate::serves;
 
 pub(crate) const MIB: usize = 1 << 20;
 pub(crate) const POLICY_VIOLATION: i16 = 44;
+const COORDINATOR_LOAD_IN_PROGRESS: i16 = 14;
 const COORDINATOR_NOT_AVAILABLE: i16 = 15;
 const INVALID_COMMIT_OFFSET_SIZE: i16 = 28;
 const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
@@ -191,6 +192,52 @@ fn unread_list_responses_are_limited_over_all_connections() {
     set(&mut client, "admin.response.max.bytes", MIB);
     assert_eq!(list_transactions(&mut client).error_code, POLICY_VIOLATION);
     serves(&mut broker);
+}
+
+#[test]
+fn offset_fetch_gets_an_error_that_consumers_retry_while_responses_are_unread() {
+    let options = options().set("admin.response.max.bytes", 10_000_000).set("offset.metadata.max.bytes", 30_000);
+    let broker = start_capped(options);
+    let mut client = group_client(&broker);
+    let group = |number: usize| {
+        assert_eq!(requests::commit(&mut client, &number.to_string(), "t", 7, &long_name(0)), 0);
+        let group = offset_fetch_request::OffsetFetchRequestGroup::default().with_topics(None);
+        group.with_group_id(GroupId(text(&number.to_string())))
+    };
+    // A response of 9 MB is larger than the socket buffers.
+    let request = OffsetFetchRequest::default().with_groups((0..300).map(group).collect());
+    let mut last_error = || client.call(8, &request).groups.last().unwrap().error_code;
+    let mut not_reading = Vec::new();
+    broker.wait_for("a rejection", || {
+        let mut other = broker.client();
+        other.send(8, &request);
+        not_reading.push(other);
+        last_error() == COORDINATOR_LOAD_IN_PROGRESS
+    });
+    drop(not_reading);
+    broker.wait_for("all offsets", || last_error() == 0);
+}
+
+#[test]
+fn describe_transactions_and_describe_log_dirs_are_limited_in_bytes() {
+    let broker = start_capped(options().set("admin.response.max.bytes", 65_536));
+    let mut client = broker.client();
+    let ids = [0, 1, 2].map(|number| TransactionalId(text(&long_name(number))));
+    for id in &ids {
+        Producer::begin(&mut client, id, Protocol::New, 60_000);
+    }
+    let described = client.call(0, &DescribeTransactionsRequest::default().with_transactional_ids(ids.to_vec()));
+    let codes: Vec<_> = described.transaction_states.iter().map(|state| state.error_code).collect();
+    assert_eq!(codes, [0, 0, POLICY_VIOLATION]);
+    assert_eq!(described.transaction_states[2].transactional_id, ids[2]);
+
+    let all = DescribeLogDirsRequest::default().with_topics(None);
+    assert_eq!(client.call(4, &all).error_code, 0);
+    let topics = (0..300).flat_map(|number| requests::create_request(&format!("{number:0200}"), 1, &[]).topics);
+    let created = client.call(7, &CreateTopicsRequest::default().with_timeout_ms(60_000).with_topics(topics.collect()));
+    assert!(created.topics.iter().all(|topic| topic.error_code == 0));
+    broker.wait_for("a rejection", || client.call(4, &all).error_code == POLICY_VIOLATION);
+    assert_eq!(client.call(2, &all).results[0].error_code, POLICY_VIOLATION);
 }
 
 #[test]

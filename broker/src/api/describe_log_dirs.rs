@@ -15,6 +15,7 @@ use jackdaw_protocol::messages::describe_log_dirs_response::{
 use jackdaw_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::Operation;
 
+use super::room::ResponseLimit;
 use super::topology;
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
@@ -45,11 +46,24 @@ impl Handler for DescribeLogDirsRequest {
         let topics = &ctx.broker.topics;
         let opened = 0..topics.dirs().len();
         let describe = |dir| describe(dir, &wanted, &mut facts, ctx);
-        let mut results: Vec<_> = ctx.broker.blocking(|| opened.map(describe).collect());
+        let mut results = match ctx.broker.blocking(|| ResponseLimit::new(ctx).collect(opened.map(describe))) {
+            Ok(results) => results,
+            Err(too_large) => return Reply::Now(rejected(too_large.error(), ctx)),
+        };
         let failed = topics.failed_dirs().iter();
         results.extend(failed.map(|dir| result(&dir.path).with_error_code(ResponseError::KafkaStorageError.code())));
         Reply::Now(DescribeLogDirsResponse::default().with_results(results))
     }
+}
+
+/// Reports `error` for the whole response, or for each directory in versions without that field.
+fn rejected(error: ResponseError, ctx: &Context<'_>) -> DescribeLogDirsResponse {
+    if ctx.api_version >= ERROR_SINCE {
+        return DescribeLogDirsResponse::default().with_error_code(error.code());
+    }
+    let dirs = ctx.broker.topics.dirs().iter();
+    let results = dirs.map(|dir| result(dir.dir().path()).with_error_code(error.code()));
+    DescribeLogDirsResponse::default().with_results(results.collect())
 }
 
 /// The facts of a log that `jackdaw topic describe` shows. `read_left` is what may still be read to learn of keys.

@@ -12,7 +12,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::group_words::{owned, reply, wire};
 use super::rights::Viewer;
-use super::room::once;
+use super::room::{ResponseLimit, once};
 use super::{Context, Handler, Reply, errors};
 use crate::coordinator::Outcome;
 
@@ -32,10 +32,14 @@ impl Handler for DescribeTransactionsRequest {
             };
             described.map(move |answer| state(answer, &viewer))
         };
-        reply(Outcome::all(ids.iter().map(describe).collect()), |answers| {
-            let states = ids.into_iter().zip(answers);
-            let states = states.map(|(id, state)| state.with_transactional_id(id)).collect();
-            DescribeTransactionsResponse::default().with_transaction_states(states)
+        let mut limit = ResponseLimit::new(ctx);
+        reply(Outcome::all(ids.iter().map(describe).collect()), move |answers| {
+            let states = ids.into_iter().zip(answers).map(|(id, state)| {
+                limit.admit(|| state.with_transactional_id(id.clone())).unwrap_or_else(|too_large| {
+                    TransactionState::default().with_error_code(too_large.error().code()).with_transactional_id(id)
+                })
+            });
+            DescribeTransactionsResponse::default().with_transaction_states(states.collect())
         })
     }
 }

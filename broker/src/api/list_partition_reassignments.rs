@@ -12,22 +12,34 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::Operation;
 
+use super::room::{ResponseLimit, once};
 use super::{Context, Forwarded, Handler, Reply};
 
 impl Handler for ListPartitionReassignmentsRequest {
-    fn handle(self, ctx: &Context<'_>) -> Reply<ListPartitionReassignmentsResponse> {
+    fn handle(mut self, ctx: &Context<'_>) -> Reply<ListPartitionReassignmentsResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));
         }
         let image = ctx.broker.topics.image();
-        let topics = match &self.topics {
-            None => image.topics().filter_map(|topic| ongoing(topic, None)).collect(),
-            Some(asked) => {
+        let mut limit = ResponseLimit::new(ctx);
+        let topics = match self.topics.take() {
+            None => limit.collect(image.topics().filter_map(|topic| ongoing(topic, None))),
+            Some(named) => {
+                let named = once(
+                    named,
+                    |topic| topic.name.clone(),
+                    |first, again| {
+                        first.partition_indexes.extend(again.partition_indexes);
+                    },
+                );
                 let known = |name: &TopicName| image.topic(name);
-                asked.iter().filter_map(|asked| ongoing(known(&asked.name)?, Some(&asked.partition_indexes))).collect()
+                limit.collect(named.iter().filter_map(|one| ongoing(known(&one.name)?, Some(&one.partition_indexes))))
             }
         };
-        Reply::Now(ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics))
+        Reply::Now(match topics {
+            Ok(topics) => ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics),
+            Err(too_large) => self.refuse(ctx.api_version, too_large.error(), &too_large.message()),
+        })
     }
 }
 

@@ -155,7 +155,7 @@ fn fetch(
         let denied = denied.unwrap_or_default().into_iter();
         let denied = denied.map(|(topic, index)| (topic, index, Err(ResponseError::TopicAuthorizationFailed)));
         let all: Told = told.chain(denied).collect();
-        limit.lock().take(response_bytes(&all)).map_err(|too_large| too_large.error())?;
+        limit.lock().take(response_bytes(&all)).map_err(|too_large| too_large.consumer_error())?;
         Ok(all)
     })
 }

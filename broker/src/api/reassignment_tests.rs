@@ -171,3 +171,31 @@ async fn a_topic_that_begins_to_allow_unclean_elections_has_a_leader_at_once() {
     assert_eq!(response.responses[0].error_code, 0);
     assert_eq!(broker.partition(0).leader, 12);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_topic_is_listed_once() {
+    let broker = TestBroker::with_others().await;
+    assert_eq!(broker.reassign(0, Some(&[11, 13])).await.0, 0);
+    assert_eq!(broker.reassign(1, Some(&[12, 11])).await.0, 0);
+    let named =
+        |index| ListPartitionReassignmentsTopics::default().with_name(topic("t")).with_partition_indexes(vec![index]);
+    let request = ListPartitionReassignmentsRequest::default().with_topics(Some([0, 1, 0].map(named).to_vec()));
+    let response = broker.ask(0, request).await;
+    assert_eq!(response.topics.iter().map(|topic| topic.partitions.len()).collect::<Vec<_>>(), [2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_list_of_reassignments_is_limited_in_bytes() {
+    let broker = TestBroker::start(&[("admin.response.max.bytes", "65536")]).await;
+    broker.apply((11..=12).flat_map(register).collect());
+    let (id, count) = (Uuid::from_u128(7_000), 4_000);
+    let assignments = vec![vec![11, 12]; count];
+    broker.apply(vec![Record::TopicCreated { name: "t".to_owned(), id, assignments, configs: Configs::new() }]);
+    let mut state = broker.partition(0).state();
+    (state.isr, state.adding, state.partition_epoch) = (vec![11], vec![12], 1);
+    let moving = |partition| Record::PartitionChanged { id, partition, state: state.clone() };
+    broker.apply((0..count as i32).map(moving).collect());
+    let response = broker.ask(0, ListPartitionReassignmentsRequest::default().with_topics(None)).await;
+    assert_eq!((response.error_code, response.topics.len()), (Code::PolicyViolation.code(), 0));
+    assert_eq!(broker.reassignments(Some(&[0])).await.len(), 1);
+}

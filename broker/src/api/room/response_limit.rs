@@ -76,6 +76,12 @@ impl TooLarge {
         if self.is_lowered { ResponseError::ThrottlingQuotaExceeded } else { ResponseError::PolicyViolation }
     }
 
+    /// Like [`TooLarge::error`], for a request that consumers send. Older Java consumers retry only coordinator errors,
+    /// and throw any other error from `poll`.
+    pub(in crate::api) fn consumer_error(self) -> ResponseError {
+        if self.is_lowered { ResponseError::CoordinatorLoadInProgress } else { self.error() }
+    }
+
     pub(in crate::api) fn message(self) -> String {
         let setting = format!("admin.response.max.bytes={}", self.configured);
         match self.is_lowered {
