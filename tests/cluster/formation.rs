@@ -154,6 +154,16 @@ fn an_imported_directory_starts_as_one_of_three_voters() {
 }
 
 #[test]
+fn an_import_survives_an_interrupted_startup_and_a_waiting_broker() {
+    let mut cluster = ClusterOptions::nodes(3).and_brokers(1).prepare();
+    import(&cluster, &[2]);
+    std::fs::create_dir(cluster.data_dir(2).join("quorum")).unwrap();
+    [4, 2, 1, 3].into_iter().for_each(|id| cluster.launch(id));
+    [4, 2, 1, 3].into_iter().for_each(|id| cluster.wait_ready(id));
+    assert_eq!(crate::texts(&cluster.read_all("imported", 0)), crate::expected(10));
+}
+
+#[test]
 fn an_imported_directory_does_not_join_a_cluster_that_has_metadata() {
     let mut cluster = Cluster::start(3);
     let ours = cluster.metadata(None).unwrap().cluster_id.unwrap().to_string();

@@ -193,7 +193,12 @@ pub(crate) fn join(
     }
     let quorum = Options { directory_id, ..quorum_options(config, folder, cluster_id) };
     let transport = Arc::new(Wire::new(config, tls));
-    MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds: imported.is_some() })
+    // Not `imported`: a startup that was interrupted may have left an empty quorum/. A quorum that has an identity ignores this.
+    let has_records = earlier.is_some_and(|earlier| !earlier.is_empty());
+    let seeds = has_records && is_founder && !is_alone(config);
+    let voter = MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds })?;
+    voter.set_importing(has_records);
+    Ok(voter)
 }
 
 /// What the settings say of a controller's part in the quorum.

@@ -155,6 +155,7 @@ impl Topics {
         if let Some(earlier) = earlier.filter(|_| self.quorum.is_alone()) {
             self.take_over_log(earlier)?;
         }
+        self.quorum.set_importing(false);
         self.load_dynamic_configs(self.quorum.catalog().image())?;
         let mut found = FoundLogs::scan(&self.dirs);
         if self.quorum.is_alone() {
@@ -508,6 +509,9 @@ impl Topics {
     fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
         // The response to CreateDelegationToken has no field for the reason.
         static LOG: LogThrottle = LogThrottle::new();
+        if self.quorum.is_importing() {
+            return Err(ChangeError::NotController { leader: None });
+        }
         growth::check(writer.catalog.image(), records, &self.config.load().memory).inspect_err(|error| {
             if LOG.is_due(self.clock.coarse_ms()) {
                 tracing::warn!(%error, "rejected a metadata change");

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -39,6 +40,8 @@ pub(crate) struct VoterOptions {
 
 /// This node's part in the quorum.
 pub struct MetadataQuorum {
+    /// See [`MetadataQuorum::set_importing`].
+    is_importing: AtomicBool,
     node: Node,
     news: Arc<News>,
     handle: Handle,
@@ -106,7 +109,14 @@ impl MetadataQuorum {
         });
         let started = receiver.recv().map_err(|_| MetadataError::Stopped)?;
         let node = Node::Voter(started.map_err(|error| MetadataError::Quorum(Box::new(error)))?);
-        Ok(MetadataQuorum { node, news, handle, threads: Mutex::new(Some(threads)), id })
+        Ok(MetadataQuorum {
+            node,
+            news,
+            handle,
+            threads: Mutex::new(Some(threads)),
+            id,
+            is_importing: AtomicBool::default(),
+        })
     }
 
     /// One that follows.
@@ -114,7 +124,14 @@ impl MetadataQuorum {
         let news: Arc<News> = Arc::default();
         let node = Node::Observer(Observer::new(cluster_id, MetadataMachine::new(news.clone())));
         let handle = threads.handle();
-        MetadataQuorum { node, news, handle, threads: Mutex::new(Some(threads)), id: 0 }
+        MetadataQuorum {
+            node,
+            news,
+            handle,
+            threads: Mutex::new(Some(threads)),
+            id: 0,
+            is_importing: AtomicBool::default(),
+        }
     }
 
     /// The threads that it runs on.
@@ -172,6 +189,16 @@ impl MetadataQuorum {
         let Some(quorum) = self.as_voter().cloned() else { return false };
         // On its own threads, where its timers are.
         self.handle.spawn(async move { quorum.is_confirmed().await }).await.unwrap_or(false)
+    }
+
+    /// Rejects changes until an imported metadata log is in the quorum. The import is skipped if another record comes first,
+    /// such as the registration of a broker that was waiting for a leader.
+    pub(crate) fn set_importing(&self, is_importing: bool) {
+        self.is_importing.store(is_importing, Ordering::SeqCst);
+    }
+
+    pub(super) fn is_importing(&self) -> bool {
+        self.is_importing.load(Ordering::SeqCst)
     }
 
     /// The state as of now, if decisions on it are safe here.
