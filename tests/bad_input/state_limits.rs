@@ -186,7 +186,13 @@ fn unread_list_responses_are_limited_over_all_connections() {
     for client in &mut not_reading {
         client.send(0, &ListTransactionsRequest::default());
     }
-    broker.wait_for("a rejection", || list_transactions(&mut client).error_code == THROTTLING_QUOTA_EXCEEDED);
+    // This client's own response may have held the memory while those requests arrived, so each try adds another.
+    broker.wait_for("a rejection", || {
+        let mut other = broker.client();
+        other.send(0, &ListTransactionsRequest::default());
+        not_reading.push(other);
+        list_transactions(&mut client).error_code == THROTTLING_QUOTA_EXCEEDED
+    });
     drop(not_reading);
     broker.wait_for("the whole list", || list_transactions(&mut client).transaction_states.len() == 301);
     set(&mut client, "admin.response.max.bytes", MIB);
