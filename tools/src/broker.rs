@@ -80,9 +80,10 @@ struct ListedBroker {
 
 async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
     let layout = state::layout(client).await?;
+    // First, because a request for an absent controller stays in flight and delays later responses on its connection.
+    let reporting = reporting_sizes(client, &layout).await;
     let controller = health::controller(client, layout.silent.is_empty()).await;
     let loads = plan::loads(&layout.parts);
-    let reporting = reporting_sizes(client, &layout).await;
     let is_size_known = |broker: &state::Broker| {
         let mut held = layout.parts.iter().filter(|part| part.replicas.contains(&broker.id));
         // The size of a fenced broker is estimated from the other replicas.
