@@ -27,7 +27,8 @@ impl Handler for ApiVersionsRequest {
         {
             return Reply::Now(ApiVersionsResponse::default().with_error_code(ResponseError::InvalidRequest.code()));
         }
-        let mut response = ApiVersionsResponse::default().with_api_keys(served(ctx.connection.serving).collect());
+        let mut response = ApiVersionsResponse::default().with_api_keys(Vec::with_capacity(TABLE.len()));
+        response.api_keys.extend(served(ctx.connection.serving));
         if ctx.api_version >= FEATURES_SINCE {
             let image = ctx.broker.topics.image();
             response.finalized_features_epoch = i64::try_from(image.version).unwrap_or(i64::MAX);

@@ -95,7 +95,7 @@ fn topics(request: MetadataRequest, ctx: &Context<'_>) -> Vec<MetadataResponseTo
         };
         denied.extend(names.extract_if(.., |name| !may_be_told(name)));
     }
-    let mut topics = by_name(names, &registry, may_create, ctx);
+    let mut topics = by_name(names, &registry, found, may_create, ctx);
     topics.extend(denied.into_iter().map(|name| failed(name, ResponseError::TopicAuthorizationFailed)));
     topics
 }
@@ -108,10 +108,10 @@ fn is_seen(ctx: &Context<'_>, topic: &Topic) -> bool {
 fn by_name(
     names: Vec<TopicName>,
     registry: &Registry,
+    found: impl Fn(&Arc<Topic>) -> MetadataResponseTopic,
     may_create: bool,
     ctx: &Context<'_>,
 ) -> Vec<MetadataResponseTopic> {
-    let found = finder(ctx, registry);
     let is_missing = |name: &&TopicName| registry.topic(name).is_none();
     let missing: Vec<&TopicName> = names.iter().filter(is_missing).collect();
     let mut coordinators = None;
