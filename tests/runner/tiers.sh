@@ -2,7 +2,7 @@
 # Sourced by ../run. Assigns every check to one tier, and schedules each tier in lanes that run concurrently.
 #
 # A new test program is in the basic tier, and a new client in the extended tier, until a list here names it.
-# Everything that starts a cluster on the host's network shares one lane, because a cluster's ports are probed and not held.
+# Test programs and benchmarks that start clusters share one lane, because they probe one range of ports without holding them.
 
 : "${logs:?}" "${build_limit:?}" "${release_subsets[*]:?}"
 
@@ -91,13 +91,13 @@ soak_tier() {
   { build_tests && build_release; } || give_up
   wait "$installing"
   say "the soak tier, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
-  lanes soak_compute_lane soak_cluster_lane soak_chaos_lane
-  on_release benchmarks
+  lanes soak_compute_lane soak_cluster_lane soak_exactly_once_lane soak_chaos_lane
 }
 soak_compute_lane() {
   within "$build_limit" judge cargo test-storage run_tests storage model::
   within "$build_limit" judge cargo test-sim run_tests sim nothing_acknowledged_is_lost
   within "$build_limit" judge profiles profiles gently tests/packages/run profiles
 }
-soak_cluster_lane() { cluster exactly-once; within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; }
+soak_cluster_lane() { within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; on_release benchmarks; }
+soak_exactly_once_lane() { cluster exactly-once; }
 soak_chaos_lane() { on_release seeded_chaos; }
