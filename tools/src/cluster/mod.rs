@@ -2,6 +2,7 @@
 
 mod cordon;
 pub(crate) mod drain;
+mod election;
 pub(crate) mod health;
 pub(crate) mod moves;
 pub(crate) mod plan;

@@ -12,6 +12,7 @@ use serde::Serialize;
 use serde_json::json;
 use uuid::Uuid;
 
+use super::election;
 use crate::client::{Client, ClientError, text, topic_name};
 use crate::output::{self, CliError};
 use crate::report::Report;
@@ -133,7 +134,7 @@ pub(super) async fn describe(client: &Client) -> Result<Quorum, ClientError> {
 pub(super) async fn add_voter(client: &Client, args: &AddVoterArgs, report: &mut Report) -> Result<(), CliError> {
     let entry = |result| json!({"node": args.id, "result": result});
     let (host, port) = &args.address;
-    let quorum = describe(client).await?;
+    let quorum = election::retry(async |_| describe(client).await).await?;
     if quorum.members.iter().any(|member| member.node == args.id && member.role != "observer") {
         return Err(CliError::Failed(format!("node {} votes already", args.id)));
     }
@@ -151,14 +152,17 @@ pub(super) async fn add_voter(client: &Client, args: &AddVoterArgs, report: &mut
         .with_voter_id(args.id)
         .with_voter_directory_id(args.directory_id.unwrap_or_default())
         .with_listeners(vec![listener]);
-    let answer = client.any().await?.send(&request).await?;
-    ClientError::check(format!("voter {}", args.id), answer.error_code, answer.error_message.as_deref())?;
+    let send = async || {
+        let response = client.any().await?.send(&request).await?;
+        ClientError::check(format!("voter {}", args.id), response.error_code, response.error_message.as_deref())
+    };
+    election::change_voters(ResponseError::DuplicateVoter, send).await?;
     report.done(format!("node {} votes now", args.id), entry("added"))
 }
 
 pub(super) async fn remove_voter(client: &Client, args: &RemoveVoterArgs, report: &mut Report) -> Result<(), CliError> {
     let entry = |result| json!({"node": args.id, "result": result});
-    let quorum = describe(client).await?;
+    let quorum = election::retry(async |_| describe(client).await).await?;
     let voters: Vec<&QuorumMember> = quorum.members.iter().filter(|member| member.role != "observer").collect();
     let Some(voter) = voters.iter().find(|member| member.node == args.id) else {
         let known = voters.iter().map(|voter| voter.node.to_string()).collect::<Vec<_>>().join(", ");
@@ -177,8 +181,11 @@ pub(super) async fn remove_voter(client: &Client, args: &RemoveVoterArgs, report
         .with_cluster_id(None)
         .with_voter_id(args.id)
         .with_voter_directory_id(voter.directory);
-    let answer = client.any().await?.send(&request).await?;
-    ClientError::check(format!("voter {}", args.id), answer.error_code, answer.error_message.as_deref())?;
+    let send = async || {
+        let response = client.any().await?.send(&request).await?;
+        ClientError::check(format!("voter {}", args.id), response.error_code, response.error_message.as_deref())
+    };
+    election::change_voters(ResponseError::VoterNotFound, send).await?;
     report.done(format!("node {} votes no more", args.id), entry("removed"))
 }
 
