@@ -13,6 +13,9 @@ release_binary=${given_binary:-$target/tested/release/jackdaw}
 build_limit=3600 # seconds; at its low priority, a build waits for the tests
 
 gently() { nice -n 19 ionice -t -c 3 "$@"; }
+# For commands that pause brokers with SIGSTOP. In an orphaned process group, as under nohup or CI, the exit of a process in another
+# lane can make Linux send SIGHUP and SIGCONT to the whole group.
+in_own_session() { setsid --wait "$@"; } # PROGRAM ARGUMENT...
 on_release() { JACKDAW_BIN=$release_binary "$@"; } # CMD...
 
 link_binary() { mkdir -p "$target/tested/$1" && ln -f "$target/$1/jackdaw" "$target/tested/$1/jackdaw"; } # PROFILE

@@ -3,9 +3,9 @@
 # by the registries' own tools. What an installer prints is in $logs/install-PART.log or beside what it installs, never in a test's output.
 
 need() { # TIER or PART: installs missing programs if it can; otherwise names them and ends the run
-  local program wanted=(cc git ps flock) missing=()
+  local program wanted=(cc git ps flock setsid) missing=()
   local -A package=([node]=nodejs [go]=golang [javac]=default-jdk-headless [mvn]=maven [cc]=build-essential [make]=build-essential
-    [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2)
+    [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [setsid]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2)
   command -v cargo >/dev/null || cannot "Rust 1.95 or later is missing. Install it with rustup."
   case $1 in
     basic) wanted+=(python3 node npm javac mvn) ;;

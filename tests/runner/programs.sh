@@ -27,9 +27,8 @@ execute() { # NAME ARGUMENT...: the executable that has these tests, against the
   IFS=$'\t' read -r _ directory executable < <(awk -v name="${program%% *}" '$1 == name' "$scratch/programs")
   [[ -n $executable ]] || { echo "FAIL $1 is no test program; there are: $(all_programs | sort | xargs)"; return 1; }
   echo "JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
-  if is_one_of "$1" "${release_subsets[@]}"; then set -- on_release env -C "$directory" "$executable" "${@:2}"
-  else set -- env -C "$directory" "$executable" "${@:2}"; fi
-  "$@"
+  local command=(in_own_session env -C "$directory" "$executable" "${@:2}")
+  if is_one_of "$1" "${release_subsets[@]}"; then on_release "${command[@]}"; else "${command[@]}"; fi
 }
 
 run_tests() { # NAME ARGUMENT...: fails if the arguments select no test
