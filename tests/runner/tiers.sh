@@ -99,5 +99,5 @@ soak_compute_lane() {
   within "$build_limit" judge profiles profiles gently tests/packages/run profiles
 }
 soak_cluster_lane() { within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; on_release benchmarks; }
-soak_exactly_once_lane() { cluster exactly-once; }
+soak_exactly_once_lane() { succeeded test-sim; cluster exactly-once; } # its clients' deadline needs free cores
 soak_chaos_lane() { on_release seeded_chaos; }
