@@ -211,5 +211,4 @@ fn read(response: AddPartitionsToTxnResponse, questions: &[&Question]) -> Vec<Ve
 }
 
 #[cfg(test)]
-#[path = "verification_tests.rs"]
 mod tests;

@@ -164,5 +164,4 @@ pub(crate) fn plan<E>(
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a panic is a failed test")]
-#[path = "retention_tests.rs"]
 mod tests;

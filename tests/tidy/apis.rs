@@ -50,7 +50,7 @@ fn findings(rows: &BTreeSet<String>, files: &[(String, String)]) -> Vec<String> 
 
 #[test]
 fn every_api_has_its_row_and_its_file() {
-    let table = std::fs::read_to_string(top().join("broker/src/api/mod.rs")).unwrap();
+    let table = std::fs::read_to_string(top().join("broker/src/api.rs")).unwrap();
     let rows = rows(&table);
     assert!(rows.len() >= 30, "only {rows:?} were found in the table");
     let in_api = sources().into_iter().filter_map(|source| {

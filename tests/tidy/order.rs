@@ -79,7 +79,7 @@ fn nothing_else_in_the_core_imports_the_controller() {
 #[test]
 fn an_import_from_a_later_layer_is_found() {
     let broker = ("broker.rs", "use crate::coordinator::Groups; use crate::start::start;");
-    let files = [broker, ("start.rs", "use crate::broker::Broker;"), ("coordinator/mod.rs", "")];
+    let files = [broker, ("start.rs", "use crate::broker::Broker;"), ("coordinator.rs", "")];
     assert_eq!(findings(&files).len(), 1);
     assert!(findings(&files)[0].starts_with("broker/src/broker.rs imports start.rs"));
     assert!(layer("metrics.rs") < layer("broker.rs") && layer("metrics/text.rs") > layer("broker.rs"));

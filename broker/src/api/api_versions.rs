@@ -82,16 +82,4 @@ pub fn unsupported(correlation_id: i32, out: &mut Outgoing) -> Result<(), String
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn software_names_are_checked_as_kip_511_says() {
-        for good in ["apache-kafka-java", "4.3.1", "a", "kafka.js"] {
-            assert!(is_software_name(good), "{good}");
-        }
-        for bad in ["", "-a", "a-", ".", "a b", "ü"] {
-            assert!(!is_software_name(bad), "{bad}");
-        }
-    }
-}
+mod tests;

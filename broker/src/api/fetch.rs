@@ -606,5 +606,4 @@ fn session_request(request: FetchRequest, version: i16, privileged: bool) -> ses
 }
 
 #[cfg(test)]
-#[path = "fetch_tests.rs"]
 mod tests;

@@ -90,5 +90,4 @@ fn answer(
 }
 
 #[cfg(test)]
-#[path = "write_txn_markers_tests.rs"]
 mod tests;

@@ -350,5 +350,4 @@ impl Way {
 }
 
 #[cfg(test)]
-#[path = "login_tests.rs"]
 mod tests;

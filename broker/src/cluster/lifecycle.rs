@@ -398,5 +398,4 @@ fn leads_nothing_of_others(broker: &Broker) -> bool {
 }
 
 #[cfg(test)]
-#[path = "lifecycle_tests.rs"]
 mod tests;

@@ -85,5 +85,4 @@ pub(super) fn each(batch: &Batch, mut show: impl FnMut(Entry<'_>)) -> Result<(),
 }
 
 #[cfg(test)]
-#[path = "load_tests.rs"]
 mod tests;

@@ -404,5 +404,4 @@ fn end_when_unheard(stream: &TcpStream, unheard: Duration) -> io::Result<()> {
 }
 
 #[cfg(test)]
-#[path = "peer_tests.rs"]
 mod tests;

@@ -315,5 +315,4 @@ impl AsyncWrite for ReadAhead {
 }
 
 #[cfg(test)]
-#[path = "stream_tests.rs"]
 mod tests;

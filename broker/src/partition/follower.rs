@@ -91,5 +91,4 @@ pub fn high_watermark(leaders: i64, end: i64) -> i64 {
 }
 
 #[cfg(test)]
-#[path = "follower_tests.rs"]
 mod tests;

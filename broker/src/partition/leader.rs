@@ -540,5 +540,4 @@ impl Leader {
 }
 
 #[cfg(test)]
-#[path = "leader_tests.rs"]
 mod tests;

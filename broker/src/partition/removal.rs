@@ -88,5 +88,4 @@ impl Partition {
 }
 
 #[cfg(test)]
-#[path = "removal_tests.rs"]
 mod tests;

@@ -605,5 +605,4 @@ impl follower::EndOfLog for jackdaw_storage::Log {
 }
 
 #[cfg(test)]
-#[path = "role_tests.rs"]
 mod tests;

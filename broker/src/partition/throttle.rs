@@ -39,29 +39,4 @@ impl Bucket {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn over_time_no_more_passes_than_the_rate_allows() {
-        let throttle = Throttle::default();
-        let (mut passed, rate) = (0usize, 1_000.0);
-        for tick in 0..100 {
-            let now = Duration::from_millis(100 * tick);
-            if throttle.is_open(rate, now) {
-                throttle.spend(700);
-                passed += 700;
-            }
-        }
-        assert!((9_000..=11_000).contains(&passed), "{passed} in ten seconds");
-    }
-
-    #[test]
-    fn an_answer_larger_than_a_second_allows_passes_and_is_paid_for_afterwards() {
-        let throttle = Throttle::default();
-        assert!(throttle.is_open(1_000.0, Duration::from_secs(1)));
-        throttle.spend(5_000);
-        assert!(!throttle.is_open(1_000.0, Duration::from_secs(4)));
-        assert!(throttle.is_open(1_000.0, Duration::from_secs(6)));
-    }
-}
+mod tests;

@@ -431,5 +431,4 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 }
 
 #[cfg(test)]
-#[path = "fetcher_tests.rs"]
 mod tests;

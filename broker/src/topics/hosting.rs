@@ -294,5 +294,4 @@ fn set_aside(log: &Arc<Log>, dir: &LogDir) {
 }
 
 #[cfg(test)]
-#[path = "hosting_tests.rs"]
 mod tests;

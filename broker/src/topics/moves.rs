@@ -402,5 +402,4 @@ pub(crate) fn absolute(path: &Path) -> PathBuf {
 }
 
 #[cfg(test)]
-#[path = "moves_tests.rs"]
 mod tests;

@@ -287,5 +287,4 @@ impl Unpacked<'_, '_> {
 }
 
 #[cfg(test)]
-#[path = "visit_tests.rs"]
 mod tests;

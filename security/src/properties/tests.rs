@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 
 /// Random small files, and what Java 17 makes of each: nothing where it refuses the file.
-const JAVA: &str = include_str!("java-17.jsonl");
+const JAVA: &str = include_str!("../../tests/fixtures/java-17.jsonl");
 
 type Read = Option<BTreeMap<String, String>>;
 

@@ -197,5 +197,4 @@ fn texts(value: Option<&Value>) -> Vec<String> {
 }
 
 #[cfg(test)]
-#[path = "jwt_tests.rs"]
 mod tests;

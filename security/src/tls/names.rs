@@ -290,5 +290,4 @@ fn group<'a>(found: &Captures<'a>, digits: &str) -> Option<(&'a str, usize)> {
 }
 
 #[cfg(test)]
-#[path = "names_tests.rs"]
 mod tests;

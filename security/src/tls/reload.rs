@@ -166,5 +166,4 @@ fn transfer<A, B>(from: &mut ConnectionCommon<A>, to: &mut ConnectionCommon<B>) 
 }
 
 #[cfg(test)]
-#[path = "reload_tests.rs"]
 mod tests;

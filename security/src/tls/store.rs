@@ -181,5 +181,4 @@ fn naming(error: StoreError, setting: &'static str) -> StoreError {
 }
 
 #[cfg(test)]
-#[path = "store_tests.rs"]
 mod tests;

@@ -394,5 +394,4 @@ fn slack(mean: u64) -> u64 {
 }
 
 #[cfg(test)]
-#[path = "plan_tests.rs"]
 mod tests;

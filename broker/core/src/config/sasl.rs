@@ -443,5 +443,4 @@ fn fault(values: &Values, key: &str, message: String) -> ConfigError {
 }
 
 #[cfg(test)]
-#[path = "sasl_tests.rs"]
 mod tests;

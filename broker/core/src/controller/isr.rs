@@ -179,5 +179,4 @@ fn check_eligible(image: &Image, broker: i32, epoch: i64) -> Result<(), IsrError
 }
 
 #[cfg(test)]
-#[path = "isr_tests.rs"]
 mod tests;

@@ -127,5 +127,4 @@ fn pass(
 }
 
 #[cfg(test)]
-#[path = "leaders_tests.rs"]
 mod tests;

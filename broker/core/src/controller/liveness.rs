@@ -300,5 +300,4 @@ impl Liveness {
 }
 
 #[cfg(test)]
-#[path = "liveness_tests.rs"]
 mod tests;

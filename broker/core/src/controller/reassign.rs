@@ -151,5 +151,4 @@ pub fn in_progress(topic: &TopicImage) -> impl Iterator<Item = (i32, &PartitionI
 }
 
 #[cfg(test)]
-#[path = "reassign_tests.rs"]
 mod tests;

@@ -48,32 +48,4 @@ pub fn eligible(partition: &PartitionImage) -> Vec<i32> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::controller::testing::Cluster;
-
-    fn recovered() -> Cluster {
-        let mut cluster = Cluster::of(3);
-        cluster.topic("t", &[&[1, 2, 3], &[1, 2, 3]]);
-        cluster.isr("t", 1, &[1, 2]);
-        let records = [partition_records(cluster.image()), cluster_records(cluster.image(), 3)].concat();
-        records.iter().for_each(|record| cluster.apply(record));
-        cluster
-    }
-
-    #[test]
-    fn any_former_in_sync_replica_leads_and_no_other() {
-        for (survivor, leaders) in [(1, [1, 1]), (2, [2, 2]), (3, [3, PartitionImage::NO_LEADER])] {
-            let mut cluster = recovered();
-            cluster.unfence(survivor);
-            assert_eq!([0, 1].map(|index| cluster.partition("t", index).leader), leaders);
-        }
-    }
-
-    #[test]
-    fn leader_epochs_and_producer_ids_of_the_lost_quorum_are_skipped() {
-        let cluster = recovered();
-        assert_eq!(cluster.partition("t", 0).leader_epoch, LEADER_EPOCH_MARGIN);
-        assert_eq!(cluster.image().next_producer_id, PRODUCER_ID_MARGIN);
-    }
-}
+mod tests;

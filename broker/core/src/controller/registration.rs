@@ -443,5 +443,4 @@ pub fn fence(image: &Image, broker: i32, epoch: i64, defaults: ElectionDefaults)
 }
 
 #[cfg(test)]
-#[path = "registration_tests.rs"]
 mod tests;

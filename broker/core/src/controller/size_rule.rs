@@ -162,5 +162,4 @@ pub fn check_configs(image: &Image, broker: Option<i32>, after: &Configs) -> Res
 }
 
 #[cfg(test)]
-#[path = "size_rule_tests.rs"]
 mod tests;

@@ -557,5 +557,4 @@ fn next_epoch(epoch: i32) -> i32 {
 }
 
 #[cfg(test)]
-#[path = "session_tests.rs"]
 mod tests;

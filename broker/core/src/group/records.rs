@@ -355,5 +355,4 @@ impl OffsetValue {
 }
 
 #[cfg(test)]
-#[path = "records_tests.rs"]
 mod tests;

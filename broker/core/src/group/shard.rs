@@ -586,5 +586,4 @@ impl Shard {
 }
 
 #[cfg(test)]
-#[path = "shard_tests.rs"]
 mod tests;

@@ -221,5 +221,4 @@ fn follow_partition(
 }
 
 #[cfg(test)]
-#[path = "brokers_tests.rs"]
 mod tests;

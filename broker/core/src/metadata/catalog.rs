@@ -554,5 +554,4 @@ fn put_or_clear<K: Ord>(map: &mut BTreeMap<K, Configs>, key: K, configs: &Config
 }
 
 #[cfg(test)]
-#[path = "catalog_tests.rs"]
 mod tests;

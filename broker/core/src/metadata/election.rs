@@ -245,5 +245,4 @@ fn unique(replicas: impl Iterator<Item = i32>) -> Vec<i32> {
 }
 
 #[cfg(test)]
-#[path = "election_tests.rs"]
 mod tests;

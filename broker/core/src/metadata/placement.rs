@@ -136,5 +136,4 @@ fn place_one(seats: &mut [Seat], racks: usize, turn: usize, factor: usize) -> Ve
 }
 
 #[cfg(test)]
-#[path = "placement_tests.rs"]
 mod tests;

@@ -248,5 +248,4 @@ fn load_broker(broker: StoredBroker) -> BrokerImage {
 }
 
 #[cfg(test)]
-#[path = "snapshot_tests.rs"]
 mod tests;

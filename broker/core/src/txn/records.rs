@@ -274,5 +274,4 @@ fn decode_partitions(input: &mut Reader) -> Result<Partitions, WireError> {
 }
 
 #[cfg(test)]
-#[path = "records_tests.rs"]
 pub(super) mod tests;

@@ -349,5 +349,4 @@ fn check_id(id: &str) -> Result<(), TxnError> {
 }
 
 #[cfg(test)]
-#[path = "shard_tests.rs"]
 mod tests;

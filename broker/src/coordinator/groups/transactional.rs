@@ -171,5 +171,4 @@ fn take_in(shard: &mut Shard, producer_id: i64, records: impl Iterator<Item = Re
 }
 
 #[cfg(test)]
-#[path = "transactional_tests.rs"]
 mod tests;

@@ -201,5 +201,4 @@ impl<M: Machine> Cell<M> {
 }
 
 #[cfg(test)]
-#[path = "opening_tests.rs"]
 mod tests;

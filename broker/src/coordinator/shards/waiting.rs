@@ -85,5 +85,4 @@ impl Missing {
 }
 
 #[cfg(test)]
-#[path = "waiting_tests.rs"]
 mod tests;

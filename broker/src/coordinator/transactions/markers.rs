@@ -157,5 +157,4 @@ async fn tell_elsewhere(broker: &Arc<Broker>, leader: i32, marker: Marker, parti
 }
 
 #[cfg(test)]
-#[path = "markers_tests.rs"]
 mod tests;

@@ -202,5 +202,4 @@ pub(super) async fn send_once(
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-#[path = "producer_tests.rs"]
 mod tests;

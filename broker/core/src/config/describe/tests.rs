@@ -5,9 +5,9 @@
 use super::*;
 use crate::config::ConfigSources;
 
-const KAFKA_BROKER: &str = include_str!("kafka-4.3.1/broker-configs.txt");
-const KAFKA_TOPIC: &str = include_str!("kafka-4.3.1/topic-configs.txt");
-const KAFKA_GROUP: &str = include_str!("kafka-4.3.1/group-configs.txt");
+const KAFKA_BROKER: &str = include_str!("../../../tests/fixtures/kafka-4.3.1/broker-configs.txt");
+const KAFKA_TOPIC: &str = include_str!("../../../tests/fixtures/kafka-4.3.1/topic-configs.txt");
+const KAFKA_GROUP: &str = include_str!("../../../tests/fixtures/kafka-4.3.1/group-configs.txt");
 
 /// The file of the node that was asked.
 const PROPERTIES: &[(&str, &str)] = &[

@@ -15,7 +15,7 @@ const NOT_ALONE: &[&str] = &[
     "broker.id",
     // Chooses among several listeners.
     "security.inter.broker.protocol",
-    // Of listeners that speak SASL: config/sasl_tests.rs has some.
+    // Of listeners that speak SASL: config/sasl/tests.rs has some.
     "connections.max.reauth.ms",
     "sasl.enabled.mechanisms",
     "sasl.jaas.config",

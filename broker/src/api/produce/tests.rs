@@ -1,0 +1,72 @@
+use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use jackdaw_protocol::messages::{Encodable, ProduceRequest};
+use jackdaw_protocol::records::BatchBuilder;
+
+use super::*;
+use crate::api::testing::{TestBroker, topic};
+
+/// A request of version 9 for partition 0 of `t`: one record of so many bytes.
+fn request(size: usize) -> Bytes {
+    request_to(0, size)
+}
+
+fn request_to(index: i32, size: usize) -> Bytes {
+    let mut batch = BatchBuilder::new(Codec::None);
+    batch.push(0, None, Some(&vec![7; size]), &[]);
+    let data = PartitionProduceData::default().with_index(index).with_records(Some(batch.build()));
+    let data = TopicProduceData::default().with_name(topic("t")).with_partition_data(vec![data]);
+    let mut body = bytes::BytesMut::new();
+    ProduceRequest::default().with_acks(ALL).with_topic_data(vec![data]).encode(&mut body, 9).unwrap();
+    body.freeze()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn batches_of_a_run_come_to_their_partitions_in_their_order_however_they_are_mixed() {
+    let test = TestBroker::start(&[]).await;
+    test.create("t", 3, &[]);
+    let (ctx, mut run) = (test.context(9), ProduceRun::default());
+    // The topic has no partition 7.
+    for (size, index) in [1, 0, 0, 7, 2, 1, 2, 1].into_iter().enumerate() {
+        run.add(&ctx, 1, request_to(index, size)).unwrap();
+    }
+    run.append(0);
+    let offsets: Vec<i64> = run.outcomes.iter().map(|outcome| outcome.base_offset).collect();
+    assert_eq!(offsets, [0, 0, 1, -1, 0, 1, 1, 2]);
+    for (index, sizes) in [(0, &[1, 2][..]), (1, &[0, 5, 7]), (2, &[4, 6])] {
+        let log = test.broker().topics.find("t", index).unwrap().log();
+        let slice = log.read(0, limits::READ_BUFFER_BYTES, true, log.log_end_offset()).unwrap();
+        let size = |batch: Result<Batch, _>| batch.unwrap().body().iter().filter(|byte| **byte == 7).count();
+        assert_eq!(Batch::split_all(slice.bytes).map(size).collect::<Vec<_>>(), sizes, "partition {index}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_took_long_to_compress_has_no_earlier_time_than_what_was_appended_meanwhile() {
+    let test = TestBroker::start(&[]).await;
+    test.create("t", 1, &[("message.timestamp.type", "LogAppendTime"), ("compression.type", "gzip")]);
+    let (ctx, clock, mut run) = (test.context(9), &test.broker().clock, ProduceRun::default());
+    run.add(&ctx, 1, request(limits::HEAVY_BATCH_BYTES)).unwrap();
+    let compressed = clock.now_ms();
+    while clock.now_ms() == compressed {
+        std::thread::yield_now();
+    }
+    test.append("t", &[0]);
+    run.finish(ctx.broker, ctx.connection, &mut Answers::default()).unwrap();
+    let log = test.broker().topics.find("t", 0).unwrap().log();
+    let slice = log.read(0, limits::READ_BUFFER_BYTES, true, log.log_end_offset()).unwrap();
+    let time = |batch: Result<Batch, _>| batch.unwrap().header().max_timestamp();
+    let times: Vec<i64> = Batch::split_all(slice.bytes).map(time).collect();
+    assert!(times.len() == 2 && times.is_sorted(), "{times:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_request_is_not_kept_in_memory_while_its_answer_waits() {
+    let test = TestBroker::start(&[]).await;
+    test.create("t", 1, &[]);
+    let body = request(2 * limits::READ_BUFFER_BYTES);
+    let (ctx, mut run, mut answers) = (test.context(9), ProduceRun::default(), Answers::default());
+    run.add(&ctx, 1, body.clone()).unwrap();
+    run.finish(ctx.broker, ctx.connection, &mut answers).unwrap();
+    assert_eq!(answers.waiting(), 1);
+    assert!(body.is_unique());
+}

@@ -1,0 +1,81 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use jackdaw_broker_core::config::testing::config;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::*;
+
+#[test]
+fn the_quorum_elects_and_makes_snapshots_as_is_set() {
+    let options = |settings: &[(&str, &str)]| quorum_options(&config(settings), "/q".as_ref(), "c");
+    let set = options(&[
+        ("controller.quorum.election.timeout.ms", "500"),
+        ("metadata.log.max.record.bytes.between.snapshots", "7"),
+        ("metadata.log.max.snapshot.interval.ms", "9"),
+    ]);
+    let ms = Duration::from_millis;
+    assert_eq!((set.election_timeout, set.heartbeat), (ms(500), ms(100)));
+    assert_eq!((set.snapshot_bytes, set.snapshot_interval), (7, Some(ms(9))));
+    assert_eq!(options(&[("metadata.log.max.snapshot.interval.ms", "0")]).snapshot_interval, None, "never");
+}
+
+#[test]
+fn a_node_that_is_told_its_cluster_is_as_new_as_its_directories() {
+    let mut told = config(&[]);
+    told.cluster_id = Some("A".to_owned());
+    let of = |known: Option<&str>| {
+        let own = introduce(&told, known.map(str::to_owned));
+        (own.cluster, own.is_new)
+    };
+    assert_eq!([of(None), of(Some("A"))], [(Some("A".to_owned()), true), (Some("A".to_owned()), false)]);
+}
+
+/// Reads one question, and gives the beginning of its answer: the length and the number of the question.
+async fn question<S: AsyncReadExt + Unpin>(stream: &mut S, answer: &[u8]) -> Vec<u8> {
+    let mut frame = vec![0; stream.read_u32().await.unwrap() as usize];
+    stream.read_exact(&mut frame).await.unwrap();
+    [&(answer.len() as u32 + 4).to_be_bytes()[..], &frame[4..8]].concat()
+}
+
+#[tokio::test]
+async fn news_that_take_long_to_come_arrive_as_long_as_something_of_them_comes() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let voter = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let head = question(&mut stream, b"news").await;
+        let pieces: [&[u8]; 3] = [&head, b"ne", b"ws"];
+        for piece in pieces {
+            // All of it takes longer than silence may.
+            tokio::time::sleep(SILENCE / 2).await;
+            stream.write_all(piece).await.unwrap();
+        }
+        stream
+    };
+    let wire = Wire { config: PeerConfig::new("test"), peers: Mutex::default() }.of_observer();
+    let (answer, _stream) = tokio::join!(wire.pull(&address, Bytes::new()), voter);
+    assert_eq!(answer.as_deref(), Ok(&b"news"[..]));
+}
+
+#[tokio::test]
+async fn a_leader_that_ends_is_missed_at_once_and_one_that_never_answered_is_not() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let peer = Peer::new("127.0.0.1", port, PeerConfig::new("test"));
+    let told = tokio::sync::Notify::new();
+    let ends = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let who = Who::default().encode();
+        let head = question(&mut stream, &who).await;
+        stream.write_all(&[&head[..], &who[..]].concat()).await.unwrap();
+        drop((stream, listener));
+        told.notified().await;
+    };
+    tokio::select! {
+        () = ends => {}
+        () = tell_when_gone(&peer, || told.notify_one()) => {}
+    }
+    let other = Peer::new("127.0.0.1", port, PeerConfig::new("test"));
+    let watching = tell_when_gone(&other, || panic!("nobody was there"));
+    assert!(tokio::time::timeout(PAUSE, watching).await.is_err());
+}

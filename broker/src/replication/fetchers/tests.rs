@@ -1,0 +1,55 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use super::*;
+use crate::api::testing::TestBroker;
+
+async fn of_sixteen_partitions() -> (TestBroker, Fetchers) {
+    of_sixteen_partitions_with(&[]).await
+}
+
+/// All of them follow broker 2.
+async fn of_sixteen_partitions_with(settings: &[(&str, &str)]) -> (TestBroker, Fetchers) {
+    let broker = TestBroker::start(settings).await;
+    broker.create("t", 16, &[]);
+    let mut fetchers = Fetchers::new(broker.broker().clone());
+    for index in 0..16 {
+        let partition = broker.broker().topics.partition("t", index).unwrap();
+        fetchers.assign(partition, RoleTask::Follow { leader: 2, epoch: 0 });
+    }
+    (broker, fetchers)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn as_many_fetchers_follow_a_leader_as_are_set() {
+    let (_broker, fetchers) = of_sixteen_partitions_with(&[("num.replica.fetchers", "2")]).await;
+    assert_eq!(fetchers.by_place.len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_number_of_fetchers_holds_for_partitions_that_keep_their_leader_too() {
+    let (_broker, mut fetchers) = of_sixteen_partitions().await;
+    let sizes = |fetchers: &Fetchers| {
+        let sizes = fetchers.by_place.iter().map(|(place, assigned)| (*place, assigned.len()));
+        sizes.filter(|(_, len)| *len > 0).collect::<HashMap<Place, usize>>()
+    };
+    assert_eq!(sizes(&fetchers), HashMap::from([((2, 0), 16)]));
+    fetchers.spread(2);
+    let spread = sizes(&fetchers);
+    assert_eq!((spread.len(), spread.values().sum::<usize>()), (2, 16), "{spread:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_is_followed_by_its_next_fetcher_when_the_round_of_the_last_one_is_over() {
+    let (_broker, mut fetchers) = of_sixteen_partitions().await;
+    let of = |fetchers: &Fetchers, index| fetchers.by_place.get(&(2, index)).map_or_else(Vec::new, |at| at.all());
+    let round = of(&fetchers, 0);
+    // There, back, and there again, before the round ends.
+    [2, 1, 2].into_iter().for_each(|count| fetchers.spread(count));
+    let moved = of(&fetchers, 1);
+    assert!(!moved.is_empty() && moved.iter().all(|followed| !followed.turn.has_come()));
+    drop(round);
+    // The fetchers' own rounds end by themselves.
+    while !moved.iter().all(|followed| followed.turn.has_come()) {
+        tokio::task::yield_now().await;
+    }
+}

@@ -1,0 +1,44 @@
+use super::*;
+
+fn file(syncs: &[(u64, &str)]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    syncs.iter().for_each(|(sync, text)| encode(*sync, text.as_bytes(), &mut bytes));
+    bytes
+}
+
+#[test]
+fn a_tail_torn_at_any_byte_leaves_the_frames_before_it() {
+    let bytes = file(&[(1, "a"), (2, "bb"), (2, "ccc"), (3, "")]);
+    let ends = [0, 21, 43, 66, 86];
+    assert_eq!(bytes.len(), 86);
+    for cut in 0..=bytes.len() {
+        let scan = scan(&bytes[..cut]).unwrap();
+        let whole = ends.iter().filter(|end| **end <= cut).count() - 1;
+        assert_eq!((scan.frames.len(), scan.sound), (whole, ends[whole]), "cut at {cut}");
+    }
+}
+
+#[test]
+fn a_flipped_bit_of_the_last_write_cuts_it_and_one_before_is_refused() {
+    let bytes = file(&[(1, "a"), (2, "bb"), (3, "ccc"), (3, "d")]);
+    for at in 0..bytes.len() {
+        let mut bytes = bytes.clone();
+        bytes[at] ^= 0x10;
+        match at {
+            // The second sync began when the first was done, the third when the second was.
+            0..21 => assert_eq!(scan(&bytes).unwrap_err().at, 0, "bit at {at}"),
+            21..43 => assert_eq!(scan(&bytes).unwrap_err(), Damage { at: 21, proof: 43 }, "bit at {at}"),
+            43..66 => assert_eq!(scan(&bytes).unwrap().sound, 43, "bit at {at}"),
+            _ => assert_eq!(scan(&bytes).unwrap().sound, 66, "bit at {at}"),
+        }
+    }
+}
+
+#[test]
+fn lengths_that_lie_are_no_frames() {
+    let mut bytes = file(&[(1, "a")]);
+    bytes[4..8].copy_from_slice(&u32::MAX.to_le_bytes());
+    assert_eq!(scan(&bytes).unwrap().sound, 0);
+    assert_eq!(scan(&[]).unwrap().sound, 0);
+    assert_eq!(scan(&[0; 4096]).unwrap().sound, 0);
+}

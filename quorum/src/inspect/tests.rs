@@ -1,0 +1,54 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use super::*;
+
+fn file(frames: &[(u64, &str)]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    frames.iter().for_each(|(sync, text)| frame::encode(*sync, text.as_bytes(), &mut bytes));
+    bytes
+}
+
+const TRUNCATES: [(u64, &str); 4] =
+    [(1, r#"{"truncate":1}"#), (2, r#"{"truncate":2}"#), (3, r#"{"truncate":3}"#), (4, r#"{"truncate":4}"#)];
+
+fn shown(bytes: &[u8]) -> Vec<String> {
+    let text = |place: Place| match place.what {
+        What::Record { record: Record::Truncate { from }, .. } => from.to_string(),
+        What::Record { record, .. } => format!("{record:?}"),
+        What::Unknown { .. } => "unknown".to_owned(),
+        What::Torn => "torn".to_owned(),
+        What::Damaged => "damaged".to_owned(),
+    };
+    journal(bytes).into_iter().map(text).collect()
+}
+
+#[test]
+fn places_follow_one_another_whatever_is_broken() {
+    let sound = file(&TRUNCATES);
+    assert_eq!(shown(&sound), ["1", "2", "3", "4"]);
+    for at in 0..sound.len() {
+        let mut broken = sound.clone();
+        broken[at] ^= 0x40;
+        let places = journal(&broken);
+        assert_eq!((places[0].at, places.last().unwrap().end), (0, sound.len()));
+        assert!(places.windows(2).all(|pair| pair[0].end == pair[1].at), "bit in byte {at}");
+    }
+}
+
+#[test]
+fn what_was_synced_is_damaged_and_the_end_is_torn() {
+    let sound = file(&TRUNCATES);
+    let length = sound.len() / 4;
+    let mut broken = sound.clone();
+    broken[length + 25] ^= 1;
+    assert_eq!(shown(&broken), ["1", "damaged", "3", "4"]);
+    assert_eq!(shown(&sound[..3 * length + 7]), ["1", "2", "3", "torn"]);
+    assert_eq!(shown(&file(&[(1, "{}")])), ["unknown"]);
+    assert!(journal(&[]).is_empty());
+}
+
+#[test]
+fn files_that_are_none_are_refused() {
+    assert!(snapshot(b"").is_err() && snapshot(&file(&TRUNCATES)).is_err());
+    assert!(identity(b"{}").is_err());
+}

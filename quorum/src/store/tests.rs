@@ -1,0 +1,140 @@
+#![allow(clippy::disallowed_methods, reason = "tests look at the files")]
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use openraft::storage::{RaftLogStorageExt, RaftStateMachine};
+use openraft::testing::{blank_ent, log_id};
+
+use super::*;
+use crate::disk::Append;
+use crate::machine::{Machine, Meta, StateMachine};
+use crate::writer::Writer;
+
+struct Nothing;
+
+impl Machine for Nothing {
+    fn apply(&mut self, _: At, _: Command) -> Reply {
+        Reply::default()
+    }
+
+    fn snapshot(&self) -> Box<dyn FnOnce() -> Vec<u8> + Send> {
+        Box::new(Vec::new)
+    }
+
+    fn restore(&mut self, _: &[u8]) -> std::result::Result<(), String> {
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn entries_go_only_when_the_snapshot_that_holds_them_is_on_the_disk() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    let mut machine = StateMachine::open(directory.path(), Nothing).unwrap();
+    store.keep_what_is_in_no_snapshot(machine.kept());
+    store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
+    // As openraft does it: the installation is on its way when the purge is asked for.
+    let mut purging = store.clone();
+    let mut purged = tokio::spawn(async move { purging.purge(log_id(1, 7, 100)).await });
+    assert!(tokio::time::timeout(Duration::from_millis(50), &mut purged).await.is_err());
+    // Killed now, it starts with what it had.
+    let files = std::fs::read(directory.path().join(JOURNAL)).unwrap();
+    let killed = tempfile::tempdir().unwrap();
+    std::fs::write(killed.path().join(JOURNAL), files).unwrap();
+    assert_eq!(Store::open(killed.path()).unwrap().purged(), None);
+    let meta = Meta { last_log_id: Some(log_id(1, 7, 100)), ..Meta::default() };
+    machine.install_snapshot(&meta, Box::default()).await.unwrap();
+    purged.await.unwrap().unwrap();
+    assert_eq!(store.purged(), Some(log_id(1, 7, 100)));
+}
+
+#[tokio::test]
+async fn committed_entries_are_never_truncated() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
+    store.save_committed(Some(log_id(1, 7, 3))).await.unwrap();
+    assert!(store.truncate(log_id(1, 7, 3)).await.is_err());
+    store.truncate(log_id(1, 7, 4)).await.unwrap();
+    assert_eq!(store.last(), Some(log_id(1, 7, 3)));
+    let reversed = (Bound::Included(3), Bound::Excluded(1));
+    assert!(store.try_get_log_entries(reversed).await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn a_log_that_lacks_committed_entries_fails_startup() {
+    let directory = tempfile::tempdir().unwrap();
+    let options = crate::Options::new(1, directory.path(), "c", crate::Voters::AsStored);
+    let disk: Arc<dyn Disk> = Arc::new(Directory::open(directory.path()).unwrap());
+    crate::identity::Identities::make(&disk, &options, false).unwrap();
+    let entry = Record::Entry(blank_ent::<TypeConfig>(1, 7, 0));
+    Store::on(&disk).unwrap().record_blocking(vec![entry, Record::Committed(Some(log_id(1, 7, 9)))]).unwrap();
+    let started = crate::Quorum::start(options, Nothing, Arc::new(crate::NoTransport));
+    let error = tokio::time::timeout(Duration::from_secs(20), started).await.unwrap().err().unwrap();
+    assert!(error.to_string().contains("entries up to 9 were committed"), "{error}");
+}
+
+/// Takes nothing while it is full.
+struct Small(AtomicBool);
+
+impl Disk for Small {
+    fn load(&self, _: &str) -> io::Result<Option<Vec<u8>>> {
+        Ok(None)
+    }
+
+    fn replace(&self, _: &str, _: &[u8]) -> io::Result<()> {
+        if self.0.load(Ordering::SeqCst) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+    }
+
+    fn append(&self, _: &str, _: u64) -> io::Result<Box<dyn Append>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    fn run(&self, _: Writer) -> io::Result<Option<JoinHandle<()>>> {
+        Ok(None)
+    }
+
+    fn name(&self) -> String {
+        "small".to_owned()
+    }
+}
+
+#[tokio::test]
+async fn others_are_told_when_a_snapshot_of_theirs_finds_no_room() {
+    let (disk, room) = (Arc::new(Small(AtomicBool::new(true))), Arc::new(Room::default()));
+    let shared: Arc<dyn Disk> = disk.clone();
+    let mut machine = StateMachine::on(shared, Nothing, Arc::clone(&room)).unwrap();
+    let mut missing = room.missing();
+    let meta = Meta { last_log_id: Some(log_id(1, 7, 100)), ..Meta::default() };
+    let installed = tokio::spawn(async move { machine.install_snapshot(&meta, Box::default()).await });
+    let told = missing.wait_for(Option::is_some);
+    tokio::time::timeout(Duration::from_secs(20), told).await.unwrap().unwrap();
+    disk.0.store(false, Ordering::SeqCst);
+    installed.await.unwrap().unwrap();
+    assert!(missing.borrow().is_none());
+}
+
+#[tokio::test]
+async fn nobody_is_told_what_a_deposed_leader_had_alone_while_the_snapshot_of_the_next_one_takes_its_place() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
+    let told = |term, index| store.commands(At { term: 1, index: 2 }, At { term, index }, u64::MAX);
+    assert_eq!(told(1, 4), Some((Vec::new(), At { term: 1, index: 4 })));
+    // Up to there is applied, and nothing of the log is purged yet.
+    assert_eq!(told(2, 100), None);
+    assert_eq!(told(2, 4), None);
+}
+
+#[tokio::test]
+async fn the_last_entries_before_a_snapshot_are_kept_by_number_and_by_bytes() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    store.blocking_append((0..100).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
+    let each = store.bytes() / 100;
+    assert_eq!(store.dispensable(89, 10, u64::MAX), Some(79));
+    assert_eq!(store.dispensable(89, 50, each * 5 + each / 2), Some(84));
+    assert_eq!(store.dispensable(89, 1_000, u64::MAX), None);
+}

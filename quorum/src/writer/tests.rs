@@ -1,0 +1,198 @@
+use std::sync::atomic::AtomicBool;
+use std::sync::mpsc::{Sender, channel};
+use std::thread::JoinHandle;
+
+use parking_lot::Mutex;
+use tokio::sync::mpsc::unbounded_channel;
+
+use super::*;
+
+/// One file, which takes so many bytes; or none, when it is broken.
+#[derive(Default)]
+struct Small {
+    file: Arc<Mutex<Vec<u8>>>,
+    capacity: Arc<AtomicU64>,
+    broken: Arc<AtomicBool>,
+}
+
+impl Disk for Small {
+    fn load(&self, _: &str) -> io::Result<Option<Vec<u8>>> {
+        Ok(Some(self.file.lock().clone()))
+    }
+
+    fn replace(&self, _: &str, bytes: &[u8]) -> io::Result<()> {
+        if bytes.len() as u64 > self.capacity.load(Ordering::SeqCst) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        *self.file.lock() = bytes.to_vec();
+        Ok(())
+    }
+
+    fn append(&self, _: &str, length: u64) -> io::Result<Box<dyn Append>> {
+        self.file.lock().truncate(usize::try_from(length).unwrap());
+        let (file, capacity, broken) = (self.file.clone(), self.capacity.clone(), self.broken.clone());
+        Ok(Box::new(Small { file, capacity, broken }))
+    }
+
+    fn run(&self, _: Writer) -> io::Result<Option<JoinHandle<()>>> {
+        Ok(None)
+    }
+
+    fn name(&self) -> String {
+        "small".to_owned()
+    }
+}
+
+impl Append for Small {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if self.broken.load(Ordering::SeqCst) {
+            return Err(io::Error::other("broken"));
+        }
+        let mut file = self.file.lock();
+        let room = usize::try_from(self.capacity.load(Ordering::SeqCst)).unwrap().saturating_sub(file.len());
+        file.extend(bytes.iter().take(room));
+        if room < bytes.len() { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+struct Tried {
+    disk: Arc<Small>,
+    state: State,
+    results: Sender<io::Result<()>>,
+    outcomes: std::sync::mpsc::Receiver<io::Result<()>>,
+}
+
+impl Tried {
+    fn with(capacity: u64) -> Tried {
+        let disk = Arc::new(Small::default());
+        disk.capacity.store(capacity, Ordering::SeqCst);
+        let shared: Arc<dyn Disk> = disk.clone();
+        let state = State::new(&shared, "journal", (0, 1), &Arc::default()).unwrap();
+        let (results, outcomes) = channel();
+        Tried { disk, state, results, outcomes }
+    }
+
+    fn done(&self) -> Done {
+        let results = self.results.clone();
+        Box::new(move |result| results.send(result).unwrap())
+    }
+
+    fn append(&mut self, payload: &[u8]) -> bool {
+        let done = self.done();
+        self.state.plan(Job::Append { payloads: vec![payload.to_vec()], done });
+        self.state.work()
+    }
+
+    fn rewrite(&mut self, payload: &[u8]) -> bool {
+        let done = self.done();
+        self.state.plan(Job::Rewrite { payloads: vec![payload.to_vec()], done });
+        self.state.work()
+    }
+
+    fn stored(&self) -> Vec<(u64, Vec<u8>)> {
+        let bytes = self.disk.file.lock().clone();
+        frame::scan(&bytes).unwrap().frames.iter().map(|frame| (frame.sync, frame.payload.to_vec())).collect()
+    }
+}
+
+#[test]
+fn what_waits_is_written_together_and_synced_once() {
+    let tried = Tried::with(1 << 20);
+    let (jobs, receiver) = unbounded_channel();
+    for number in 0..100_u8 {
+        jobs.send(Job::Note { payloads: vec![vec![number, 0]] }).unwrap();
+        jobs.send(Job::Append { payloads: vec![vec![number, 1]], done: tried.done() }).unwrap();
+    }
+    drop(jobs);
+    let Tried { disk, state, results, outcomes } = tried;
+    drop(results);
+    Writer { state, jobs: receiver }.run();
+    assert_eq!(outcomes.iter().filter(|result| result.is_ok()).count(), 100);
+    let bytes = disk.load("journal").unwrap().unwrap();
+    let frames = frame::scan(&bytes).unwrap().frames;
+    let expected: Vec<Vec<u8>> = (0..100).flat_map(|number| [vec![number, 0], vec![number, 1]]).collect();
+    assert_eq!(frames.iter().map(|frame| frame.payload.to_vec()).collect::<Vec<_>>(), expected);
+    assert!(frames.iter().all(|frame| frame.sync == 1));
+}
+
+#[test]
+fn nothing_is_written_after_the_first_failure() {
+    let mut tried = Tried::with(1 << 20);
+    tried.disk.broken.store(true, Ordering::SeqCst);
+    assert!(tried.append(b"a"));
+    assert!(tried.outcomes.recv().unwrap().is_err());
+    // Even if it could be written now.
+    tried.disk.broken.store(false, Ordering::SeqCst);
+    assert!(tried.append(b"b"));
+    let error = tried.outcomes.recv().unwrap().unwrap_err().to_string();
+    assert!(error.contains("an earlier write failed"), "{error}");
+    assert!(tried.rewrite(b"c"));
+    assert!(tried.outcomes.recv().unwrap().is_err());
+    assert_eq!(tried.stored(), []);
+}
+
+#[test]
+fn what_finds_no_room_waits_for_it_and_leaves_no_half_of_itself() {
+    let mut tried = Tried::with(50);
+    let missing = tried.state.room.missing();
+    assert!(tried.append(b"a"));
+    tried.outcomes.recv().unwrap().unwrap();
+    for _ in 0..3 {
+        assert!(!tried.append(b"does not fit into what is left"));
+        assert!(tried.outcomes.try_recv().is_err(), "nobody is told anything yet");
+        assert!(missing.borrow().is_some());
+    }
+    tried.disk.capacity.store(1 << 20, Ordering::SeqCst);
+    assert!(tried.append(b"b"));
+    assert_eq!(tried.outcomes.try_iter().filter(Result::is_ok).count(), 4);
+    assert!(missing.borrow().is_none());
+    assert_eq!(tried.stored().len(), 5);
+    assert_eq!(tried.stored().last(), Some(&(2, b"b".to_vec())));
+}
+
+#[test]
+fn a_rewrite_that_finds_no_room_leaves_the_journal_as_it_was() {
+    let mut tried = Tried::with(50);
+    assert!(tried.append(b"a"));
+    assert!(tried.rewrite(&[7; 100]));
+    assert!(tried.append(b"b"));
+    let outcomes: Vec<bool> = tried.outcomes.try_iter().map(|outcome| outcome.is_ok()).collect();
+    assert_eq!(outcomes, [true, false, true]);
+    assert_eq!(tried.stored(), [(1, b"a".to_vec()), (2, b"b".to_vec())]);
+}
+
+#[test]
+fn who_stops_while_there_is_no_room_does_not_wait_for_it() {
+    let mut tried = Tried::with(10);
+    assert!(!tried.append(b"a"));
+    tried.state.room.close();
+    assert!(tried.state.work());
+    assert!(tried.outcomes.recv().unwrap().is_err());
+    tried.disk.capacity.store(1 << 20, Ordering::SeqCst);
+    assert!(tried.append(b"b"));
+    assert!(tried.outcomes.recv().unwrap().is_err(), "nothing follows on what is missing");
+}
+
+#[test]
+fn damage_anywhere_in_a_rewritten_journal_is_no_torn_tail() {
+    let mut tried = Tried::with(1 << 20);
+    assert!(tried.append(b"a"));
+    let done = tried.done();
+    let payloads: Vec<Vec<u8>> = (0..5_u8).map(|number| vec![number]).collect();
+    tried.state.plan(Job::Rewrite { payloads, done });
+    assert!(tried.state.work());
+    let whole = tried.disk.file.lock().clone();
+    let last = whole.len() - 21;
+    for at in 0..last {
+        let mut bytes = whole.clone();
+        bytes[at] ^= 1;
+        assert!(frame::scan(&bytes).is_err(), "byte {at}");
+    }
+    // And what comes behind it is read.
+    assert!(tried.append(b"b"));
+    assert_eq!(tried.stored().len(), 6);
+}

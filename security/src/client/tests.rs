@@ -1,0 +1,56 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use super::*;
+
+const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
+
+fn read(settings: &[(&str, &str)]) -> Result<Entrance, NoEntrance> {
+    let properties = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    Entrance::new(&properties, |path| Err(format!("there is no {path}")))
+}
+
+#[test]
+fn what_is_not_asked_for_is_not_done() {
+    for settings in [&[][..], &[(PROTOCOL, "plaintext"), (JAAS, "nonsense"), ("ssl.keystore.location", "/nowhere")]] {
+        let entrance = read(settings).unwrap();
+        assert!(entrance.tls.is_none() && entrance.login.is_none());
+    }
+}
+
+#[test]
+fn a_client_logs_in_as_whom_its_login_module_names() {
+    let jaas = format!("{SCRAM} required username=\"alice\" password=\"geheim\" tokenauth=true;");
+    let sasl = (PROTOCOL, "SASL_PLAINTEXT");
+    let entrance = read(&[sasl, (MECHANISM, "SCRAM-SHA-512"), (JAAS, &jaas)]).unwrap();
+    let (mechanism, name, password) = (Mechanism::ScramSha512, "alice".to_owned(), "geheim".into());
+    let alice = Credentials::Password { mechanism, name, password, is_token: true };
+    assert_eq!(entrance.login, Some(Login::With(alice)));
+    let entrance = read(&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "file:///run/token")]).unwrap();
+    assert_eq!(entrance.login, Some(Login::TokenFile("/run/token".to_owned())));
+}
+
+#[test]
+fn what_cannot_be_used_is_told_with_what_to_write_and_without_a_secret() {
+    let sasl = (PROTOCOL, "SASL_PLAINTEXT");
+    let plain = (MECHANISM, "PLAIN");
+    let two = format!("{SCRAM} required username=a password=geheim; {SCRAM} required username=b password=geheim;");
+    for (settings, words) in [
+        (&[(PROTOCOL, "TLS")][..], "security.protocol=TLS: set it to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"),
+        (&[sasl], "sasl.mechanism=GSSAPI: it is not served; set it to PLAIN"),
+        (
+            &[sasl, plain],
+            "sasl.jaas.config is not set: write sasl.jaas.config=org.apache.kafka.common.security.plain.Plain",
+        ),
+        (
+            &[sasl, plain, (JAAS, "a.B required password=geheim")],
+            "cannot be read, since the entry does not end with a semicolon",
+        ),
+        (&[sasl, plain, (JAAS, "a.B required password=geheim;")], "gives no username"),
+        (&[sasl, plain, (JAAS, &two)], "names 2 login modules"),
+        (&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "https://a")], "set it to file:///PATH"),
+        (&[(PROTOCOL, "SSL"), ("ssl.truststore.location", "/t.jks")], "ssl.truststore.location=/t.jks"),
+    ] {
+        let error = read(settings).unwrap_err().to_string();
+        assert!(error.contains(words) && !error.contains("geheim"), "{error}");
+    }
+}
