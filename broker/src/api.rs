@@ -2,10 +2,6 @@
 //!
 //! A new API is one file with `impl Handler for FooRequest`, its `mod` line and its row.
 
-mod context;
-pub mod forward;
-pub mod here;
-
 use std::future::Future;
 use std::pin::Pin;
 
@@ -34,18 +30,20 @@ use jackdaw_protocol::splice::Appender;
 use jackdaw_security::acl::Operation::{self, *};
 use jackdaw_security::acl::ResourceType::{self, *};
 
-pub use context::{Authenticated, ConnectionInfo, Context, Serving};
-pub use forward::Forwarded;
-pub use throttle::Throttled;
+pub use shared::context::{Authenticated, ConnectionInfo, Context, Serving};
+pub use shared::forward::Forwarded;
+pub use shared::throttle::Throttled;
 
 pub use crate::errors;
 use crate::net::Outgoing;
+use shared::{forward, throttle};
+
+#[doc(hidden)]
+pub use crate::compat::api::*;
 
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 mod add_raft_voter;
-#[cfg(test)]
-mod admin_tests;
 mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
@@ -79,24 +77,13 @@ mod describe_user_scram_credentials;
 mod elect_leaders;
 mod end_txn;
 mod envelope;
-#[cfg(test)]
-mod envelope_tests;
 mod expire_delegation_token;
-#[cfg(test)]
-mod failover_tests;
 mod fetch;
-mod fetch_replica;
-#[cfg(test)]
-mod fetch_replica_tests;
 mod find_coordinator;
-mod group_words;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
-mod leader_hints;
-#[cfg(test)]
-mod leader_hints_tests;
 mod leave_group;
 mod list_config_resources;
 mod list_groups;
@@ -110,26 +97,13 @@ mod offset_fetch;
 mod offset_for_leader_epoch;
 pub mod produce;
 mod quorum;
-#[cfg(test)]
-mod reassignment_tests;
 mod remove_raft_voter;
 mod renew_delegation_token;
-mod rights;
-#[cfg(test)]
-mod rights_requests;
-#[cfg(test)]
-mod rights_tests;
-mod room;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
+pub(crate) mod shared;
 mod sync_group;
-#[cfg(test)]
-pub(crate) mod testing;
-mod throttle;
-mod token_words;
-mod topology;
 mod txn_offset_commit;
-mod txn_words;
 mod unregister_broker;
 mod update_features;
 mod write_txn_markers;

@@ -1,7 +1,7 @@
 //! Who may log in at this broker's listeners.
 //!
 //! - [`login`]: how far the login of one connection has got; a pure machine, driven by `api/sasl_handshake.rs`,
-//!   `api/sasl_authenticate.rs` and, for clients of old, by `net/connection.rs`.
+//!   `api/sasl_authenticate.rs` and, for clients of old, by `server/connection.rs`.
 //! - [`scram_users`]: credentials in the metadata; [`tokens`]: delegation tokens.
 //! - [`keys`]: the public keys that sign tokens of OAUTHBEARER; [`key_refresh`] reads them again and again.
 //! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded.
@@ -9,13 +9,11 @@
 
 mod bootstrap;
 pub(crate) mod confirm;
-pub mod key_refresh;
 pub mod keys;
-mod known;
 pub mod login;
+mod scram_credentials;
 pub mod scram_users;
 pub mod tokens;
-pub mod upkeep;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -38,9 +36,12 @@ use crate::authorizer::Authorizer;
 use bootstrap::BootstrapUsers;
 pub(crate) use bootstrap::MetadataState;
 use keys::KeySet;
-use known::Seen;
 pub use login::{Authenticated, Barred, Login};
+use scram_credentials::Seen;
 use tokens::Tokens;
+
+#[doc(hidden)]
+pub use crate::compat::authentication::*;
 
 /// What the listeners of this node accept, and what proves it.
 pub struct Authentication {

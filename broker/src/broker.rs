@@ -1,5 +1,7 @@
 //! The broker as a whole: the state that its parts share. [`start`](crate::start) builds it.
 
+pub(crate) mod verification_state;
+
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use crate::authentication::Authentication;
 use crate::authorizer::Authorizer;
+use crate::broker::verification_state::Verification;
 use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
@@ -26,7 +29,6 @@ use crate::metrics::Metrics;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
 use crate::partition::Flusher;
 use crate::topics::Topics;
-use crate::verification::state::Verification;
 
 /// The body of an answer that this node gives itself.
 pub(crate) type AnswerHere = Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>>;

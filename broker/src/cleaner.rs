@@ -55,7 +55,7 @@ struct Work {
 pub struct Cleaner {
     /// For the metrics.
     pub stats: CleanerStats,
-    config: Arc<ArcSwap<Config>>,
+    pub(crate) config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
     flushers: Vec<Arc<Flusher>>,
     /// Knows the other replicas of each log. Without it, no log has any.
@@ -72,27 +72,6 @@ struct Due {
     log: Arc<Log>,
     dir: Arc<LogDir>,
     dirty: Dirty,
-}
-
-/// Runs until its task is dropped.
-pub(crate) async fn run(cleaner: Arc<Cleaner>) {
-    if !cleaner.config.load().log_cleaner_enable {
-        return;
-    }
-    loop {
-        let backoff = Duration::from_millis(cleaner.config.load().log_cleaner_backoff_ms);
-        tokio::time::sleep(backoff.max(limits::CLEANER_REST_MIN)).await;
-        let looking = cleaner.clone();
-        // A panic in there has been reported by the panic hook; the next look goes on.
-        let due = tokio::task::spawn_blocking(move || looking.find_due(&HashSet::new()).is_some());
-        if due.await.is_ok_and(|is_due| is_due) && cleaner.begin_worker() {
-            let cleaner = cleaner.clone();
-            tokio::task::spawn_blocking(move || {
-                let _end = WorkerEnd(&cleaner);
-                work(&cleaner);
-            });
-        }
-    }
 }
 
 /// Counts the worker out, also when it panicked.
@@ -141,6 +120,22 @@ fn key_of(log: &Log) -> Key {
 }
 
 impl Cleaner {
+    /// Whether any log needs compaction. May block on a disk.
+    pub(crate) fn has_work(&self) -> bool {
+        self.find_due(&HashSet::new()).is_some()
+    }
+
+    /// Starts a worker thread, unless `log.cleaner.threads` of them run already.
+    pub(crate) fn spawn_worker(self: &Arc<Self>) {
+        if self.begin_worker() {
+            let cleaner = self.clone();
+            tokio::task::spawn_blocking(move || {
+                let _end = WorkerEnd(&cleaner);
+                work(&cleaner);
+            });
+        }
+    }
+
     /// Compacts the logs of these directories.
     pub(crate) fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>, flushers: Vec<Arc<Flusher>>) -> Cleaner {
         Cleaner {

@@ -1,15 +1,7 @@
 //! The cluster as this node sees it: who it is, what it is part of, who the controllers are and which of them decides.
 
-pub mod call;
 pub mod channel;
-pub mod confirm;
-pub mod creation;
-pub mod fit;
-mod growth;
-pub mod lifecycle;
-pub mod members;
-pub(crate) mod node;
-pub mod producer_ids;
+pub(crate) mod preflight;
 pub mod state;
 
 use std::collections::BTreeMap;
@@ -20,6 +12,9 @@ use jackdaw_quorum::Leadership;
 use tokio::sync::watch;
 
 use crate::topics::MetadataQuorum;
+
+#[doc(hidden)]
+pub use crate::compat::cluster::*;
 
 /// A controller, and where it is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,19 +7,19 @@
 
 mod batches;
 mod committed;
-mod full;
-mod groups;
+pub(crate) mod groups;
+mod limit_warning;
 mod load;
-mod machine;
-mod outcome;
+pub(crate) mod machine;
+pub(crate) mod outcome;
 mod placement;
-mod shards;
+pub(crate) mod shards;
 mod timers;
 mod topic;
 pub mod transactions;
 
 #[cfg(test)]
-mod settings_tests;
+mod tests;
 
 pub use committed::{CommittedOffset, CommittedOffsets, FetchedOffsets};
 pub use groups::{Groups, TransactionalError, TransactionalProducer, Verdicts};

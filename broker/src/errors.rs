@@ -16,7 +16,7 @@ use jackdaw_security::acl::ResourceType;
 use jackdaw_storage::{AppendError, DeleteRecordsError, ReadError, StorageError};
 
 use crate::coordinator::NotAdded;
-use crate::partition::intake::IntakeError;
+use crate::partition::validation::IntakeError;
 use crate::partition::{NotDurable, NotServed};
 use crate::topics::{ChangeError, DeleteTopicError, FindError, MoveError};
 

@@ -24,25 +24,26 @@
 pub mod api;
 pub mod authentication;
 pub mod authorizer;
-mod balance;
 pub mod broker;
 pub mod cleaner;
 pub mod cluster;
 mod compat;
+mod control_plane;
 pub mod coordinator;
-pub mod dirs;
 pub mod errors;
-mod housekeeping;
+mod http;
 pub mod metrics;
 pub mod net;
 pub mod partition;
-mod producer_expiry;
+pub mod peer;
 pub mod replication;
-mod retention;
-mod sketches;
+mod server;
 pub mod start;
+mod tasks;
+#[cfg(test)]
+mod testing;
 pub mod topics;
-pub mod verification;
+mod transactions;
 
 pub use broker::Broker;
 #[doc(hidden)]

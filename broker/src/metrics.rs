@@ -2,8 +2,6 @@
 //! when somebody asks. Series are bounded by [`limits::METRIC_SERIES`] and [`limits::METRIC_TOPICS`].
 //! Labels that clients choose go through [`escape`]: the text format escapes no control character except the newline.
 
-pub mod text;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -16,6 +14,9 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
+
+#[doc(hidden)]
+pub use crate::compat::metrics::*;
 
 /// What a group loses, or may lose, in one partition.
 #[derive(Clone, Debug)]

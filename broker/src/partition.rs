@@ -9,19 +9,18 @@
 //! acks=all waits for the disk in any case: an append asks the [`Flusher`], which syncs every log that was asked for since
 //! its last sync, so that all appends of a cycle share one.
 
+mod ack_waiters;
+mod fetch_waiters;
+mod flush_scheduler;
 mod flusher;
 pub mod follower;
-mod former_names;
-pub mod intake;
 pub mod leader;
 mod location;
 mod removal;
 mod role;
 pub mod throttle;
-mod turns;
+pub(crate) mod validation;
 mod view;
-mod waiters;
-mod waits;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -32,8 +31,10 @@ use jackdaw_storage::{Append, AppendError, Appended, Log, Origin, StorageError, 
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use ack_waiters::Waits;
+use fetch_waiters::FetchWaiters;
+pub use fetch_waiters::{FetchWaiter, Reader, Watch};
 pub use flusher::Flusher;
-pub use former_names::{Duty, Wish};
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
@@ -43,9 +44,9 @@ use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use view::Followed;
 pub use view::{BrokerView, Brokers, IsrRequest, View};
-use waiters::FetchWaiters;
-pub use waiters::{FetchWaiter, Reader, Watch};
-use waits::Waits;
+
+#[doc(hidden)]
+pub use crate::compat::partition::*;
 
 /// Why a wait for the disk ended without it.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -15,26 +15,32 @@ use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
-use crate::api::here;
-use crate::authentication::{Authentication, MetadataState, confirm, key_refresh, upkeep};
+use crate::api::shared::local_dispatch;
+use crate::authentication::{Authentication, MetadataState, confirm};
 use crate::authorizer::Authorizer;
+use crate::broker::verification_state::Verification;
 use crate::broker::{Broker, Running, Serving};
 use crate::cleaner::{self, Cleaner};
+use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
-use crate::cluster::fit::Misfit;
+use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::cluster::{Cluster, lifecycle, members, node};
+use crate::control_plane::{join, lifecycle, members};
 use crate::coordinator::{Groups, Transactions};
-use crate::dirs::{DirsError, Opened};
+use crate::http::server as metrics_listener;
 use crate::metrics::Metrics;
-use crate::net::early::{Early, serve_early};
-use crate::net::listener::{Bound, ListenError, bind, serve};
-use crate::net::{NoTls, Registry, RequestBudget, Tls, metrics as metrics_listener};
+use crate::net::bind::{Bound, ListenError, bind};
+use crate::net::{NoTls, Registry, RequestBudget, Tls};
+use crate::replication;
+use crate::server::listener::serve;
+use crate::server::startup_listener::{Early, serve_early};
+use crate::tasks::{credential_upkeep, key_refresh};
+use crate::tasks::{housekeeping, leader_balance, producer_expiry, retention, sketches};
 use crate::topics::Topics;
+use crate::topics::log_dirs;
+use crate::topics::log_dirs::{DirsError, Opened};
 use crate::topics::quorum::Threads;
 use crate::topics::store::{Place, Store};
-use crate::verification::state::Verification;
-use crate::{balance, dirs, housekeeping, producer_expiry, replication, retention, sketches};
 
 /// Why a broker does not start. Each message says what to do about it.
 #[derive(Debug, thiserror::Error)]
@@ -98,7 +104,7 @@ impl Broker {
             tracing::error!("{message}");
         }
         // A node that has run before may have dynamic settings that replace those of its file.
-        let is_new = dirs::known_cluster(&config.log_dirs).is_none();
+        let is_new = log_dirs::known_cluster(&config.log_dirs).is_none();
         let tls = Arc::new(Tls::load_with(&config, |_| is_new)?);
         let early = EarlyParts { clock, authentication, tls };
         let threads = Threads::start()?;
@@ -139,14 +145,14 @@ impl Broker {
         controllers: Vec<Bound>,
         threads: &Threads,
     ) -> Result<(Config, Vec<Bound>), StartError> {
-        if node::is_alone(&config) {
+        if join::is_alone(&config) {
             return Ok((config, controllers));
         }
-        dirs::check_any_is_readable(&config.log_dirs)?;
-        let known = dirs::known_cluster(&config.log_dirs);
+        log_dirs::check_any_is_readable(&config.log_dirs)?;
+        let known = log_dirs::known_cluster(&config.log_dirs);
         let EarlyParts { tls, authentication, .. } = early.clone();
         let settled = threads.handle().spawn(async move {
-            let own = node::introduce(&config, known);
+            let own = join::introduce(&config, known);
             let told = own.encode();
             // The others are answered too: they may wait for this node.
             let early = Early {
@@ -159,7 +165,7 @@ impl Broker {
             let early = Arc::new(early);
             let serving = join_all(controllers.iter().map(|bound| serve_early(bound, early.clone())));
             config.cluster_id = tokio::select! {
-                settled = node::settle(&config, &tls, &own) => settled?,
+                settled = join::settle(&config, &tls, &own) => settled?,
                 never = confirm::run(&authentication, &config, &tls), if own.is_new => match never {},
                 _ = serving, if !controllers.is_empty() => own.cluster.clone(),
             };
@@ -169,10 +175,10 @@ impl Broker {
     }
 
     fn open(config: Config, early: EarlyParts, threads: Threads) -> Result<(Arc<Broker>, Option<Store>), StartError> {
-        let opened = dirs::open(&config, &early.clock)?;
+        let opened = log_dirs::open(&config, &early.clock)?;
         let flushers = opened.flushers.clone();
         // Left as cleanly as they were found.
-        Broker::open_with(config, early, threads, opened).inspect_err(|_| dirs::close(&flushers))
+        Broker::open_with(config, early, threads, opened).inspect_err(|_| log_dirs::close(&flushers))
     }
 
     fn open_with(
@@ -185,13 +191,13 @@ impl Broker {
         let log_dirs: Vec<_> = flushers.iter().map(|flusher| flusher.dir().clone()).collect();
         let find = if config.process_roles.controller || has_kafkas { Place::find } else { Place::of_observer };
         let place = find(config.metadata_log_dir.as_deref(), &log_dirs, &failed)?;
-        if node::is_alone(&config) {
+        if join::is_alone(&config) {
             place.check_is_mounted(&log_dirs)?;
         }
         let Place { folder, earlier } = place;
-        let directory_id = dirs::fresh_id(&log_dirs, &folder);
+        let directory_id = log_dirs::fresh_id(&log_dirs, &folder);
         let quorum =
-            Arc::new(node::join(&config, &tls, threads, &folder, directory_id, &cluster_id, earlier.as_ref())?);
+            Arc::new(join::join(&config, &tls, threads, &folder, directory_id, &cluster_id, earlier.as_ref())?);
         let budget = config.queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
         let cluster = Arc::new(Cluster::new(&config, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;
@@ -209,7 +215,7 @@ impl Broker {
             fetch_sessions: Sessions::new(slots, rand::random()),
             quotas: Arc::new(Quotas::new(&config.load())),
             request_budget: RequestBudget::new(budget),
-            ask_here: here::answer,
+            ask_here: local_dispatch::answer,
             cold_reads: Semaphore::new(limits::COLD_READERS),
             connections: Registry::default(),
             authorizer: Authorizer::of(&config.load()),
@@ -257,8 +263,8 @@ impl Broker {
         };
         let mut tasks: Vec<_> = controllers.into_iter().map(serve).collect();
         tasks.push(match self.topics.quorum().as_observer() {
-            Some(_) => handle.spawn(node::observe(self.clone())),
-            None => handle.spawn(node::watch_leader(self.clone())),
+            Some(_) => handle.spawn(join::observe(self.clone())),
+            None => handle.spawn(join::watch_leader(self.clone())),
         });
         tasks
     }
@@ -298,7 +304,7 @@ impl Running {
         if !broker.cluster.is_alone() {
             let config = broker.config.load_full();
             tokio::select! {
-                () = node::catch_up(&broker) => {}
+                () = join::catch_up(&broker) => {}
                 never = confirm::run(&broker.authentication, &config, &broker.tls) => match never {},
             }
             broker.topics.quorum().check_running()?;
@@ -316,7 +322,7 @@ impl Running {
         tasks.push(tokio::spawn(broker.transactions.clone().run_markers(broker.clone())));
         for flusher in broker.flushers() {
             let flusher = flusher.clone();
-            tasks.push(tokio::task::spawn_blocking(move || dirs::finish_recovery(&flusher)));
+            tasks.push(tokio::task::spawn_blocking(move || log_dirs::finish_recovery(&flusher)));
         }
         let (groups, transactions) = (broker.groups.clone(), broker.transactions.clone());
         tasks.push(tokio::task::spawn_blocking(move || {
@@ -326,15 +332,15 @@ impl Running {
         tasks.push(tokio::spawn(retention::run(broker.clone())));
         tasks.push(tokio::spawn(sketches::run(broker.clone())));
         tasks.push(tokio::spawn(producer_expiry::run(broker.clone())));
-        tasks.push(tokio::spawn(cleaner::run(broker.cleaner.clone())));
+        tasks.push(tokio::spawn(crate::tasks::cleaner::run(broker.cleaner.clone())));
         tasks.push(tokio::spawn(replication::run(broker.clone())));
-        tasks.push(tokio::spawn(balance::run(broker.clone())));
+        tasks.push(tokio::spawn(leader_balance::run(broker.clone())));
         if let Some(bound) = metrics {
             tracing::info!(address = %bound.address, "metrics are served at /metrics");
             tasks.push(tokio::spawn(metrics_listener::serve(bound, broker.clone())));
         }
         tasks.push(tokio::spawn(members::run(broker.clone())));
-        tasks.push(tokio::spawn(upkeep::run(broker.clone())));
+        tasks.push(tokio::spawn(credential_upkeep::run(broker.clone())));
         if broker.cluster.roles().broker {
             lifecycle::join(&broker).await?;
             tasks.push(tokio::spawn(lifecycle::run(broker.clone())));
@@ -364,7 +370,7 @@ impl Running {
         tokio::task::block_in_place(|| {
             broker.topics.stop_moves();
             broker.cleaner.stop();
-            dirs::close(broker.flushers());
+            log_dirs::close(broker.flushers());
         });
     }
 }

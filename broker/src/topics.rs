@@ -5,10 +5,12 @@
 //! metadata log of earlier releases), and this file, which ties them: a command becomes records ([`jackdaw_broker_core::metadata`]), the
 //! quorum agrees on them and every node applies them, and then logs are made or deleted until they match.
 
+mod command_lock;
 mod dynamic;
 mod error;
 mod hosting;
 mod known_dirs;
+pub(crate) mod log_dirs;
 mod moves;
 mod placement;
 mod publish;
@@ -16,7 +18,6 @@ pub(crate) mod quorum;
 pub mod registry;
 pub mod seed;
 pub mod store;
-mod turns;
 
 // Programs of earlier releases find them here.
 pub use jackdaw_broker_core::metadata::{
@@ -46,8 +47,9 @@ use jackdaw_security::acl::Acl;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::dirs::FailedDir;
 use crate::partition::{Flusher, Partition, View};
+use crate::topics::log_dirs::FailedDir;
+use command_lock::{Turn, Turns};
 pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
 use hosting::FoundLogs;
@@ -62,7 +64,6 @@ pub use registry::{FindError, Registry, Topic};
 pub use store::MetadataError as OpenError;
 use store::Store;
 pub use store::{MetadataError, StoreError};
-use turns::{Turn, Turns};
 
 /// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
 const METADATA_VERSION_LEVEL: i16 = 27;
@@ -523,7 +524,7 @@ impl Topics {
     /// Like [`Topics::commit`], for state that is already on disk and must load even above the limits.
     fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
         let image = writer.catalog.image();
-        reads::check(image, records, self.node_id, || self.quorum.voters_read())?;
+        record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
         let base = image.version;
         let format = (base == 0).then(format_record);
         let has_format = records.iter().any(|record| matches!(record, Record::FeatureLevelChanged { .. }));

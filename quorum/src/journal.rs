@@ -16,8 +16,8 @@ use thiserror::Error;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::disk::{Append, Disk};
+use crate::disk_space::{Room, is_want_of_room};
 use crate::frame;
-use crate::room::{Room, is_want_of_room};
 use crate::writer::{Done, Job, State, Writer};
 
 /// Why a journal cannot be opened.

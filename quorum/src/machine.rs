@@ -18,9 +18,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::disk::Disk;
+use crate::disk_space::{AGAIN, Room, is_want_of_room};
 use crate::frame;
 use crate::journal::Directory;
-use crate::room::{AGAIN, Room, is_want_of_room};
 use crate::store::{Command, Peer, Reply, TypeConfig};
 
 /// Where a command stands in the log of the quorum.

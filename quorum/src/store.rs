@@ -22,10 +22,10 @@ use tokio::sync::{oneshot, watch};
 use crate::clock::Runtime;
 use crate::directory::DirectoryId;
 use crate::disk::Disk;
+use crate::disk_space::{Room, is_want_of_room};
 use crate::frame::PAYLOAD_MAX;
 use crate::journal::{Directory, Journal, JournalError};
 use crate::machine::{At, Kept};
-use crate::room::{Room, is_want_of_room};
 use crate::writer::Done;
 
 /// What the application proposes: text that only it understands.

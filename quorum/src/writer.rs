@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::disk::{Append, Disk};
+use crate::disk_space::{AGAIN, Room, is_want_of_room};
 use crate::frame;
-use crate::room::{AGAIN, Room, is_want_of_room};
 
 /// Told when what was written is on the disk, or never will be.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;

@@ -10,13 +10,13 @@ mod elliptic;
 mod explain;
 mod jks;
 pub mod names;
-mod old;
 mod pem;
 pub mod reload;
 pub mod settings;
 pub mod store;
 mod suites;
 mod trust;
+mod x509_v1;
 
 pub use explain::explain;
 pub use names::{NoRule, Rules};

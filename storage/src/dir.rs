@@ -1,17 +1,17 @@
 //! A log directory: the logs on one disk, loaded together, flushed together, closed together.
 
-mod agenda;
 mod cleaned;
 mod closed;
-mod damage;
+mod corruption;
 mod flush;
 mod foreign;
 mod future;
 mod identity;
 mod journal;
 mod known_times;
+mod retention_schedule;
 mod shared;
-mod start;
+mod startup;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -29,9 +29,8 @@ use crate::journal::Journal;
 use crate::log::{Log, Outlook};
 use crate::recovery::is_quarantine_kept;
 
-use agenda::Agenda;
 use closed::{take_closed_index, write_closed_index};
-pub use damage::{DAMAGE_REPORT, DamagedRange};
+pub use corruption::{DAMAGE_REPORT, DamagedRange};
 use flush::{SYNC_TOGETHER_MIN, flush_many, flush_together};
 pub use foreign::UNFINISHED_IMPORT;
 pub use future::FutureLog;
@@ -39,9 +38,10 @@ pub use identity::{cluster_id_of, same_directory};
 pub use journal::Journaled;
 pub(crate) use known_times::KNOWN_TIMES;
 use known_times::read_known_times;
+use retention_schedule::Agenda;
 pub(crate) use shared::Shared;
-pub use start::{LoadedLog, RecoveryProgress};
-use start::{load_all, read_meta};
+pub use startup::{LoadedLog, RecoveryProgress};
+use startup::{load_all, read_meta};
 
 /// A log directory, locked against other brokers while it is open.
 ///
@@ -81,7 +81,7 @@ impl LogDir {
         let previous_epoch = disk.read_file(&clean_marker)?.map_or(-1, |mark| decode_clean_shutdown(&mark));
         let closed = take_closed_index(&disk, clean)?;
         let known_times = read_known_times(&disk)?;
-        start::replay_journal(&disk, clean)?;
+        startup::replay_journal(&disk, clean)?;
         if clean {
             // Before anything is loaded: a crash from here on must not look like a clean stop (KAFKA-10471).
             disk.remove_file(&clean_marker)?;
@@ -100,14 +100,14 @@ impl LogDir {
         });
         let interrupted = future::remove_unfinished(&shared.disk)?;
         load_all(&shared, &options, clean, closed, config_for, progress)?;
-        start::copy_out_of_image(&shared, options.recovery_threads)?;
+        startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
         shared.report_damage()?;
         // A start on a full disk serves what is there; the checkpoints of before are as right as they were.
         if !unless_full(shared.checkpoint_if_due())? {
             // They may speak of logs that are gone, and a new one may get such a name.
-            shared.checkpointing.lock().extend(start::checkpointed_logs(&shared.disk)?);
+            shared.checkpointing.lock().extend(startup::checkpointed_logs(&shared.disk)?);
         }
         let has_quarantined = shared.logs.lock().values().any(|log| log.quarantine().is_some());
         let threads = options.recovery_threads;

@@ -7,9 +7,9 @@
 mod append;
 mod close;
 mod compact;
+mod compaction_pass;
 mod copy;
-mod cut;
-mod damage;
+mod corruption;
 mod directory;
 mod flush;
 mod follow;
@@ -22,7 +22,7 @@ mod read;
 mod replace;
 mod retain;
 mod roll;
-mod round;
+mod truncate;
 mod types;
 mod undo;
 
@@ -42,7 +42,7 @@ use crate::error::StorageError;
 use crate::producers::{ProducerState, Producers};
 use crate::segment::{End, Segment};
 
-pub(crate) use damage::{Damage, Hole};
+pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
 pub(crate) use flush::{EpochFile, FlushJob};
 pub(crate) use journaled::Tail;

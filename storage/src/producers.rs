@@ -2,9 +2,9 @@
 //! batch is new, repeated, out of order or fenced, and the first offset that is not stable yet.
 
 mod eviction;
-mod questions;
 mod snapshot;
 mod types;
+mod verification;
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -13,11 +13,11 @@ use jackdaw_protocol::records::Header;
 use crate::error::AppendError;
 use crate::index::AbortedTxn;
 
-use questions::Questions;
-pub use questions::Ticket;
 pub(crate) use snapshot::{decode_snapshot, encode_snapshot, encode_snapshot_for_kafka};
 pub(crate) use types::{LastBatch, transaction_marker};
 pub use types::{Origin, ProducerState, TxnCheck};
+use verification::Questions;
+pub use verification::Ticket;
 
 /// How many batches of a producer are remembered: the most an idempotent client has in flight.
 const BATCHES_MAX: usize = 5;

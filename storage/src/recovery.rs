@@ -8,11 +8,11 @@
 mod closed;
 mod epochs;
 mod listing;
+mod progress;
 mod quarantine;
 mod resume;
 mod segments;
 mod txns;
-mod watch;
 
 use std::path::Path;
 use std::sync::{Arc, Weak};
@@ -36,8 +36,8 @@ pub(crate) use closed::{Shares, from_closed};
 use epochs::completed;
 pub(crate) use listing::unchecked_bytes;
 use listing::{Listing, list, read_epochs, read_topic_id};
+pub(crate) use progress::Watch;
 pub(crate) use quarantine::{QUARANTINED, is_quarantine_kept};
-pub(crate) use watch::Watch;
 
 /// What is known of a partition before its directory is read.
 pub(crate) struct LoadRequest<'a> {

@@ -3,7 +3,7 @@
 #
 # It matches names of test programs and these codes, never the wording of a message:
 #
-#   [DATA_LOSS]   in any output: the message reports a loss (tests/support/src/lib.rs, tools/src/chaos/run/loss.rs)
+#   [DATA_LOSS]   in any output: the message reports a loss (tests/cargo/support/src/lib.rs, tools/src/chaos/run/report/loss.rs)
 #   [INTEGRITY]   in the name of a client's check: the check compares what was acknowledged with what was read
 #   [READBACK]    the same, but its failure is no loss if a [TRANSFER] check failed too
 #   [TRANSFER]    the check produces or consumes the records that [READBACK] compares
@@ -19,7 +19,7 @@ is_loss() { # KIND NAME of something that failed
   case $1:$2 in
     real-data:*) return 0 ;;
     # These store records, kill brokers, cut the power, or read our files with Kafka's tools. A timeout alone is no loss.
-    cargo:test-storage | cargo:test-unit-storage | cargo:test-crash | cargo:test-disks | cargo:test-sim | cargo:test-format)
+    cargo:test-storage | cargo:test-unit-storage | cargo:test-crash | cargo:test-disks | cargo:test-sim | cargo:test-dump_log)
       [[ ! -e $scratch/hung-$2 ]] || grep -q '^test .* FAILED$' "$log" ;;
     cargo:*) reports_loss "$log" || failed_tests "$log" | grep -qE '^(upgrade|simulation)::' ;;
     chaos:* | short:*) reports_loss "$log" ;;

@@ -16,7 +16,7 @@ release_subsets=(idle memory secure-memory) # they measure the broker's memory
 # For programs that mostly wait; the others run one test for each core.
 declare -gA threads=([wire]=4 [behavior]=4 [secure]=4 [kafka]=12)
 
-# Randomized tests run a range of seeds from this one, after their fixed seeds (tests/seeds).
+# Randomized tests run a range of seeds from this one, after their fixed seeds (tests/cargo/seeds).
 export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
 
 all_programs() { cut -f 1 "$scratch/programs"; printf '%s\n' "${!subsets[@]}"; }

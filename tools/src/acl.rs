@@ -1,10 +1,11 @@
 //! `jackdaw acl`: who may do what.
 
-mod words;
+mod flags;
 
 use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
+use flags::{Entries, Resources};
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use jackdaw_protocol::messages::delete_acls_response::DeleteAclsMatchingAcl;
@@ -13,7 +14,6 @@ use jackdaw_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeA
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, Filter, Operation, PatternType, Permission, ResourceType};
 use serde::Serialize;
-use words::{Entries, Resources};
 
 use crate::client::{Client, ClientError, text};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs};

@@ -1,11 +1,11 @@
 //! A small async client of Kafka's protocol: bootstrap, versions, leaders, coordinators, clear errors.
 
+mod authentication;
 mod committed;
 mod connection;
-mod entrance;
 mod error;
-mod login;
 mod offsets;
+mod security;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap};
@@ -25,10 +25,10 @@ use tokio::time::Instant;
 use crate::escape;
 pub(crate) use committed::Committed;
 pub(crate) use connection::{ANSWER_TIMEOUT, Connection};
-pub(crate) use entrance::{enter, read as read_entrance};
 pub(crate) use error::{ClientError, code_name, is_retriable};
 pub(crate) use jackdaw_security::client::Entrance;
 pub(crate) use offsets::{EARLIEST, LATEST, Offsets, committed};
+pub(crate) use security::{enter, read as read_entrance};
 
 const CLIENT_ID: &str = "jackdaw";
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);

@@ -14,13 +14,11 @@ mod group;
 mod human;
 mod log;
 mod log_facts;
-mod notify;
 mod output;
 mod pattern;
-mod place;
+mod position;
 mod produce;
 mod quota;
-mod repeats;
 mod report;
 mod serve;
 mod stop;
@@ -33,6 +31,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use output::CliError;
+use serve::log_dedup;
 
 /// A Kafka-compatible log broker, and the tools to live with it
 #[derive(Parser, Debug)]
@@ -113,7 +112,7 @@ fn init_log() {
         .with_env_filter(filter)
         .with_target(false)
         .with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))
-        .with_writer(repeats::LogWriter::default())
+        .with_writer(log_dedup::LogWriter::default())
         // It would be reported on standard error, which is what fails when the terminal is gone, and that panics.
         .log_internal_errors(false)
         .init();

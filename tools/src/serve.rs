@@ -1,5 +1,8 @@
 //! `jackdaw serve`: arguments to a configuration, a broker, and a clean stop on a signal.
 
+pub(crate) mod log_dedup;
+pub(crate) mod notify;
+
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -12,7 +15,8 @@ use jackdaw_broker_core::config::{Config, ConfigSources};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::{human, notify};
+use crate::human;
+use crate::serve::notify;
 
 /// Start a broker
 ///

@@ -11,6 +11,7 @@
 
 pub mod budget;
 pub mod clock;
+mod compat;
 pub mod config;
 pub mod controller;
 pub mod fetch;

@@ -17,8 +17,11 @@ pub mod machine;
 pub mod names;
 mod not_changed;
 pub mod placement;
-pub mod reads;
 pub mod record;
+pub mod record_versions;
 pub mod snapshot;
 
 pub use not_changed::{NotChanged, NotChangedCause};
+
+#[doc(hidden)]
+pub use crate::compat::metadata::*;

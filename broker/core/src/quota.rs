@@ -4,8 +4,8 @@
 //! which ties them. Nobody is refused for a rate: the answer goes out, and the connection is not read for a while (KIP-219).
 //! Only changes of topics are refused (KIP-599). Time comes in.
 
-pub mod book;
 pub mod meter;
+pub(crate) mod meter_table;
 pub mod rules;
 
 use std::net::IpAddr;
@@ -19,9 +19,12 @@ use parking_lot::Mutex;
 use crate::config::Config;
 use crate::limits;
 use crate::metadata::access;
-use book::{Book, Entry};
 use meter::{Bucket, Meter, Rate, Windows};
+use meter_table::{Book, Entry};
 pub use rules::{Kind, Rules, Who};
+
+#[doc(hidden)]
+pub use crate::compat::quota::*;
 
 /// The quotas of a broker, and what was used of them here. Each broker counts for itself, as Kafka's do.
 pub struct Quotas {

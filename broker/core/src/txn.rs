@@ -20,9 +20,9 @@ pub mod shard;
 mod transaction;
 
 #[cfg(test)]
-mod model_tests;
+mod testing;
 #[cfg(test)]
-mod world;
+mod tests;
 
 use std::sync::Arc;
 

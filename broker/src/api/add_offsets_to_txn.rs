@@ -6,8 +6,8 @@ use jackdaw_broker_core::txn::TxnVersion;
 use jackdaw_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::group_words::{ensure_open, reply};
-use super::txn_words::{owned, refusal};
+use super::shared::group::{ensure_open, reply};
+use super::shared::txn::{owned, refusal};
 use super::{Context, Handler, Reply, errors};
 use crate::coordinator::partition_for;
 

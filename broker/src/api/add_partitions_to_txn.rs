@@ -16,7 +16,7 @@ use jackdaw_protocol::messages::add_partitions_to_txn_response::{
 use jackdaw_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::txn_words::{owned, refusal};
+use super::shared::txn::{owned, refusal};
 use super::{Context, Handler, Reply, errors};
 use crate::coordinator::{NotAdded, Outcome, missing};
 

@@ -6,7 +6,7 @@ use jackdaw_quorum::{DirectoryId, MembershipError};
 use jackdaw_security::acl::Operation;
 
 use super::errors::{self, Failure};
-use super::forward::Forwarded;
+use super::shared::forward::Forwarded;
 use super::{Context, Handler, Reply};
 
 impl Handler for AddRaftVoterRequest {

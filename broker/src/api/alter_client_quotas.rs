@@ -14,7 +14,7 @@ use jackdaw_security::acl::Operation;
 
 use super::create_acls::check_count;
 use super::errors::{self, Failure};
-use super::room::Room;
+use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::net::is_known;
 

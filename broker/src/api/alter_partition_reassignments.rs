@@ -16,7 +16,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::Operation;
 
 use super::errors::{self, Failure};
-use super::room::Room;
+use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 
 impl Handler for AlterPartitionReassignmentsRequest {

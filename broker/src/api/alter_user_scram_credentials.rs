@@ -12,7 +12,7 @@ use jackdaw_security::sasl::Mechanism;
 
 use super::create_acls::check_count;
 use super::errors::{self, Failure};
-use super::room::Room;
+use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::authentication::scram_users::{self, NotAltered, ScramChange};
 

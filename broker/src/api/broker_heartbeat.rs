@@ -14,7 +14,7 @@ use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::cluster::members;
+use crate::control_plane::members;
 
 impl Handler for BrokerHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerHeartbeatResponse> {

@@ -13,7 +13,7 @@ use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationRe
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::cluster::members;
+use crate::control_plane::members;
 
 /// What our own field of a request may have.
 const EXTRAS_MAX: usize = 1 << 20;

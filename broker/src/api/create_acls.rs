@@ -14,7 +14,7 @@ use jackdaw_security::acl::{Acl, CLUSTER, Operation, PatternType, Permission, Re
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
-use super::room::Room;
+use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::authorizer;
 

@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::token_words::{NEVER, error, fields, is_allowed, principal};
+use super::shared::token::{NEVER, error, fields, is_allowed, principal};
 use super::{Context, Forwarded, Handler, Reply, errors};
 
 const REQUESTER_SINCE: i16 = 3;

@@ -12,7 +12,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
-use super::throttle::MutationQuota;
+use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
 
 /// Clients know that a quota may refuse a change (KIP-599).

@@ -13,8 +13,8 @@ use jackdaw_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, Resp
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
-use super::room::Room;
-use super::throttle::MutationQuota;
+use super::shared::response_budget::Room;
+use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::topics::CreatedTopic;
 

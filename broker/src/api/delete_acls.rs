@@ -12,8 +12,8 @@ use uuid::Uuid;
 
 use super::create_acls::{MOST, may_change};
 use super::errors::{self, Failure};
-use super::group_words::wire;
-use super::room::Room;
+use super::shared::group::wire;
+use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply, describe_acls};
 use crate::authorizer;
 

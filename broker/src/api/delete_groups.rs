@@ -5,7 +5,7 @@ use jackdaw_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, Grou
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
-use super::group_words::{owned, reply};
+use super::shared::group::{owned, reply};
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
 

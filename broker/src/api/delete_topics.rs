@@ -10,7 +10,7 @@ use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
-use super::throttle::MutationQuota;
+use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::topics::{DeleteTopicError, Registry};
 
@@ -109,7 +109,7 @@ fn resolve(named: Vec<Named>, registry: &Registry, ctx: &Context<'_>) -> (Vec<De
         };
         match found.and_then(|found| if may_delete(found.name()) { Ok(found) } else { Err(denied()) }) {
             Ok(found) => {
-                topic.name = Some(super::topology::topic_name(found.name()));
+                topic.name = Some(super::shared::topology::topic_name(found.name()));
                 topic.id = found.id();
                 resolved.push(topic);
             }

@@ -7,8 +7,8 @@ use jackdaw_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse, Resp
 use jackdaw_security::acl::{Acl, Filter, Operation, PatternType, ResourceType};
 
 use super::errors::Failure;
-use super::group_words::wire;
-use super::room::ResponseLimit;
+use super::shared::group::wire;
+use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 impl Handler for DescribeAclsRequest {

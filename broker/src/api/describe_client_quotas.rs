@@ -10,7 +10,7 @@ use jackdaw_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuot
 use jackdaw_security::acl::Operation;
 
 use super::errors::Failure;
-use super::room::ResponseLimit;
+use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 const EXACT: i8 = 0;

@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClust
 use jackdaw_security::acl::Operation;
 
 use super::errors::Failure;
-use super::topology::{Brokers, Node, OPERATIONS_NOT_ASKED};
+use super::shared::topology::{Brokers, Node, OPERATIONS_NOT_ASKED};
 use super::{Context, Handler, Reply, Serving};
 use crate::cluster::channel::CONTROLLER_ENDPOINTS;
 

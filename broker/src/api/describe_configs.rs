@@ -15,7 +15,7 @@ use jackdaw_security::acl::Operation;
 
 use super::errors::Failure;
 use super::incremental_alter_configs::{self, Resource};
-use super::room::{self, ResponseLimit, Room, TooLarge};
+use super::shared::response_budget::{self, ResponseLimit, Room, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 
@@ -58,7 +58,7 @@ impl Handler for DescribeConfigsRequest {
 /// Each resource once, with all the keys that it is asked for.
 fn resources(asked: Vec<DescribeConfigsResource>) -> Vec<DescribeConfigsResource> {
     let key = |resource: &DescribeConfigsResource| (resource.resource_type, resource.resource_name.clone());
-    room::once(asked, key, |first, again| {
+    response_budget::once(asked, key, |first, again| {
         let both = first.configuration_keys.take().zip(again.configuration_keys);
         // No keys are all keys.
         let both = both.filter(|(one, other)| !one.is_empty() && !other.is_empty());

@@ -11,8 +11,8 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::room::ResponseLimit;
-use super::token_words::{error, fields, is_allowed, principal};
+use super::shared::response_budget::ResponseLimit;
+use super::shared::token::{error, fields, is_allowed, principal};
 use super::{Context, Handler, Reply};
 use crate::authentication::tokens::Told;
 

@@ -8,9 +8,9 @@ use jackdaw_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, 
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
-use super::group_words::{owned, reply, wire, wire_or_null};
-use super::room::{ResponseLimit, once};
-use super::topology::OPERATIONS_NOT_ASKED;
+use super::shared::group::{owned, reply, wire, wire_or_null};
+use super::shared::response_budget::{ResponseLimit, once};
+use super::shared::topology::OPERATIONS_NOT_ASKED;
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
 

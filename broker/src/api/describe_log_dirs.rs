@@ -15,8 +15,8 @@ use jackdaw_protocol::messages::describe_log_dirs_response::{
 use jackdaw_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::Operation;
 
-use super::room::ResponseLimit;
-use super::topology;
+use super::shared::response_budget::ResponseLimit;
+use super::shared::topology;
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
 use crate::topics::absolute;

@@ -7,7 +7,7 @@ use jackdaw_protocol::messages::{DescribeProducersRequest, DescribeProducersResp
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
-use super::room::{ResponseLimit, Room, once};
+use super::shared::response_budget::{ResponseLimit, Room, once};
 use super::{Context, Handler, Reply};
 use crate::topics::FindError;
 

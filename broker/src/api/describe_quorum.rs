@@ -15,7 +15,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_quorum::{MemberStatus, Status};
 use jackdaw_security::acl::Operation;
 
-use super::forward::Forwarded;
+use super::shared::forward::Forwarded;
 use super::{Context, Handler, Reply};
 use crate::cluster::state::Observer;
 

@@ -17,7 +17,7 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::topology::{self, Brokers};
+use super::shared::topology::{self, Brokers};
 use super::{Context, Handler, Reply};
 use crate::topics::{Registry, Topic};
 

@@ -10,9 +10,9 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::group_words::{owned, reply, wire};
-use super::rights::Viewer;
-use super::room::{ResponseLimit, once};
+use super::shared::authorization::Viewer;
+use super::shared::group::{owned, reply, wire};
+use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Handler, Reply, errors};
 use crate::coordinator::Outcome;
 

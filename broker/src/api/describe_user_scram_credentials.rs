@@ -12,7 +12,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::Operation;
 
 use super::errors::Failure;
-use super::room::ResponseLimit;
+use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 use crate::authentication::scram_users::{NOBODY, mechanism};
 

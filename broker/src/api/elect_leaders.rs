@@ -14,7 +14,7 @@ use jackdaw_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, Resp
 use jackdaw_security::acl::Operation;
 
 use super::errors::{self, Failure};
-use super::room::Room;
+use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 
 const PREFERRED: i8 = 0;

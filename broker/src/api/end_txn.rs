@@ -6,9 +6,9 @@ use jackdaw_broker_core::txn::{EndTxn, TxnVersion};
 use jackdaw_protocol::messages::{EndTxnRequest, EndTxnResponse, ProducerId};
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::txn_words::{owned, refusal};
+use super::shared::txn::{owned, refusal};
 use super::{Context, Handler, Reply};
-use crate::cluster::producer_ids;
+use crate::control_plane::producer_ids;
 
 const FENCED_SINCE: i16 = 2;
 const EPOCH_RISES_SINCE: i16 = 5;

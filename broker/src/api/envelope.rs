@@ -14,7 +14,8 @@ use jackdaw_protocol::messages::{Decodable, DefaultPrincipalData, EnvelopeReques
 use jackdaw_security::Principal;
 use jackdaw_security::acl::Operation;
 
-use super::{Authenticated, ConnectionInfo, Context, Handler, Reply, Serving, here};
+use super::shared::local_dispatch;
+use super::{Authenticated, ConnectionInfo, Context, Handler, Reply, Serving};
 
 impl Handler for EnvelopeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<EnvelopeResponse> {
@@ -54,7 +55,7 @@ fn begin(envelope: &EnvelopeRequest, ctx: &Context<'_>) -> Result<Reply<Envelope
         api_key: frame.api_key,
         api_version: frame.api_version,
     };
-    let begun = here::begin(&inner, frame.api_key, frame.body).map_err(|_| ResponseError::InvalidRequest)?;
+    let begun = local_dispatch::begin(&inner, frame.api_key, frame.body).map_err(|_| ResponseError::InvalidRequest)?;
     let version = frame.api_version;
     Ok(Reply::later(async move {
         match begun.finish().await {

@@ -2,7 +2,7 @@
 
 use jackdaw_protocol::messages::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse, ResponseError};
 
-use super::token_words::{NEVER, change, is_allowed};
+use super::shared::token::{NEVER, change, is_allowed};
 use super::{Context, Forwarded, Handler, Reply};
 use crate::authentication::tokens::Tokens;
 

@@ -8,6 +8,8 @@
 //! between), and wait for the missing bytes or the deadline. Records are slices of the segments' maps and are never
 //! copied here. The first partition with records always gives one whole batch, however small the limits (KIP-74).
 
+pub(super) mod replica;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,12 +28,14 @@ use jackdaw_storage::{ReadError, Slice};
 use uuid::Uuid;
 
 use super::errors;
-use super::leader_hints::LeaderHints;
-use super::throttle::FetchQuota;
-use super::{ConnectionInfo, Context, Handler, Reply, fetch_replica, rights};
+use super::shared::authorization;
+use super::shared::leader_hints::LeaderHints;
+use super::shared::throttle::FetchQuota;
+use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::partition::{Divergence, FetchWaiter, Partition, Reader, Watch};
+use replica;
 
 const SESSIONS_SINCE: i16 = 7;
 const TOPIC_ID_SINCE: i16 = 13;
@@ -134,7 +138,7 @@ impl Fetch {
         let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0);
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit);
         let read_committed = request.isolation_level == READ_COMMITTED;
-        let replica = fetch_replica::of(&request, version, ctx);
+        let replica = replica::of(&request, version, ctx);
         let rack = Some(request.rack_id.to_string()).filter(|rack| !rack.is_empty() && version >= RACK_SINCE);
         let is_replica = matches!(replica, Some(Ok(_)));
         let quota = FetchQuota::of(ctx, is_replica);
@@ -146,14 +150,14 @@ impl Fetch {
         let min_bytes = if min_bytes > 1 { min_bytes.min(max_bytes).min(fits()).max(1) } else { min_bytes };
         let mut targets: Vec<_> = session.wanted().iter().map(|wanted| find(ctx.broker, wanted)).collect();
         match replica {
-            None => rights::withhold(ctx, session.wanted(), &mut targets),
+            None => authorization::withhold(ctx, session.wanted(), &mut targets),
             // Nothing is told, not even what is there.
             Some(Err(error)) => targets.fill(Err(error)),
             Some(Ok(_)) => {}
         }
         if let Some(replica) = replica {
             for (wanted, target) in session.wanted().iter().zip(&mut targets) {
-                let noted = target.as_ref().map(|partition| fetch_replica::note(replica, partition, &wanted.params));
+                let noted = target.as_ref().map(|partition| replica::note(replica, partition, &wanted.params));
                 if let Ok(Err(error)) = noted {
                     *target = Err(error);
                 }
@@ -259,7 +263,7 @@ impl Fetch {
             }
             return data.with_diverging_epoch(EpochEndOffset::default().with_epoch(epoch).with_end_offset(end_offset));
         }
-        if let Some(near) = self.rack.as_ref().and_then(|rack| fetch_replica::preferred(partition, params, rack)) {
+        if let Some(near) = self.rack.as_ref().and_then(|rack| replica::preferred(partition, params, rack)) {
             return data.with_preferred_read_replica(BrokerId(near));
         }
         if self.reader == Reader::Replica && self.is_held(partition) {
@@ -288,8 +292,7 @@ impl Fetch {
             }
         }
         if let Some(replica) = self.replica.filter(|_| !slice.bytes.is_empty()) {
-            if let Err(error) = fetch_replica::add_compaction_tags(&self.broker, partition, replica, params, &mut data)
-            {
+            if let Err(error) = replica::add_compaction_tags(&self.broker, partition, replica, params, &mut data) {
                 return failed(wanted.partition, error);
             }
             partition.sent_to_follower(bound);
@@ -331,7 +334,7 @@ impl Fetch {
     fn divergence(&self, partition: &Partition, params: &Params) -> Option<Divergence> {
         match self.reader {
             Reader::Consumer => partition.divergence(params.last_fetched_epoch, params.fetch_offset),
-            Reader::Replica => fetch_replica::divergence(partition, params),
+            Reader::Replica => replica::divergence(partition, params),
         }
     }
 

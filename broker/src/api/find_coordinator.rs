@@ -11,9 +11,10 @@ use jackdaw_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
-use super::group_words::ensure_topic;
-use super::topology::{Brokers, Node};
-use super::{Context, Handler, Reply, txn_words};
+use super::shared::group::ensure_topic;
+use super::shared::topology::{Brokers, Node};
+use super::shared::txn;
+use super::{Context, Handler, Reply};
 use crate::coordinator::partition_for;
 
 const MANY_KEYS_SINCE: i16 = 4;
@@ -95,7 +96,7 @@ fn group(ctx: &Context<'_>, key: &str) -> Result<Node, Failure> {
 
 fn transaction(ctx: &Context<'_>, key: &str) -> Result<Node, Failure> {
     if ctx.broker.topics.topic(TRANSACTION_STATE).is_none() {
-        txn_words::ensure_topic(ctx).map_err(|error| errors::transaction(&error))?;
+        txn::ensure_topic(ctx).map_err(|error| errors::transaction(&error))?;
     }
     if let Some(elsewhere) = leader(ctx, TRANSACTION_STATE, key)? {
         return Ok(elsewhere);
@@ -103,7 +104,7 @@ fn transaction(ctx: &Context<'_>, key: &str) -> Result<Node, Failure> {
     let transactions = &ctx.broker.transactions;
     let ready = transactions.coordinates(key).or_else(|_| {
         ctx.broker.blocking(|| transactions.resume(key));
-        txn_words::ensure_topic(ctx)?;
+        txn::ensure_topic(ctx)?;
         transactions.coordinates(key)
     });
     ready.map_err(|error| errors::transaction(&error))?;

@@ -222,7 +222,7 @@ fn alter_all(
     }
     if may_elect && !validate_only {
         // Unclean elections may have been switched on, for partitions that wait for just that.
-        broker.blocking(|| crate::balance::elect_where_allowed(broker));
+        broker.blocking(|| crate::tasks::leader_balance::elect_where_allowed(broker));
     }
     results
 }

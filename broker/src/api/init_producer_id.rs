@@ -9,10 +9,10 @@ use jackdaw_broker_core::txn::{InitProducer, TransactionalId};
 use jackdaw_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId, ResponseError};
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::txn_words::{owned, refusal};
+use super::shared::txn::{owned, refusal};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::cluster::producer_ids;
+use crate::control_plane::producer_ids;
 
 const NO_ID: i64 = -1;
 const NO_EPOCH: i16 = -1;

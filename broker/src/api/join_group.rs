@@ -12,7 +12,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use uuid::Uuid;
 
 use super::errors;
-use super::group_words::{ensure_open, owned, owned_bytes, owned_or_none, reply, wire, wire_or_null};
+use super::shared::group::{ensure_open, owned, owned_bytes, owned_or_none, reply, wire, wire_or_null};
 use super::{Context, Handler, Reply};
 
 const REBALANCE_TIMEOUT_SINCE: i16 = 1;

@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse, Response
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
-use super::group_words::{owned, owned_or_none, reply};
+use super::shared::group::{owned, owned_or_none, reply};
 use super::{Context, Handler, Reply};
 
 const MANY_MEMBERS_SINCE: i16 = 3;

@@ -8,7 +8,7 @@ use jackdaw_protocol::messages::{ListConfigResourcesRequest, ListConfigResources
 use jackdaw_security::acl::Operation;
 
 use super::incremental_alter_configs::Resource;
-use super::room::ResponseLimit;
+use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 /// The version from which on kinds are named.

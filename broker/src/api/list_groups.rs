@@ -6,8 +6,8 @@ use jackdaw_protocol::messages::{ListGroupsRequest, ListGroupsResponse, StrBytes
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
 use super::errors;
-use super::group_words::wire;
-use super::room::ResponseLimit;
+use super::shared::group::wire;
+use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 const STATE_SINCE: i16 = 4;

@@ -12,7 +12,7 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::Operation;
 
-use super::room::{ResponseLimit, once};
+use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Forwarded, Handler, Reply};
 
 impl Handler for ListPartitionReassignmentsRequest {

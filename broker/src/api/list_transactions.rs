@@ -11,8 +11,8 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::{Operation, ResourceType};
 use regex_lite::{Regex, RegexBuilder};
 
-use super::group_words::wire;
-use super::room::ResponseLimit;
+use super::shared::group::wire;
+use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply, errors};
 
 /// Kafka's states that no transaction is ever seen in here.

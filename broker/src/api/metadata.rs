@@ -23,11 +23,12 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::{Operation, ResourceType};
 use uuid::Uuid;
 
-use super::group_words::ensure_topic;
-use super::throttle::MutationQuota;
-use super::topology::{self, Brokers, OPERATIONS_NOT_ASKED};
-use super::{Context, Handler, Reply, forward};
-use crate::cluster::creation;
+use super::shared::forward;
+use super::shared::group::ensure_topic;
+use super::shared::throttle::MutationQuota;
+use super::shared::topology::{self, Brokers, OPERATIONS_NOT_ASKED};
+use super::{Context, Handler, Reply};
+use crate::control_plane::auto_create;
 use crate::topics::{Registry, Topic};
 
 const TOPICS_BY_ID_SINCE: i16 = 12;
@@ -132,7 +133,7 @@ fn by_name(
         (None, _) if names::check(&name).is_err() => failed(name, ResponseError::InvalidTopicException),
         (None, Some(Err(error))) => {
             // Clients ask again after this code, and give up on others, though brokers may come, or room.
-            creation::tell_not_made(ctx.broker, &name, &error);
+            auto_create::tell_not_made(ctx.broker, &name, &error);
             failed(name, ResponseError::UnknownTopicOrPartition)
         }
         (None, None) => failed(name, ResponseError::UnknownTopicOrPartition),
@@ -146,7 +147,7 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
     let (broker, mut quota) = (ctx.broker, MutationQuota::strict(ctx));
     if !broker.channel.is_active() {
         topics.retain(|name| names::check(name).is_ok());
-        creation::ask_with(broker, topics, |request| quota.applies().then(|| as_client(request, ctx)).flatten());
+        auto_create::ask_with(broker, topics, |request| quota.applies().then(|| as_client(request, ctx)).flatten());
         return HashMap::new();
     }
     let (topics, _over_quota) = quota.admit(topics, |topics| {
@@ -160,7 +161,7 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
 
 /// Wraps a request so that the controller charges it to this client.
 fn as_client(request: &CreateTopicsRequest, ctx: &Context<'_>) -> Option<EnvelopeRequest> {
-    let (api_key, api_version) = (CreateTopicsRequest::KEY, creation::ENVELOPED_VERSION);
+    let (api_key, api_version) = (CreateTopicsRequest::KEY, auto_create::ENVELOPED_VERSION);
     let mut body = BytesMut::new();
     request.encode(&mut body, api_version).ok()?;
     Some(forward::envelope::<CreateTopicsRequest>(&Context { api_key, api_version, ..*ctx }, &body.freeze()))

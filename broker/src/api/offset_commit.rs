@@ -13,7 +13,7 @@ use jackdaw_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, Resp
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
-use super::group_words::{ensure_open, owned, owned_or_none, reply};
+use super::shared::group::{ensure_open, owned, owned_or_none, reply};
 use super::{Context, Handler, Reply};
 use crate::topics::FindError;
 

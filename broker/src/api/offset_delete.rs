@@ -7,7 +7,7 @@ use jackdaw_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse, Resp
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
-use super::group_words::{owned, reply};
+use super::shared::group::{owned, reply};
 use super::{Context, Handler, Reply};
 
 impl Handler for OffsetDeleteRequest {

@@ -20,11 +20,11 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use parking_lot::Mutex;
 
 use super::errors;
-use super::group_words::{owned, reply, wire};
-use super::room::{ResponseLimit, once};
+use super::shared::group::{owned, reply, wire};
+use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::cluster::confirm;
+use crate::control_plane::confirm_coordinator;
 use crate::coordinator::Outcome;
 
 const TOP_LEVEL_ERROR_SINCE: i16 = 2;
@@ -196,7 +196,7 @@ fn look_up(
     }
     let (broker, group) = (ctx.broker.clone(), group.clone());
     Outcome::Later(Box::pin(async move {
-        confirm::coordinator(&broker, &group).await;
+        confirm_coordinator::coordinator(&broker, &group).await;
         read(&broker, &group, wanted, require_stable).wait().await
     }))
 }

@@ -24,11 +24,13 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::{AppendError, Appended, Origin, Ticket, TxnCheck};
 
 use super::errors::{self, Failure};
-use super::leader_hints::LeaderHints;
-use super::{ConnectionInfo, Context, decode as decode_request, throttle};
+use super::shared::leader_hints::LeaderHints;
+use super::shared::throttle;
+use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
-use crate::net::{Answers, Outgoing};
-use crate::partition::{NotDurable, Partition, intake};
+use crate::net::Outgoing;
+use crate::partition::{NotDurable, Partition, validation};
+use crate::server::response_queue::Answers;
 
 mod transactions;
 
@@ -393,12 +395,12 @@ fn admit(
                 format!("the batch has {size} bytes, max.message.bytes is {}", config.max_message_bytes),
             ));
         }
-        Ok(intake::take_in_at_once(&batch, config, now))
+        Ok(validation::take_in_at_once(&batch, config, now))
     })?;
     let taken = taken.unwrap_or_else(|| {
         // Others append meanwhile.
         *now_ms = None;
-        ctx.broker.blocking(|| intake::take_in(&batch, &partition.topic_config(), now))
+        ctx.broker.blocking(|| validation::take_in(&batch, &partition.topic_config(), now))
     });
     taken.map_err(|error| errors::intake(&error))
 }

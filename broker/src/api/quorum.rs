@@ -7,7 +7,7 @@ use jackdaw_security::acl::Operation;
 
 use super::{Context, Served};
 use crate::broker::Broker;
-use crate::cluster::fit::Who;
+use crate::cluster::preflight::Who;
 use crate::net::Outgoing;
 
 /// What another node wants.

@@ -7,7 +7,7 @@ use jackdaw_security::acl::Operation;
 
 use super::add_raft_voter::check_cluster;
 use super::errors::{self, Failure};
-use super::forward::Forwarded;
+use super::shared::forward::Forwarded;
 use super::{Context, Handler, Reply};
 
 impl Handler for RemoveRaftVoterRequest {

@@ -8,7 +8,7 @@ use jackdaw_protocol::messages::{ResponseError, SyncGroupRequest, SyncGroupRespo
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
-use super::group_words::{owned, owned_bytes, owned_or_none, reply, wire_or_null};
+use super::shared::group::{owned, owned_bytes, owned_or_none, reply, wire_or_null};
 use super::{Context, Handler, Reply};
 
 const PROTOCOL_SINCE: i16 = 5;

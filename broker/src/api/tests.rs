@@ -1,3 +1,12 @@
+mod admin;
+mod authorization;
+mod envelope;
+mod failover;
+mod fetch_replica;
+mod leader_hints;
+mod reassignment;
+mod sample_requests;
+
 use super::*;
 
 #[test]

@@ -16,12 +16,13 @@ use jackdaw_protocol::messages::{ResponseError, TxnOffsetCommitRequest, TxnOffse
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::{AppendError, Ticket};
 
-use super::group_words::{ensure_open, owned, owned_or_none};
-use super::{Context, Handler, Reply, errors, txn_words};
+use super::shared::group::{ensure_open, owned, owned_or_none};
+use super::shared::txn;
+use super::{Context, Handler, Reply, errors};
 use crate::broker::Broker;
 use crate::coordinator::{TransactionalError, TransactionalProducer, Verdicts};
 use crate::topics::FindError;
-use crate::verification;
+use crate::transactions::verification;
 
 const LOADING_SINCE: i16 = 2;
 const ABORTABLE_SINCE: i16 = 4;
@@ -50,7 +51,7 @@ impl Handler for TxnOffsetCommitRequest {
             offsets,
         };
         let producer = TransactionalProducer {
-            transactional_id: txn_words::owned(&self.transactional_id),
+            transactional_id: txn::owned(&self.transactional_id),
             id: self.producer_id.0,
             epoch: self.producer_epoch,
             adds: version >= ADDS_SINCE,

@@ -5,7 +5,7 @@ use jackdaw_security::acl::Operation;
 
 use super::errors::{self, Failure};
 use super::{Context, Forwarded, Handler, Reply};
-use crate::cluster::members;
+use crate::control_plane::members;
 
 impl Handler for UnregisterBrokerRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<UnregisterBrokerResponse> {

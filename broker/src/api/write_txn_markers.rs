@@ -14,9 +14,9 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
-use super::room::once;
+use super::shared::response_budget::once;
 use super::{Context, Handler, Reply};
-use crate::coordinator::transactions::marker::{Marker, write};
+use crate::transactions::write_marker::{Marker, write};
 
 impl Handler for WriteTxnMarkersRequest {
     const ASKS_QUOTAS: bool = true;

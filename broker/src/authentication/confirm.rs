@@ -13,8 +13,9 @@ use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
 
 use super::{Authentication, MetadataState};
-use crate::cluster::fit::Who;
-use crate::net::{Peer, PeerConfig, Tls};
+use crate::cluster::preflight::Who;
+use crate::net::Tls;
+use crate::peer::{Peer, PeerConfig};
 
 /// The time limit of one request, including the connection and its authentication.
 const TIMEOUT: Duration = Duration::from_secs(3);

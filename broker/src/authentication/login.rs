@@ -12,7 +12,7 @@ use jackdaw_security::sasl::scram::{Hash, fresh_nonce};
 use jackdaw_security::sasl::{Mechanism, Refusal, oauth};
 use parking_lot::Mutex;
 
-use super::known::Claim;
+use super::scram_credentials::Claim;
 use super::{Authentication, Door, Way};
 use crate::authorizer::shown;
 

@@ -12,7 +12,7 @@ use rustix::io::Errno;
 use uuid::Uuid;
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leaderless_partition_limits_removal_only_if_it_has_other_replicas() {

@@ -16,7 +16,8 @@ use jackdaw_protocol::messages::DescribeClusterRequest;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::net::{Peer, PeerConfig, Tls};
+use crate::net::Tls;
+use crate::peer::{Peer, PeerConfig};
 
 /// What the client ids of brokers begin with; their `node.id` follows.
 pub const BROKER_PREFIX: &str = "broker-";

@@ -14,9 +14,9 @@ use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
 use jackdaw_storage::OpenError;
 
 use super::channel::Active;
-use crate::api::testing::topic;
 use crate::broker::{Broker, Running};
 use crate::start::StartError;
+use crate::testing::topic;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

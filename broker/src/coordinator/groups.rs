@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::full::Full;
+use super::limit_warning::Full;
 use super::outcome::Outcome;
 use super::shards::{Cell, Shards};
 use crate::topics::Registry;

@@ -1,8 +1,6 @@
 //! Transactions: the verbs of [`txn::Shard`](jackdaw_broker_core::txn::Shard) over the partitions of `__transaction_state`.
 
-mod machine;
-pub mod marker;
-mod markers;
+pub(crate) mod machine;
 mod partitions;
 
 use std::fmt::Display;
@@ -22,12 +20,15 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use super::full::Full;
+use super::limit_warning::Full;
 use super::outcome::Outcome;
 use super::shards::Shards;
 use crate::topics::{Registry, Topics};
 use machine::{Decided, Outside};
 pub use partitions::{NotAdded, missing};
+
+#[doc(hidden)]
+pub use crate::compat::coordinator_transactions::*;
 
 /// Between two looks at whether a transaction has ended: at first, and when the producer is told to ask again.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(1);

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use jackdaw_broker_core::metadata::reads::Unread;
+use jackdaw_broker_core::metadata::record_versions::Unread;
 use jackdaw_quorum::ProposeError;
 
 use super::*;

@@ -18,7 +18,7 @@ struct Pool {
 }
 
 /// Lets `buffer` hold `wanted` bytes in all, those it has included, in place if it can.
-pub(super) fn make_room(buffer: &mut BytesMut, wanted: usize) {
+pub(crate) fn make_room(buffer: &mut BytesMut, wanted: usize) {
     let len = buffer.len();
     if wanted <= buffer.capacity() && wanted > len || buffer.try_reclaim(wanted.saturating_sub(len).max(1)) {
         return;
@@ -31,7 +31,7 @@ pub(super) fn make_room(buffer: &mut BytesMut, wanted: usize) {
 
 /// How large a buffer the frame that arrives needs next, if what it has of it is full. It grows with the bytes that have
 /// arrived, never beyond the frame, so that a claimed length alone costs nothing.
-pub(super) fn next_size(input: &BytesMut, frame_bytes: usize) -> Option<usize> {
+pub(crate) fn next_size(input: &BytesMut, frame_bytes: usize) -> Option<usize> {
     let len = input.len();
     (frame_bytes > limits::READ_BUFFER_BYTES && input.capacity() == len)
         .then(|| frame_bytes.min((4 * len).max(limits::READ_BUFFER_BYTES)))
@@ -40,7 +40,7 @@ pub(super) fn next_size(input: &BytesMut, frame_bytes: usize) -> Option<usize> {
 /// Makes room to read, and says how much to read, where the frame that arrives needs `frame_bytes` in all (0 between
 /// frames). A frame larger than a read buffer gets room as [`next_size`] says, and is read to its own end only, so that the next
 /// one begins a buffer and need not be moved.
-pub(super) fn room_for_frame(input: &mut BytesMut, frame_bytes: usize) -> usize {
+pub(crate) fn room_for_frame(input: &mut BytesMut, frame_bytes: usize) -> usize {
     let len = input.len();
     if frame_bytes > limits::READ_BUFFER_BYTES {
         if let Some(size) = next_size(input, frame_bytes) {
@@ -54,7 +54,7 @@ pub(super) fn room_for_frame(input: &mut BytesMut, frame_bytes: usize) -> usize 
 
 /// Makes room to read on a connection on which nobody has logged in, and whose frame needs `frame_bytes` in all (0 between frames): it
 /// holds little more than what has arrived.
-pub(super) fn room_before_login(input: &mut BytesMut, frame_bytes: usize) -> usize {
+pub(crate) fn room_before_login(input: &mut BytesMut, frame_bytes: usize) -> usize {
     let len = input.len();
     if input.capacity() == len {
         let more = len.clamp(limits::READ_BUFFER_BYTES / 128, limits::READ_BUFFER_BYTES / 32).max(len / 8);
@@ -65,7 +65,7 @@ pub(super) fn room_before_login(input: &mut BytesMut, frame_bytes: usize) -> usi
 }
 
 /// Lets `buffer` hold `wanted` bytes in all, and no more: neither the pool nor `reserve` is so exact.
-pub(super) fn fit(buffer: &mut BytesMut, wanted: usize) {
+pub(crate) fn fit(buffer: &mut BytesMut, wanted: usize) {
     if buffer.capacity() < wanted {
         let mut larger = BytesMut::with_capacity(wanted);
         larger.extend_from_slice(buffer);
@@ -88,7 +88,7 @@ fn take(capacity: usize) -> BytesMut {
 }
 
 /// Takes a buffer back whose bytes are not needed any more.
-pub(super) fn give(mut buffer: BytesMut) {
+pub(crate) fn give(mut buffer: BytesMut) {
     buffer.clear();
     // Back to its front, where no frame cut from it is held any more; a buffer that stays short is not worth keeping.
     let _ = buffer.try_reclaim(buffer.capacity() + 1);

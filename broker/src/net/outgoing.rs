@@ -146,7 +146,7 @@ impl Outgoing {
     }
 
     /// All that waits, where it is in the one buffer of small answers, as it usually is.
-    pub(super) fn small_answers(&self) -> Option<&[u8]> {
+    pub(crate) fn small_answers(&self) -> Option<&[u8]> {
         self.parts.is_empty().then_some(&self.tail)
     }
 

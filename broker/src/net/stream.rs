@@ -14,7 +14,7 @@ use tokio_rustls::{TlsStream, server};
 
 use super::buffers;
 use super::outgoing::Outgoing;
-use super::stranger::{Next, Stranger};
+use super::tls::handshake_limit::{Next, Stranger};
 
 /// What is read of the socket at a time, once both sides know each other: some records of TLS.
 const AHEAD_BYTES: usize = 64 * 1024;
@@ -22,17 +22,17 @@ const AHEAD_BYTES: usize = 64 * 1024;
 const HELLO_BYTES: usize = 2048;
 
 /// One connection.
-pub(super) enum Stream {
+pub(crate) enum Stream {
     Plain(TcpStream),
     Tls(Box<TlsStream<ReadAhead>>),
 }
 
 /// The directions of a connection, for one task each.
-pub(super) type Halves = (Box<dyn AsyncRead + Send + Unpin>, Box<dyn AsyncWrite + Send + Unpin>);
+pub(crate) type Halves = (Box<dyn AsyncRead + Send + Unpin>, Box<dyn AsyncWrite + Send + Unpin>);
 
 impl Stream {
     /// A side that has called and shaken hands. It is known, unless it has to log in, by requests of no more than `longest` bytes.
-    pub(super) fn taken(mut stream: server::TlsStream<ReadAhead>, longest: Option<usize>) -> Stream {
+    pub(crate) fn taken(mut stream: server::TlsStream<ReadAhead>, longest: Option<usize>) -> Stream {
         if let Some(longest) = longest {
             let (socket, session) = stream.get_mut();
             // It may have begun to speak right behind the handshake.
@@ -46,7 +46,7 @@ impl Stream {
         stream
     }
 
-    pub(super) fn split(self) -> Halves {
+    pub(crate) fn split(self) -> Halves {
         match self {
             Stream::Plain(stream) => {
                 let (from, to) = stream.into_split();
@@ -59,12 +59,12 @@ impl Stream {
         }
     }
 
-    pub(super) fn is_over_tls(&self) -> bool {
+    pub(crate) fn is_over_tls(&self) -> bool {
         matches!(self, Stream::Tls(_))
     }
 
     /// The other side is known: from now on it may hold more memory.
-    pub(super) fn read_ahead(&mut self) {
+    pub(crate) fn read_ahead(&mut self) {
         let Stream::Tls(stream) = self else { return };
         stream.get_mut().0.stranger = None;
         if let TlsStream::Server(stream) = &mut **stream {
@@ -73,7 +73,7 @@ impl Stream {
     }
 
     /// Sends some of what waits; returns how many bytes were taken. Without TLS, large ranges of records go from their files.
-    pub(super) fn poll_send(&mut self, cx: &mut Context<'_>, out: &Outgoing) -> Poll<io::Result<usize>> {
+    pub(crate) fn poll_send(&mut self, cx: &mut Context<'_>, out: &Outgoing) -> Poll<io::Result<usize>> {
         if let Some(small) = out.small_answers() {
             return Pin::new(self).poll_write(cx, small);
         }
@@ -100,7 +100,7 @@ impl Stream {
     }
 
     /// Ready once no byte that was taken waits here for the socket. Without TLS none ever does.
-    pub(super) fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    pub(crate) fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Stream::Plain(_) => Poll::Ready(Ok(())),
             Stream::Tls(stream) => Pin::new(stream).poll_flush(cx),
@@ -207,7 +207,7 @@ impl AsyncWrite for Stream {
 
 /// A socket under TLS. Rustls asks for 4 KiB at a time; one call of the system brings more. While nothing is there to be read, no
 /// memory is held.
-pub(super) struct ReadAhead {
+pub(crate) struct ReadAhead {
     stream: TcpStream,
     ahead: BytesMut,
     /// The other side, until it is known.
@@ -216,12 +216,12 @@ pub(super) struct ReadAhead {
 
 impl ReadAhead {
     /// A socket whose other side this node has called.
-    pub(super) fn called(stream: TcpStream) -> ReadAhead {
+    pub(crate) fn called(stream: TcpStream) -> ReadAhead {
         ReadAhead { stream, ahead: BytesMut::new(), stranger: None }
     }
 
     /// A socket whose other side has called, and may be anybody.
-    pub(super) fn taken(stream: TcpStream) -> ReadAhead {
+    pub(crate) fn taken(stream: TcpStream) -> ReadAhead {
         ReadAhead { stranger: Some(Stranger::new()), ..ReadAhead::called(stream) }
     }
 

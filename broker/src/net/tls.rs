@@ -2,6 +2,7 @@
 //! when their files or settings change; connections that are open stay as they are.
 
 mod endpoint;
+pub(crate) mod handshake_limit;
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -26,9 +27,9 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream, rustls, server};
 
-use super::stranger::TooMuch;
 use super::stream::{ReadAhead, Stream};
 use endpoint::Endpoint;
+use handshake_limit::TooMuch;
 
 /// A certificate that ends within this time is warned of, once an hour.
 const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
@@ -73,10 +74,10 @@ impl fmt::Debug for Dial {
 }
 
 /// A connection that may begin, and whose it is, if its certificate says so.
-pub(super) type Admitted = (Stream, Option<Principal>);
+pub(crate) type Admitted = (Stream, Option<Principal>);
 
 /// Why there is no TLS with the other side.
-pub(super) enum Failure {
+pub(crate) enum Failure {
     /// The connection ended.
     Ended(String),
     /// One side does not take the other: the reason, with what to do about it.
@@ -84,7 +85,7 @@ pub(super) enum Failure {
 }
 
 impl Failure {
-    pub(super) fn of(error: &io::Error) -> Failure {
+    pub(crate) fn of(error: &io::Error) -> Failure {
         if let Some(too_much) = error.get_ref().and_then(|inner| inner.downcast_ref::<TooMuch>()) {
             return Failure::Refused(too_much.to_string());
         }
@@ -249,7 +250,7 @@ impl Tls {
     }
 
     /// The same for a client, who is refused if that fails.
-    pub(super) async fn admit(
+    pub(crate) async fn admit(
         &self,
         stream: TcpStream,
         peer: SocketAddr,
@@ -275,7 +276,7 @@ impl Dial {
     ///
     /// # Errors
     /// Why it does not trust this node, or this node it.
-    pub(super) async fn connect(&self, host: &str, stream: TcpStream) -> Result<Stream, Failure> {
+    pub(crate) async fn connect(&self, host: &str, stream: TcpStream) -> Result<Stream, Failure> {
         let unnamed = |_| Failure::Refused(format!("{host:?} is no name of a host"));
         let name = ServerName::try_from(host.to_owned()).map_err(unnamed)?;
         let config = self.endpoint.active().and_then(|active| Some(active.dialer()?.config.clone()));
@@ -286,7 +287,7 @@ impl Dial {
     }
 
     /// Says once what keeps this node from another one.
-    pub(super) fn complain(&self, address: &str, reason: &str) {
+    pub(crate) fn complain(&self, address: &str, reason: &str) {
         if self.complaints.is_new(address, reason) {
             tracing::warn!(address, reason, "no TLS with another node");
         }

@@ -12,7 +12,7 @@ pub(crate) fn unsent_bytes() -> usize {
 }
 
 /// Counts `buffer` until it has been written or its connection is closed.
-pub(super) fn counted(buffer: BytesMut) -> Bytes {
+pub(crate) fn counted(buffer: BytesMut) -> Bytes {
     UNSENT_BYTES.fetch_add(buffer.len(), Ordering::Relaxed);
     Bytes::from_owner(Counted(buffer))
 }

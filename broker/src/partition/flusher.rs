@@ -15,8 +15,8 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Condvar, Mutex};
 
+use super::flush_scheduler::{Turn, Turns};
 use super::location::LogLocation;
-use super::turns::{Turn, Turns};
 use super::{NotDurable, Partition};
 
 /// Where a partition stands with its directory's sync threads.

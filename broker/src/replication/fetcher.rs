@@ -22,10 +22,10 @@ use super::progress::Progress;
 use super::round::{self, Followed, Key, RoundResult};
 use super::session::{Ask, FetchSession};
 use crate::broker::Broker;
-use crate::cluster::lifecycle::reason;
-use crate::net::{Peer, PeerError};
+use crate::control_plane::lifecycle::reason;
 use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
+use crate::peer::{Peer, PeerError};
 
 /// The version of Fetch between brokers: topic ids, broker epochs, divergence.
 const VERSION: i16 = 17;

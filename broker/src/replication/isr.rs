@@ -12,8 +12,8 @@ use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, 
 use uuid::Uuid;
 
 use crate::broker::Broker;
-use crate::cluster::call::call_controller;
-use crate::cluster::lifecycle::reason;
+use crate::control_plane::call::call_controller;
+use crate::control_plane::lifecycle::reason;
 use crate::partition::leader::{Answer, Proposal};
 use crate::partition::{IsrRequest, Partition};
 

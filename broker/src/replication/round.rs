@@ -12,7 +12,7 @@ use jackdaw_storage::{AppendError, Log, StorageError};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::cluster::lifecycle::reason;
+use crate::control_plane::lifecycle::reason;
 use crate::partition::Partition;
 use crate::partition::follower::{Answer, NextStep, Refusal, judge};
 

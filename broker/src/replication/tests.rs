@@ -4,7 +4,7 @@
 use jackdaw_broker_core::metadata::catalog::AddPartitions;
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_could_not_be_made_is_tried_again_though_the_metadata_stay_as_they_are() {

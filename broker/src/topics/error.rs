@@ -1,7 +1,7 @@
 //! Why topics, and the metadata at large, were not changed.
 
 use jackdaw_broker_core::metadata::growth::OverLimit;
-use jackdaw_broker_core::metadata::reads::Unread;
+use jackdaw_broker_core::metadata::record_versions::Unread;
 use jackdaw_broker_core::metadata::{NotChanged, NotChangedCause};
 use jackdaw_quorum::ProposeError;
 

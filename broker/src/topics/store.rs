@@ -15,7 +15,7 @@ use jackdaw_storage::{Append, AppendError, Log, LogConfig, LogDir, Origin, ReadE
 use uuid::Uuid;
 
 use super::quorum;
-use crate::dirs::FailedDir;
+use crate::topics::log_dirs::FailedDir;
 
 /// Kafka's id of the metadata topic.
 const METADATA_TOPIC_ID: Uuid = Uuid::from_u128(1);

@@ -11,7 +11,7 @@ use jackdaw_broker_core::controller::testing::{far_epoch, registered, registrati
 use jackdaw_storage::{LogDir, LogDirOptions, Operation};
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 /// Everything that the metadata says but the leader epochs, which grow with each start.
 fn summary(broker: &TestBroker) -> String {

@@ -11,10 +11,10 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, Error, InconsistentKeys, ServerConfig};
 
 use super::names::{self, NoRule, Rules};
-use super::old;
 use super::store::{self, Identity, StoreError};
 use super::suites;
 use super::trust::{self, Servers, Trust};
+use super::x509_v1;
 use crate::Principal;
 
 const KEYSTORE: &str = "ssl.keystore.location";
@@ -271,7 +271,7 @@ fn certified(
     key: &PrivateKeyDer<'static>,
     provider: &CryptoProvider,
 ) -> Result<Arc<SingleCertAndKey>, Error> {
-    let first = chain.iter().take(1).map(|first| old::readable(first).into_owned()).collect();
+    let first = chain.iter().take(1).map(|first| x509_v1::readable(first).into_owned()).collect();
     let mut certified = CertifiedKey::from_der(first, key.clone_key(), provider)?;
     certified.cert = chain.to_vec();
     Ok(Arc::new(SingleCertAndKey::from(certified)))

@@ -15,7 +15,7 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 
 use super::names;
-use super::old::{Old, readable};
+use super::x509_v1::{Old, readable};
 
 /// Certificates that are trusted.
 #[derive(Clone)]

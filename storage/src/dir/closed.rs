@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use super::shared::Shared;
-use super::start::in_parallel;
+use super::startup::in_parallel;
 use crate::checkpoint::CLEAN_SHUTDOWN;
 use crate::closed::{CLOSED_INDEX, ClosedLog, ClosedTopic, ClosedWriter, decode_closed};
 use crate::config::LogConfig;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::start::in_parallel;
+use super::startup::in_parallel;
 use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::{EpochFile, FlushJob, Log};

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::LogDir;
-use super::start::partition_of;
+use super::startup::partition_of;
 use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::{Directory, Log};

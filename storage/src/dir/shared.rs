@@ -8,9 +8,9 @@ use std::sync::{Arc, Weak};
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
 
-use super::agenda::Agenda;
 use super::cleaned::Cleaned;
-use super::damage::FoundDamage;
+use super::corruption::FoundDamage;
+use super::retention_schedule::Agenda;
 use crate::checkpoint::{
     HIGH_WATERMARK, LOG_START, OffsetLines, PARTITION_METADATA, RECOVERY_POINT, encode_partition_metadata,
 };

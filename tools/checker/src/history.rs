@@ -6,8 +6,8 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use crate::calm::Calm;
 use crate::entry::{Ends, Function};
+use crate::quiet_periods::Calm;
 
 /// An operation, by the order in which they were invoked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

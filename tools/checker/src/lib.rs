@@ -16,10 +16,10 @@
 //! (what stood in the logs), then `anomalies/`, one file for each family, `exercised` (what there was to judge) and `report`.
 
 mod anomalies;
-mod calm;
 pub mod entry;
 mod exercised;
 mod history;
+mod quiet_periods;
 mod read;
 mod render;
 mod report;

@@ -8,53 +8,12 @@
 //! `ending` (once more without power), `replicas` (the bytes), `timeline` and `plot` (what it cost), `verdict` (all of it).
 
 mod admin;
-mod changes;
-mod client;
-mod consumer;
-mod copier;
-mod course;
-mod draw;
-mod ending;
-mod fault;
-mod history;
-mod install;
-mod latest;
-mod links;
-mod load;
-mod loss;
-mod member;
-mod minimum;
-mod moves;
-mod nemesis;
-mod net;
-mod node;
-mod observer;
-mod packet;
-mod places;
-mod plot;
-mod producer;
-mod proof;
-mod proxy;
-mod rdkafka;
-mod replace;
-mod replicas;
-mod scarce;
+mod environment;
+mod faults;
+mod random_config;
+mod report;
 mod session;
-mod setup;
-mod side;
-mod story;
-mod successor;
-mod switch;
-mod system;
-mod throttled;
-mod timeline;
-mod transactor;
-mod unmounted;
-mod verdict;
-mod victim;
-mod volume;
-mod workload;
-mod writer;
+mod workloads;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -64,8 +23,9 @@ use thiserror::Error;
 
 use crate::client::ClientError;
 use crate::output::{self, OutputArgs};
-use draw::{Drawn, Fixed};
-use fault::Kind;
+use environment::{namespaces, setup};
+use faults::schedule::Kind;
+use random_config::{Drawn, Fixed};
 
 /// Break a cluster of one's own in every way, and see whether it keeps its word
 ///
@@ -179,8 +139,8 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
     if args.dry_run {
         return finish(setup::print_schedule(args, &means).map(|()| true));
     }
-    if means.namespaces && !net::is_inside() {
-        let ended = block_on(async { net::enter().await.map_err(|error| RunError::system("unshare", error)) });
+    if means.namespaces && !namespaces::is_inside() {
+        let ended = block_on(async { namespaces::enter().await.map_err(|error| RunError::system("unshare", error)) });
         return ended.map_or_else(|error| finish(Err(error)), ExitCode::from);
     }
     finish(block_on(interruptible(args, &means)))
@@ -214,7 +174,7 @@ async fn interruptible(args: &RunArgs, means: &setup::Means) -> Result<bool, Run
             told.map_err(|error| RunError::system("signals", error))?;
             Err(RunError::Interrupted)
         }
-        () = net::outside_ends(), if net::is_inside() => Err(RunError::Interrupted),
+        () = namespaces::outside_ends(), if namespaces::is_inside() => Err(RunError::Interrupted),
         result = session::run(args, means) => result,
     }
 }

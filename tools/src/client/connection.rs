@@ -22,9 +22,9 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::entrance::{Entered, Reader, Writer, enter, explain};
+use super::authentication::{self, Way};
 use super::error::ClientError;
-use super::login::{self, Way};
+use super::security::{Entered, Reader, Writer, enter, explain};
 
 /// How long the way in may take, and each answer of a later login. A connection on which nothing comes for longer may
 /// be dead.
@@ -274,7 +274,7 @@ impl Connection {
         if let Some(login) = self.login.as_ref().filter(|_| sending.renew_at.is_some_and(|at| at <= Instant::now())) {
             sending.is_halfway = true;
             let mut again = Again { connection: self, write: &mut sending.write, is_lost: false };
-            let renewed = login::log_in(&mut again, login).await;
+            let renewed = authentication::log_in(&mut again, login).await;
             let is_lost = again.is_lost;
             sending.is_halfway = false;
             sending.renew_at = renewed.map_err(|reason| match is_lost {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use jackdaw_broker::net::{Peer, PeerConfig};
+use jackdaw_broker::peer::{Peer, PeerConfig};
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::controller::recovery;
 use jackdaw_broker_core::metadata::image::Image;

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::{GroupState, Offsets};
 use crate::client::{Client, ClientError, group_id, text, topic_name};
 use crate::output::{self, CliError};
-use crate::place::{self, Place};
+use crate::position::{self, Place};
 use crate::report::Report;
 
 /// A commit of somebody who is no member.
@@ -102,7 +102,7 @@ async fn plan<'a>(
         }
     }
     for name in &args.topics {
-        wanted.insert(name, place::partitions(&client.topic(name).await?, &args.partitions)?);
+        wanted.insert(name, position::partitions(&client.topic(name).await?, &args.partitions)?);
     }
     let mut resets = Vec::new();
     for (topic, partitions) in wanted {

@@ -1,7 +1,7 @@
 //! `jackdaw log export`: partition folders that a stopped Apache Kafka takes in the place of its own.
 
-mod folder;
-mod notes;
+mod directory;
+mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
@@ -159,7 +159,7 @@ fn export(args: &ExportArgs) -> Result<(), ExportError> {
         .flat_map(|(topic, found)| found.iter().map(|&found| Outgoing { found, topic_id: ids[topic] }))
         .collect();
     let mut there = Vec::new();
-    for name in outgoing.iter().map(|one| folder::name(one.found)) {
+    for name in outgoing.iter().map(|one| directory::name(one.found)) {
         if files::exists(&destination.path.join(&name))? {
             there.push(name);
         }
@@ -167,14 +167,14 @@ fn export(args: &ExportArgs) -> Result<(), ExportError> {
     if !there.is_empty() && !args.replace {
         return Err(ExportError::InTheWay(there.join(", ")));
     }
-    folder::check(&destination, &outgoing)?;
+    directory::check(&destination, &outgoing)?;
     let elsewhere = replica_notes(&topics, &destination);
     let notes = [
         partial_notes(&topics),
-        notes::other_brokers(&args.data_dir)?,
-        notes::committed_offsets(&partitions, &topics),
-        notes::open_transactions(&topics)?,
-        notes::other_directories(&topics, &destination)?,
+        warnings::other_brokers(&args.data_dir)?,
+        warnings::committed_offsets(&partitions, &topics),
+        warnings::open_transactions(&topics)?,
+        warnings::other_directories(&topics, &destination)?,
         epoch_notes(&topics, &destination),
         elsewhere.clone(),
     ]
@@ -184,7 +184,7 @@ fn export(args: &ExportArgs) -> Result<(), ExportError> {
         return say(args, "nothing was done (--dry-run)");
     }
     confirm(args, there.len(), !elsewhere.is_empty())?;
-    folder::write_all(&destination, &outgoing)?;
+    directory::write_all(&destination, &outgoing)?;
     say(args, &format!("exported {} partitions to {}", outgoing.len(), args.to.display()))
 }
 
@@ -280,7 +280,7 @@ fn topic_ids<'a>(
                 return Err(ExportError::PartitionCount { topic: (*topic).to_owned(), kafkas, ours });
             }
         }
-        let id_in_place = |found| folder::topic_id(&destination.path.join(folder::name(found))).transpose();
+        let id_in_place = |found| directory::topic_id(&destination.path.join(directory::name(found))).transpose();
         let in_place = found.iter().copied().find_map(id_in_place).transpose()?;
         let kept = found.iter().find_map(|found| found.id);
         let id = kafkas.flatten().map(|topic| topic.id).or(in_place).or(kept);

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::TIMEOUT_MS;
 use crate::client::{Client, ClientError, topic_name};
 use crate::output::{self, CliError};
-use crate::place::{self, Place};
+use crate::position::{self, Place};
 use crate::report::Report;
 
 #[derive(Debug, Args)]
@@ -45,7 +45,7 @@ struct Trimmed<'a> {
 pub(super) async fn trim(client: &Client, args: &TrimArgs, report: &mut Report) -> Result<(), CliError> {
     args.place.print_date();
     let topic = client.topic(&args.name).await?;
-    let partitions = place::partitions(&topic, &args.partitions)?;
+    let partitions = position::partitions(&topic, &args.partitions)?;
     let (places, bounds) = args.place.find(client, &args.name, &partitions).await?;
     let trimmed = |(&partition, &after): (&i32, &i64)| {
         let before = bounds.starts.get(&partition).copied().unwrap_or(after);

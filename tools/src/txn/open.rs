@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::client::{Client, ClientError, Topic, topic_name};
 use crate::output::{self, CliError, OutputArgs, Tally};
 use crate::report::Report;
-use crate::{escape, human, pattern, place};
+use crate::{escape, human, pattern, position};
 
 /// Partitions asked for at a time.
 const AT_ONCE: usize = 500;
@@ -138,7 +138,7 @@ async fn at_leader(
 
 pub(super) async fn producers(client: &Client, args: &ProducersArgs, output: OutputArgs) -> Result<(), CliError> {
     let topic = client.topic(&args.name).await?;
-    let partitions = place::partitions(&topic, &args.partitions)?;
+    let partitions = position::partitions(&topic, &args.partitions)?;
     let mut tally = Tally::default();
     let producers = remembered(client, &[(&topic, partitions)], &mut tally).await?;
     if output.is_json() {

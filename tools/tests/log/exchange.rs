@@ -1,4 +1,4 @@
-//! `import` and `export`. `tests/kafka` imports directories that Kafka itself wrote; here its directories are made by
+//! `import` and `export`. `tests/cargo/kafka` imports directories that Kafka itself wrote; here its directories are made by
 //! hand.
 
 use std::os::unix::ffi::OsStrExt;

@@ -9,8 +9,8 @@ use super::disks::{Full, Offline, full_records, offline_records};
 use super::size_rule::{self, SizeConflict};
 use crate::metadata::election::least;
 use crate::metadata::image::Image;
-use crate::metadata::reads;
 use crate::metadata::record::{ElectionDefaults, Endpoint, Record, Registration};
+use crate::metadata::record_versions;
 
 /// What a broker asks for when it starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -224,7 +224,7 @@ fn check_form(image: &Image, cluster_id: &str, wish: &Application) -> Result<(),
     if wish.listeners.is_empty() {
         return invalid("it names no listener, so that nobody could reach it");
     }
-    if wish.extras.reads < reads::of(image) {
+    if wish.extras.reads < record_versions::of(image) {
         return invalid(
             "its release cannot read the metadata of this cluster: start it with the release of the other nodes, or a later one",
         );

@@ -23,7 +23,7 @@ pub fn registration(broker: i32, epoch: i64) -> Registration {
         replica_fetch_max_bytes: None,
         write_caching: false,
         min_insync_replicas: None,
-        reads: crate::metadata::reads::READS,
+        reads: crate::metadata::record_versions::READS,
         settings: Configs::new(),
     }
 }

@@ -13,12 +13,12 @@ use uuid::Uuid;
 
 use super::access::Access;
 use super::image::{BrokerImage, Configs, Image, PartitionImage, RarePartition, TopicImage};
-use super::reads;
 use super::record::{Registration, uuid_text};
+use super::record_versions;
 
 /// The highest version that is read. One is that of the generation of records which a node must be able to read to know all of it, so
 /// that an earlier release refuses what it would lose.
-const VERSION: u16 = reads::READS;
+const VERSION: u16 = record_versions::READS;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<Topics> {
@@ -109,7 +109,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
     let stored = Stored {
-        v: reads::of(image),
+        v: record_versions::of(image),
         version: *version,
         topics,
         brokers: brokers.iter().map(|(id, broker)| (*id, store_broker(broker))).collect(),

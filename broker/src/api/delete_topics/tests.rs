@@ -3,7 +3,7 @@ use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestParti
 use jackdaw_protocol::messages::{GroupId, OffsetCommitRequest};
 
 use super::*;
-use crate::api::testing::{TestBroker, topic};
+use crate::testing::{TestBroker, topic};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_have_forgotten_a_topic_when_its_deletion_is_answered() {

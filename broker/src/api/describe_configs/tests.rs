@@ -6,7 +6,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::image::Configs;
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 fn timeout(synonyms: bool, documentation: bool) -> DescribeConfigsResourceResult {
     let entries = describe::broker(&Config::default(), 0);

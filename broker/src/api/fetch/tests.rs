@@ -10,7 +10,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 
 use super::*;
-use crate::api::testing::{TestBroker, topic};
+use crate::testing::{TestBroker, topic};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn consumers_that_know_no_code_for_a_failed_disk_are_sent_to_look_for_another_leader() {

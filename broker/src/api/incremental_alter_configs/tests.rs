@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn settings_of_many_topics_are_one_change_of_the_metadata() {

@@ -4,7 +4,7 @@ use jackdaw_protocol::messages::IncrementalAlterConfigsRequest;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())

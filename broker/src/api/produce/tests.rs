@@ -3,7 +3,7 @@ use jackdaw_protocol::messages::{Encodable, ProduceRequest};
 use jackdaw_protocol::records::BatchBuilder;
 
 use super::*;
-use crate::api::testing::{TestBroker, topic};
+use crate::testing::{TestBroker, topic};
 
 /// A request of version 9 for partition 0 of `t`: one record of so many bytes.
 fn request(size: usize) -> Bytes {

@@ -14,10 +14,11 @@ use tokio::sync::oneshot;
 use super::{Asker, ProduceRun, errors};
 use crate::api::ConnectionInfo;
 use crate::broker::Broker;
+use crate::broker::verification_state::Question;
 use crate::errors::Failure;
-use crate::net::{Answers, Outgoing};
-use crate::verification;
-use crate::verification::state::Question;
+use crate::net::Outgoing;
+use crate::server::response_queue::Answers;
+use crate::transactions::verification;
 
 /// From it on, the producer's epoch rises with every transaction, and a write adds its partition (KIP-890).
 pub(super) const ADDS_SINCE: i16 = 12;

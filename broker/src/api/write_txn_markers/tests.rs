@@ -12,7 +12,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::Origin;
 
 use super::Marker;
-use crate::api::testing::{TestBroker, topic};
+use crate::testing::{TestBroker, topic};
 
 const PRODUCER: i64 = 7;
 

@@ -13,7 +13,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use tokio::sync::oneshot;
 
 use crate::coordinator::batches;
-use crate::coordinator::full::Full;
+use crate::coordinator::limit_warning::Full;
 use crate::coordinator::load::{self, Entry};
 use crate::coordinator::machine::{Machine, Place, Unserved};
 use crate::partition::Partition;

@@ -12,7 +12,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use tokio::sync::mpsc;
 
 use crate::coordinator::batches;
-use crate::coordinator::full::Full;
+use crate::coordinator::limit_warning::Full;
 use crate::coordinator::load::{self, Entry};
 use crate::coordinator::machine::{Machine, Place, Unserved};
 use crate::coordinator::shards::Cell;
@@ -21,20 +21,20 @@ use crate::partition::Partition;
 /// What the partitions of `__transaction_state` share.
 pub(in crate::coordinator) struct Outside {
     /// To the task that writes markers.
-    pub(super) decided: mpsc::UnboundedSender<Decided>,
+    pub(crate) decided: mpsc::UnboundedSender<Decided>,
     /// The finalized `transaction.version`.
-    pub(super) level: AtomicI16,
+    pub(crate) level: AtomicI16,
     /// For new ids.
-    pub(super) full: Full,
+    pub(crate) full: Full,
 }
 
 /// A transaction whose end is decided.
 pub(in crate::coordinator) struct Decided {
-    pub(super) ending: Ending,
+    pub(crate) ending: Ending,
     /// Where that is written.
-    pub(super) cell: Arc<Cell<Shard>>,
+    pub(crate) cell: Arc<Cell<Shard>>,
     /// It holds once everything below this offset is durable and replicated.
-    pub(super) until: i64,
+    pub(crate) until: i64,
 }
 
 impl From<Unserved> for TxnError {

@@ -10,7 +10,7 @@ use tokio::net::TcpListener;
 
 use super::super::round::{Told, Turn};
 use super::*;
-use crate::api::testing::{TestBroker, damage, on_full_disk};
+use crate::testing::{TestBroker, damage, on_full_disk};
 
 async fn broker_with(configs: &[(&str, &str)]) -> (TestBroker, Key, Followed) {
     broker_and_topic(&[("follower.replication.throttled.rate", "1")], configs).await

@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 async fn of_sixteen_partitions() -> (TestBroker, Fetchers) {
     of_sixteen_partitions_with(&[]).await

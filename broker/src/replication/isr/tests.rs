@@ -3,7 +3,7 @@
 use jackdaw_protocol::messages::alter_partition_response as told;
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_that_a_controller_of_before_knows_nothing_of_is_asked_of_the_next_one() {

@@ -13,7 +13,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, LogConfig, LogDirOptions, Origin};
 
 use super::*;
-use crate::api::testing::TestBroker;
+use crate::testing::TestBroker;
 use crate::topics::MetadataQuorum;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,7 +13,7 @@ use jackdaw_protocol::messages::{
 };
 use uuid::Uuid;
 
-use super::client::{ChaosClient, attempt};
+use super::workloads::client::{ChaosClient, attempt};
 use crate::client::{ClientError, LATEST, READ_COMMITTED, Topic, text, topic_name};
 
 const PAUSE: Duration = Duration::from_millis(100);

@@ -10,17 +10,19 @@ use jackdaw_checker::entry::Mark;
 use rustix::process::Signal;
 
 use super::admin::Admin;
-use super::course::Course;
-use super::fault::{Kind, Schedule};
-use super::history::Recorder;
-use super::load::{Key, Load, key_name};
-use super::nemesis::Nemesis;
-use super::node::Target;
-use super::setup::{self, Means};
-use super::transactor::TRANSACTION;
-use super::verdict::{self, Ended};
-use super::workload::Workload;
-use super::{RunArgs, RunError, consumer, copier, ending, latest, places, rdkafka};
+use super::environment::node::Target;
+use super::environment::setup::{self, Means};
+use super::faults::final_phase;
+use super::faults::nemesis::Nemesis;
+use super::faults::schedule::{Kind, Schedule};
+use super::faults::sequence::Course;
+use super::report::verdict::{self, Ended};
+use super::workloads::clients::Workload;
+use super::workloads::history::Recorder;
+use super::workloads::load::{Key, Load, key_name};
+use super::workloads::transactional_producer::TRANSACTION;
+use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka};
+use super::{RunArgs, RunError};
 use crate::client::READ_COMMITTED;
 use crate::output;
 
@@ -94,8 +96,8 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     });
     let recorder = Arc::new(Recorder::create(&out.join("history.jsonl"))?);
     let mut workload = Workload::start(&load, &recorder, python.as_deref())?;
-    let latest = latest::start(&mut nemesis.admin, &load.bootstrap, seed).await?;
-    let places = places::start(&mut nemesis.admin, &load).await?;
+    let latest = compacted_topic::start(&mut nemesis.admin, &load.bootstrap, seed).await?;
+    let places = offset_checks::start(&mut nemesis.admin, &load).await?;
     tokio::time::sleep(WARM_UP).await;
     let schedule = Schedule::new(seed, &kinds, args.drawn.nodes, args.overlap);
     let faults = Course::new(&mut nemesis, &recorder, &bar).run(schedule, args.duration).await?;
@@ -105,9 +107,11 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     workload.stop_producers(LAST_OPERATIONS).await;
     let (latest, places) = (latest.stop().await, places.stop().await);
     let is_spared = args.without.contains(&Kind::PowerCutAll);
-    ended.faults.push(ending::lose_power(&mut nemesis, &recorder, is_spared, "after the last acknowledgement").await?);
-    ended.complaints = latest::judge(&load.bootstrap, latest).await;
-    places::judge(&load, places, &mut ended.complaints, &mut ended.left_out).await;
+    ended
+        .faults
+        .push(final_phase::lose_power(&mut nemesis, &recorder, is_spared, "after the last acknowledgement").await?);
+    ended.complaints = compacted_topic::judge(&load.bootstrap, latest).await;
+    offset_checks::judge(&load, places, &mut ended.complaints, &mut ended.left_out).await;
     finish(&mut nemesis, &mut workload, &load, &recorder, &bar, is_spared, &mut ended).await?;
     bar.finish_and_clear();
     verdict::judge(args, seed, &out, &nemesis, &recorder, ended)
@@ -198,16 +202,16 @@ async fn finish(
     ended: &mut Ended,
 ) -> Result<(), RunError> {
     ended.complaints.append(&mut nemesis.each_is_of_use().await);
-    ended.complaints.append(&mut ending::transactions_end(nemesis, &load.sources).await?);
-    let ends = ending::ends(nemesis, load).await?;
-    ended.complaints.extend(ending::catch_up(&ends, load, recorder, workload.number()).await);
+    ended.complaints.append(&mut final_phase::transactions_end(nemesis, &load.sources).await?);
+    let ends = final_phase::ends(nemesis, load).await?;
+    ended.complaints.extend(final_phase::catch_up(&ends, load, recorder, workload.number()).await);
     workload.stop(LAST_OPERATIONS).await;
-    ended.complaints.append(&mut ending::transactions_end(nemesis, &load.copies).await?);
+    ended.complaints.append(&mut final_phase::transactions_end(nemesis, &load.copies).await?);
     if !load.copies.is_empty() {
         // Copies were acknowledged since the first time, and so were offsets. Coordinators may write markers again now, past which
         // nobody reads.
-        ended.faults.push(ending::lose_power(nemesis, recorder, is_spared, "after the last copy").await?);
-        ended.complaints.extend(ending::catch_up(&ends, load, recorder, workload.number()).await);
+        ended.faults.push(final_phase::lose_power(nemesis, recorder, is_spared, "after the last copy").await?);
+        ended.complaints.extend(final_phase::catch_up(&ends, load, recorder, workload.number()).await);
     }
     ended.complaints.append(&mut nemesis.complaints);
     recorder.mark(Mark::Final, "");

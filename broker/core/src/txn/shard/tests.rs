@@ -1,8 +1,8 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 use super::super::records::tests::kafka_records;
-use super::super::world::{World, named};
 use super::*;
+use crate::txn::testing::{World, named};
 
 mod budget;
 

@@ -7,8 +7,8 @@ use jackdaw_broker_core::group::shard::CommitOffset;
 use uuid::Uuid;
 
 use super::*;
-use crate::api::testing::TestBroker;
 use crate::coordinator::machine::Machine;
+use crate::testing::TestBroker;
 
 fn commit(group: &str) -> Commit {
     let offset = CommitOffset {

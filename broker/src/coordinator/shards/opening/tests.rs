@@ -10,9 +10,9 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
-use crate::api::testing::TestBroker;
 use crate::coordinator::shards::Cell;
 use crate::coordinator::{Groups, Outcome};
+use crate::testing::TestBroker;
 
 /// Looks who serves the group at the moment when the machine lets its requests go.
 struct LetGo {

@@ -14,8 +14,8 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
-use crate::api::testing::TestBroker;
 use crate::coordinator::Groups;
+use crate::testing::TestBroker;
 
 /// In sync by the metadata, and asks for no records by itself.
 const SILENT: i32 = 11;

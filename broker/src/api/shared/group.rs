@@ -1,0 +1,64 @@
+//! Between the words of the wire and those of the group coordinator.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_protocol::messages::StrBytes;
+
+use crate::api::{Context, Reply};
+use crate::control_plane::auto_create;
+use crate::coordinator::Outcome;
+
+/// Text that outlives the request: a slice would keep the whole frame in memory.
+pub(crate) fn owned(text: &StrBytes) -> Arc<str> {
+    Arc::from(text.as_str())
+}
+
+/// The same for text that may be missing.
+pub(crate) fn owned_or_none(text: Option<&StrBytes>) -> Option<Arc<str>> {
+    text.map(owned)
+}
+
+/// Bytes that outlive the request.
+pub(crate) fn owned_bytes(bytes: &Bytes) -> Bytes {
+    Bytes::copy_from_slice(bytes)
+}
+
+/// Text for an answer.
+pub(crate) fn wire(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
+/// Text that may be missing, for an answer.
+pub(crate) fn wire_or_null(text: Option<&Arc<str>>) -> Option<StrBytes> {
+    text.map(|text| wire(text))
+}
+
+/// The coordinator's answer in the words of an API.
+pub(crate) fn reply<T: Send + 'static, R>(
+    outcome: Outcome<T>,
+    words: impl FnOnce(T) -> R + Send + 'static,
+) -> Reply<R> {
+    match outcome {
+        Outcome::Now(answer) => Reply::Now(words(answer)),
+        Outcome::Later(coming) => Reply::Later(Box::pin(async move { words(coming.await) })),
+    }
+}
+
+/// Makes `__consumer_offsets` before the first group is served.
+pub(crate) fn ensure_open(ctx: &Context<'_>) -> Result<(), GroupError> {
+    if ctx.broker.groups.topic_id().is_some() {
+        return Ok(());
+    }
+    ensure_topic(ctx)
+}
+
+/// Makes `__consumer_offsets`, if this broker may, and opens what it leads of it; else the controller is asked for it, and
+/// the client comes again.
+pub(crate) fn ensure_topic(ctx: &Context<'_>) -> Result<(), GroupError> {
+    let broker = ctx.broker;
+    auto_create::check_coordinators_topic(broker, CONSUMER_OFFSETS).map_err(GroupError::NotAvailable)?;
+    broker.blocking(|| broker.groups.ensure_open(&broker.topics, broker.cluster.is_alone()))
+}

@@ -1,0 +1,170 @@
+//! What Metadata, DescribeCluster and DescribeTopicPartitions tell alike: brokers, partitions, allowed operations.
+
+use std::sync::Arc;
+
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_protocol::messages::{BrokerId, ResponseError, StrBytes, TopicName};
+
+use crate::api::{ConnectionInfo, Context};
+use crate::broker::Broker;
+use crate::topics::{FindError, Topic};
+
+/// "Not asked for" in the field of allowed operations.
+pub(crate) const OPERATIONS_NOT_ASKED: i32 = i32::MIN;
+/// The leader's id where there is none.
+const NO_LEADER: i32 = -1;
+
+/// A broker as clients of the listener they came in on reach it.
+#[derive(Clone)]
+pub(crate) struct Node {
+    pub(crate) id: i32,
+    pub(crate) host: StrBytes,
+    pub(crate) port: i32,
+    pub(crate) rack: Option<StrBytes>,
+}
+
+/// This broker, as told to the client that asks. Where the listener takes every address and nothing else is advertised,
+/// that is the address the client has dialled: it works from where the client stands.
+fn this_node(broker: &Broker, connection: &ConnectionInfo) -> Node {
+    let config = broker.config();
+    let local = connection.local;
+    let (host, port) = broker.advertised(&connection.listener).unwrap_or_default();
+    let host = if matches!(host.as_str(), "" | "0.0.0.0" | "::" | "[::]") { local.ip().to_string() } else { host };
+    Node {
+        id: broker.node_id(),
+        host: StrBytes::from_string(host),
+        port: i32::from(if port == 0 { local.port() } else { port }),
+        rack: config.broker_rack.clone().map(StrBytes::from_string),
+    }
+}
+
+/// The brokers of the cluster, as the client that asks may know them: by the listener it came in on.
+pub(crate) struct Brokers {
+    this: Node,
+    listener: Arc<str>,
+    image: Arc<Image>,
+}
+
+/// Why a broker cannot be named to a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Absent {
+    /// It is not registered, or fenced.
+    Dead,
+    /// It has no listener of that name.
+    NoListener,
+}
+
+impl Brokers {
+    pub(crate) fn of(ctx: &Context<'_>, image: &Arc<Image>) -> Brokers {
+        Brokers::for_client(ctx.broker, ctx.connection, image)
+    }
+
+    pub(crate) fn for_client(broker: &Broker, connection: &ConnectionInfo, image: &Arc<Image>) -> Brokers {
+        let listener = connection.listener.clone();
+        Brokers { this: this_node(broker, connection), listener, image: image.clone() }
+    }
+
+    pub(crate) fn this(&self) -> &Node {
+        &self.this
+    }
+
+    /// Whether the broker serves, by the metadata. One that has heard of none, not even of itself, is alone.
+    fn is_alive(&self, id: i32) -> bool {
+        match self.image.brokers.get(&id) {
+            Some(known) => !known.fenced,
+            None => id == self.this.id && self.image.brokers.is_empty(),
+        }
+    }
+
+    /// A broker that serves.
+    pub(crate) fn node(&self, id: i32) -> Result<Node, Absent> {
+        if self.is_alive(id) { self.endpoint(id).ok_or(Absent::NoListener) } else { Err(Absent::Dead) }
+    }
+
+    fn endpoint(&self, id: i32) -> Option<Node> {
+        if id == self.this.id {
+            return Some(self.this.clone());
+        }
+        let known = &self.image.brokers.get(&id)?.registration;
+        let endpoint = known.listeners.iter().find(|endpoint| *endpoint.name == *self.listener)?;
+        Some(Node {
+            id,
+            host: StrBytes::from_string(endpoint.host.clone()),
+            port: i32::from(endpoint.port),
+            rack: known.rack.clone().map(StrBytes::from_string),
+        })
+    }
+
+    /// All brokers that serve, in order of their ids.
+    pub(crate) fn alive(&self) -> Vec<Node> {
+        if self.image.brokers.is_empty() {
+            return vec![self.this.clone()];
+        }
+        self.image.brokers.keys().filter_map(|id| self.node(*id).ok()).collect()
+    }
+
+    /// The brokers that are registered and fenced, in order of their ids.
+    pub(crate) fn fenced(&self) -> Vec<Node> {
+        let fenced = self.image.brokers.iter().filter(|(_, known)| known.fenced);
+        fenced.filter_map(|(id, _)| self.endpoint(*id)).collect()
+    }
+
+    /// Where a client should send what the controller decides: to the active controller, if it is a broker that the client
+    /// can reach, else here, from where it is passed on.
+    pub(crate) fn controller(&self, active: Option<i32>) -> BrokerId {
+        let reachable = active.filter(|id| self.node(*id).is_ok());
+        let here = || self.is_alive(self.this.id).then_some(self.this.id);
+        BrokerId(reachable.or_else(here).unwrap_or(NO_LEADER))
+    }
+}
+
+/// One partition as clients see it.
+pub(crate) struct PartitionView {
+    pub(crate) error: Option<ResponseError>,
+    pub(crate) leader: BrokerId,
+    pub(crate) leader_epoch: i32,
+    pub(crate) replicas: Vec<BrokerId>,
+    pub(crate) isr: Vec<BrokerId>,
+    pub(crate) offline: Vec<BrokerId>,
+}
+
+/// Partition `index` of a topic. With its log directory offline here it has no leader, as in Kafka, so that producers choose
+/// other partitions. A directory that failed while it was open can still be read: where no directory takes writes any more
+/// (`takes_writes`), there is nothing else to choose, and readers are served.
+pub(crate) fn view(
+    brokers: &Brokers,
+    topic: &Topic,
+    index: usize,
+    partition: &PartitionImage,
+    takes_writes: bool,
+) -> PartitionView {
+    let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
+    let this = brokers.this.id;
+    let hosted = partition.replicas.contains(&this).then(|| topic.partition(index as i32));
+    let failed = matches!(&hosted, Some(Ok(hosted)) if !hosted.flusher().dir().is_online());
+    let offline = matches!(hosted, Some(Err(FindError::Offline))) || failed && takes_writes;
+    let leader = match partition.leader {
+        leader if leader == this && offline => Err(ResponseError::LeaderNotAvailable),
+        leader => brokers.node(leader).map_err(|absent| match absent {
+            Absent::Dead => ResponseError::LeaderNotAvailable,
+            Absent::NoListener => ResponseError::ListenerNotFound,
+        }),
+    };
+    let is_offline = |id: &i32| *id == this && (offline || failed) || brokers.node(*id).is_err();
+    PartitionView {
+        error: leader.as_ref().err().copied(),
+        leader: BrokerId(leader.map_or(NO_LEADER, |node| node.id)),
+        leader_epoch: partition.leader_epoch,
+        replicas: ids(&partition.replicas),
+        isr: ids(&partition.isr),
+        offline: partition.replicas.iter().copied().filter(is_offline).map(BrokerId).collect(),
+    }
+}
+
+/// A topic's name for the wire.
+pub(crate) fn topic_name(name: &Arc<str>) -> TopicName {
+    TopicName(StrBytes::from_string(name.to_string()))
+}
+
+#[cfg(test)]
+mod tests;

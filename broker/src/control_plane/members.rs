@@ -1,0 +1,385 @@
+//! The brokers of the cluster, as the active controller looks after them: it takes their registrations and heartbeats,
+//! and fences those that are not there any more. The decisions stand in `controller::{registration, liveness}`; here
+//! are the clock, the dials and the metadata.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::select_ok;
+use jackdaw_broker_core::controller::disks::{Full, Offline};
+use jackdaw_broker_core::controller::election_defaults;
+use jackdaw_broker_core::controller::liveness::{Dialed, Due};
+use jackdaw_broker_core::controller::registration::{
+    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError,
+};
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::election::least;
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_protocol::messages::ApiVersionsRequest;
+use jackdaw_quorum::MemberStatus;
+
+use super::growth;
+use crate::broker::Broker;
+use crate::cluster::state::Observer;
+use crate::peer::{Peer, PeerConfig, PeerError};
+use crate::topics::ChangeError;
+
+/// Between two attempts to write down that a broker is gone.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// How often a broker is dialled in a row that takes connections and drops them.
+const KNOCKS: u32 = 5;
+/// A connection that holds for so long is one to a process that runs.
+const MOMENT: Duration = Duration::from_millis(20);
+/// A broker that somebody misses has so long to answer a question, however busy it is.
+const ANSWER_WITHIN: Duration = Duration::from_millis(400);
+/// If this process stood still, everything that has arrived by then is read within this time.
+const READ_WITHIN: Duration = Duration::from_millis(100);
+/// It is asked so often, on connections of their own: the packet that opens one may be lost.
+const QUESTIONS: u32 = 3;
+/// A learner of the quorum that is there answers its leader several times as often.
+const SILENT: Duration = Duration::from_secs(3);
+
+/// Registers a broker, and gives its epoch. `connection` is the one that it asked on; none for the broker in this process,
+/// which needs no heartbeat to be heard and knows the metadata: it is not fenced even for a moment.
+///
+/// # Errors
+/// Outside: this is not the active controller, or the metadata cannot be written. Inside: the refusal.
+pub fn register(
+    broker: &Broker,
+    wish: &Application,
+    connection: Option<u64>,
+) -> Result<Result<i64, RegistrationError>, ChangeError> {
+    let (defaults, cluster_id) = (election_defaults(&broker.config()), broker.cluster_id());
+    let is_own = connection.is_none();
+    let now = broker.clock.monotonic();
+    // The former process of this node has ended, or we would not be here.
+    let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, wish.broker) };
+    let granted = broker.topics.change(|catalog| {
+        match registration::register(catalog.image(), cluster_id, presence, wish, defaults) {
+            Ok(mut granted) => {
+                granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
+                if is_own && !granted.records.is_empty() {
+                    let (broker, epoch) = (wish.broker, granted.epoch);
+                    let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);
+                    granted.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
+                }
+                (granted.records, Ok(granted.epoch))
+            }
+            Err(refused) => (Vec::new(), Err(refused)),
+        }
+    })?;
+    if let Ok(epoch) = &granted {
+        broker.members.liveness.lock().heard(broker.clock.monotonic(), wish.broker, *epoch, connection);
+        broker.members.news.notify_one();
+    }
+    Ok(granted)
+}
+
+/// Takes a heartbeat.
+///
+/// # Errors
+/// As [`register`].
+pub fn beat(
+    broker: &Broker,
+    said: &Beat,
+    connection: Option<u64>,
+) -> Result<Result<HeartbeatReply, BrokerEpochError>, ChangeError> {
+    let defaults = election_defaults(&broker.config());
+    let mut reply = broker.topics.change(|catalog| {
+        let (mut offline, mut full) = (broker.members.offline.lock(), broker.members.full.lock());
+        match registration::beat_among(catalog.image(), &offline, &full, said, defaults) {
+            Ok(mut reply) => {
+                // In its turn: the report of an earlier life does not take the place of a later one's.
+                offline.heard(catalog.image(), said.broker, said.epoch, &said.offline);
+                full.said(broker.clock.monotonic(), said.broker, &said.full);
+                (std::mem::take(&mut reply.records), Ok(reply))
+            }
+            Err(stale) => (Vec::new(), Err(stale)),
+        }
+    })?;
+    if let Ok(reply) = &mut reply {
+        // Not when it came: it may have waited long for its turn.
+        let now = broker.clock.monotonic();
+        let mut liveness = broker.members.liveness.lock();
+        reply.is_sure = liveness.heard(now, said.broker, said.epoch, connection);
+        if liveness.missed(now, said.broker, &said.missed) {
+            broker.members.news.notify_one();
+        }
+    }
+    Ok(reply)
+}
+
+/// Takes note of how far a registered broker that does not vote has come in the log of the metadata.
+pub fn follows(broker: &Arc<Broker>, id: i32, end: i64) {
+    let Some(quorum) = broker.topics.quorum().as_voter() else { return };
+    let leaders_end = i64::try_from(quorum.applied().borrow().index).unwrap_or(i64::MAX - 1) + 1;
+    let mut observers = broker.members.observers.lock();
+    let before = observers.get(&id).copied();
+    observers.insert(id, Observer::heard(before, end, leaders_end, broker.clock.now_ms()));
+    drop(observers);
+    learns(broker, id, None);
+}
+
+/// Sees to it that a registered broker with a controller in its process, at `address`, hears what is decided. Such a node does
+/// not ask for it, as an observer does: the leader brings it, to voters and learners. So one that is neither, as a voter that
+/// was taken out, is made a learner. Without an address, a learner is one no more.
+pub fn learns(broker: &Arc<Broker>, id: i32, address: Option<String>) {
+    change_learner(broker, id, address, false);
+}
+
+/// The same for one that starts, and waits for the metadata. It waits in vain where it is a learner from before, with an address or
+/// a disk that it has no more.
+pub fn hears_nothing(broker: &Arc<Broker>, id: i32, address: String) {
+    change_learner(broker, id, Some(address), true);
+}
+
+fn change_learner(broker: &Arc<Broker>, id: i32, address: Option<String>, hears_nothing: bool) {
+    let Some(quorum) = broker.topics.quorum().as_voter().cloned() else { return };
+    let Ok(node) = u64::try_from(id) else { return };
+    let known = quorum.status().members.remove(&node);
+    let votes = known.as_ref().map(|known| known.member.voter);
+    let answers = |known: MemberStatus| known.refused.is_none() && known.since_contact.is_some_and(|ago| ago < SILENT);
+    let hears_nothing = hears_nothing && !known.is_some_and(answers);
+    let is_broker = || address.is_none() || broker.topics.image().brokers.contains_key(&id);
+    if !is_due(votes, address.is_some(), hears_nothing) || !is_broker() || !broker.members.learners.lock().insert(id) {
+        return;
+    }
+    let broker = broker.clone();
+    tokio::spawn(async move {
+        let changed = match &address {
+            Some(address) => quorum.add_learner(node, address, None).await,
+            None => quorum.remove_learner(node).await,
+        };
+        if let Err(error) = changed {
+            tracing::debug!(node, %error, "the learners of the metadata quorum are not changed yet");
+        }
+        broker.members.learners.lock().remove(&id);
+    });
+}
+
+/// Whether the learners are to be changed for a node that is there or has gone, given whether it votes; none if it is no member.
+fn is_due(votes: Option<bool>, is_there: bool, hears_nothing: bool) -> bool {
+    match (votes, is_there) {
+        (None, is_there) => is_there,
+        (Some(false), true) => hears_nothing,
+        (Some(votes), is_there) => !votes && !is_there,
+    }
+}
+
+/// Takes a broker out of the cluster.
+///
+/// # Errors
+/// As [`register`].
+pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpochError>, ChangeError> {
+    let defaults = election_defaults(&broker.config());
+    let done = broker.topics.change(|catalog| match registration::unregister(catalog.image(), id, defaults) {
+        Ok(records) => (records, Ok(())),
+        Err(unknown) => (Vec::new(), Err(unknown)),
+    })?;
+    if done.is_ok() {
+        broker.members.liveness.lock().forget(id);
+        broker.members.observers.lock().remove(&id);
+        learns(broker, id, None);
+    }
+    Ok(done)
+}
+
+/// Looks after the cluster's members while this node is the active controller. Runs until its task is dropped.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    tokio::join!(watch_brokers(broker.clone()), growth::run(broker));
+}
+
+async fn watch_brokers(broker: Arc<Broker>) {
+    let mut leadership = broker.cluster.leadership();
+    let (mut term, mut led_before) = (None, None);
+    loop {
+        let now = broker.clock.monotonic();
+        let known = *leadership.borrow_and_update();
+        let leader = known.leader.and_then(|leader| i32::try_from(leader).ok());
+        led_before = leader.filter(|leader| *leader != broker.node_id()).or(led_before);
+        let current = broker.cluster.is_active_controller().then_some(known.term);
+        if current != term {
+            term = current;
+            begin_or_end(&broker, now, term.is_some());
+            if let Some(before) = led_before.take_if(|_| term.is_some()) {
+                let unheard = Duration::from_millis(broker.config().controller_quorum_election_timeout_ms);
+                broker.members.liveness.lock().deposed(now, before, unheard);
+            }
+        }
+        let (due, wait) = match term {
+            Some(_) => look(&broker, now),
+            None => (Due::default(), Duration::from_secs(3600)),
+        };
+        act(&broker, due);
+        let changed = async {
+            if leadership.changed().await.is_err() {
+                std::future::pending::<()>().await;
+            }
+        };
+        tokio::select! {
+            _ = broker.pause(wait) => {}
+            () = broker.members.news.notified() => {}
+            () = changed => {}
+        }
+    }
+}
+
+fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {
+    // Of an earlier term: a disk may serve again since.
+    *broker.members.offline.lock() = Offline::default();
+    *broker.members.full.lock() = Full::default();
+    let mut liveness = broker.members.liveness.lock();
+    if !begins {
+        liveness.end();
+        return;
+    }
+    // As decided, and not as published: a broker that came in just before the last controller ended is looked after
+    // too.
+    let catalog = broker.topics.quorum().catalog();
+    let active = catalog.image().brokers.iter().filter(|(_, known)| !known.fenced);
+    liveness.begin(now, active.map(|(id, known)| (*id, known.registration.epoch)));
+}
+
+fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
+    let own = (broker.node_id(), broker.lifecycle.epoch());
+    let held_up_since = broker.topics.oldest_command();
+    let active = unfenced(broker);
+    let mut liveness = broker.members.liveness.lock();
+    if own.1 >= 0 {
+        liveness.heard(now, own.0, own.1, None);
+    }
+    liveness.look_after(now, active);
+    if let Some(since) = held_up_since {
+        liveness.held_up(now, since);
+    }
+    let due = liveness.tick(now);
+    (due, liveness.wait(now))
+}
+
+/// The brokers that are not fenced, nor about to be, with their epochs.
+fn unfenced(broker: &Broker) -> Vec<(i32, i64)> {
+    let fencing = broker.members.fencing.lock();
+    let image = broker.topics.image();
+    let active = image.brokers.iter().filter(|(_, known)| !known.fenced);
+    active.map(|(id, known)| (*id, known.registration.epoch)).filter(|known| !fencing.contains(known)).collect()
+}
+
+fn act(broker: &Arc<Broker>, due: Due) {
+    if !due.fence.is_empty() {
+        let (broker, gone) = (broker.clone(), due.fence);
+        broker.members.fencing.lock().extend(gone.iter().copied());
+        tokio::spawn(async move {
+            fence(broker.clone(), gone.clone()).await;
+            broker.members.fencing.lock().retain(|known| !gone.contains(known));
+        });
+    }
+    for (id, epoch) in due.dial {
+        tokio::spawn(dial(broker.clone(), id, epoch));
+    }
+    for (id, epoch) in due.ask {
+        tokio::spawn(ask(broker.clone(), id, epoch));
+    }
+}
+
+/// Writes down that brokers are gone, for as long as this node decides.
+async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
+    let gone = Arc::new(gone);
+    while broker.cluster.is_active_controller() {
+        let (here, ids) = (broker.clone(), gone.clone());
+        let fenced = tokio::task::spawn_blocking(move || {
+            let defaults = election_defaults(&here.config());
+            here.topics.change(|catalog| {
+                let record = |(id, epoch): &(i32, i64)| registration::fence(catalog.image(), *id, *epoch, defaults);
+                let records: Vec<Record> = ids.iter().filter_map(record).collect();
+                let news = !records.is_empty();
+                (records, news)
+            })
+        });
+        match fenced.await {
+            Ok(Ok(true)) => {
+                tracing::warn!(brokers = ?gone, "brokers are not heard any more: others lead their partitions");
+                // One that comes back asks for it again, maybe with another disk or address.
+                gone.iter().for_each(|(id, _)| learns(&broker, *id, None));
+                return;
+            }
+            Ok(Ok(false)) | Err(_) => return,
+            Ok(Err(error)) => {
+                tracing::warn!(%error, brokers = ?gone, "cannot fence brokers yet");
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Where other brokers reach this one.
+fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u16)> {
+    let image = broker.topics.image();
+    let known = image.broker_of_epoch(id, epoch).map(|known| &known.registration.listeners);
+    let own = broker.channel.broker_address(&image, id);
+    own.or_else(|| known?.first().map(|endpoint| (endpoint.host.clone(), endpoint.port)))
+}
+
+/// Finds out whether a broker answers that somebody misses.
+async fn ask(broker: Arc<Broker>, id: i32, epoch: i64) {
+    let found = match address(&broker, id, epoch) {
+        None => Dialed::Unknown,
+        Some((host, port)) => question(&host, port, &broker.channel.peer_config()).await,
+    };
+    tracing::debug!(broker = id, ?found, "a broker that is missed was asked whether it is there");
+    let due = broker.members.liveness.lock().asked(broker.clock.monotonic(), id, epoch, found);
+    act(&broker, due);
+    broker.members.news.notify_one();
+}
+
+/// `Taken` if it answers, whatever that is.
+async fn question(host: &str, port: u16, config: &PeerConfig) -> Dialed {
+    let question = async |nth: u32| {
+        tokio::time::sleep(ANSWER_WITHIN / QUESTIONS * nth).await;
+        let peer = Peer::new(host, port, config.clone());
+        match peer.call(&ApiVersionsRequest::default(), 0, limits::DIAL_DEADLINE).await {
+            Err(error) if error.is_refused() => Ok(Dialed::Refused),
+            Err(error @ (PeerError::TimedOut { .. } | PeerError::Unreachable { .. })) => Err(error),
+            _ => Ok(Dialed::Taken),
+        }
+    };
+    let answer = select_ok((0..QUESTIONS).map(|nth| Box::pin(question(nth))));
+    let late = async {
+        tokio::time::sleep(ANSWER_WITHIN).await;
+        tokio::time::sleep(READ_WITHIN).await;
+    };
+    tokio::select! {
+        biased;
+        Ok((found, _)) = answer => found,
+        () = late => Dialed::Unknown,
+    }
+}
+
+/// Finds out whether the process of a broker is there.
+async fn dial(broker: Arc<Broker>, id: i32, epoch: i64) {
+    let found = match address(&broker, id, epoch) {
+        None => Dialed::Unknown,
+        // Whether somebody listens is clear before any handshake.
+        Some((host, port)) => knock(&host, port, &PeerConfig { tls: None, ..broker.channel.peer_config() }).await,
+    };
+    let due = broker.members.liveness.lock().dialed(broker.clock.monotonic(), id, epoch, found);
+    act(&broker, due);
+    broker.members.news.notify_one();
+}
+
+/// Dials until it is clear what is there: a process that is just ending takes a connection, and drops it a moment later.
+async fn knock(host: &str, port: u16, config: &PeerConfig) -> Dialed {
+    for attempt in 0..KNOCKS {
+        let peer = Peer::new(host, port, config.clone());
+        match peer.connect(limits::DIAL_DEADLINE).await {
+            Ok(()) if tokio::time::timeout(MOMENT, peer.closed()).await.is_err() => return Dialed::Taken,
+            // One that lives may do so too, with too many connections: it is not to be kept busy.
+            Ok(()) => tokio::time::sleep(Duration::from_millis(1 << attempt)).await,
+            Err(error) if error.is_refused() => return Dialed::Refused,
+            Err(_) => return Dialed::Unknown,
+        }
+    }
+    Dialed::Taken
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,183 @@
+//! What Prometheus reads: the counters, and the state of logs and directories as of now.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use jackdaw_broker_core::limits;
+use jackdaw_security::text::escape;
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::{Registry, Unit};
+
+use crate::broker::Broker;
+use crate::cleaner::CleanerStats;
+use crate::metrics::TopicPartition;
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct OfTopic {
+    topic: String,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct OfDir {
+    dir: String,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct OfQuota {
+    quota: String,
+    user: String,
+    client_id: String,
+}
+
+/// Everything as of now, in the text format of OpenMetrics; [`older_text`] makes Prometheus' own of it.
+///
+/// # Errors
+/// Only what the formatter says.
+pub fn text(broker: &Broker) -> Result<String, std::fmt::Error> {
+    let mut registry = Registry::with_prefix("jackdaw");
+    broker.metrics.register_retention(&mut registry);
+    register_logs(&mut registry, broker);
+    register_dirs(&mut registry, broker);
+    register_cleaner(&mut registry, &broker.cleaner.stats);
+    register_quotas(&mut registry, broker);
+    gauge(&mut registry, "connections", "Open connections of clients", broker.connections.count());
+    registry.register("logins", "Logins that succeeded", broker.authentication.logins.clone());
+    let help = "Connections closed because a login failed, did not come in time or was not renewed";
+    registry.register("logins_refused", help, broker.authentication.refused.clone());
+    let mut text = String::new();
+    encode(&mut text, &registry)?;
+    Ok(text)
+}
+
+/// Sizes and offsets of the first topics by name, all partitions of a topic together.
+fn register_logs(registry: &mut Registry, broker: &Broker) {
+    let sizes = Family::<OfTopic, Gauge>::default();
+    let records = Family::<OfTopic, Gauge>::default();
+    let ends = Family::<OfTopic, Counter>::default();
+    let hosted = broker.topics.registry();
+    let mut partitions = 0;
+    for topic in hosted.topics() {
+        partitions += topic.partitions().count();
+    }
+    for image in hosted.image.topics().take(limits::METRIC_TOPICS) {
+        let Some(topic) = hosted.topic(&image.name) else { continue };
+        let labels = OfTopic { topic: image.name.to_string() };
+        let (mut bytes, mut span, mut end) = (0, 0, 0);
+        for partition in topic.partitions() {
+            let log = partition.log();
+            bytes += log.size_bytes();
+            end += log.log_end_offset();
+            span += log.log_end_offset() - log.log_start_offset();
+        }
+        sizes.get_or_create(&labels).set(i64::try_from(bytes).unwrap_or(i64::MAX));
+        records.get_or_create(&labels).set(span);
+        ends.get_or_create(&labels).inc_by(u64::try_from(end).unwrap_or(0));
+    }
+    registry.register_with_unit("log_size", "Batches in the logs of the topic", Unit::Bytes, sizes);
+    registry.register("log_offset_span", "Log end offset minus log start offset, all partitions together", records);
+    registry.register("log_end_offset", "Log end offsets of all partitions together: records ever written", ends);
+    gauge(registry, "partitions", "Partitions that are hosted here and online", partitions);
+}
+
+fn register_dirs(registry: &mut Registry, broker: &Broker) {
+    let usable = Family::<OfDir, Gauge>::default();
+    let (mut offline, mut full) = (0, 0);
+    for flusher in broker.flushers() {
+        let dir = flusher.dir();
+        offline += usize::from(!dir.is_online());
+        full += usize::from(dir.is_full());
+        if let Ok((_, bytes)) = dir.total_and_usable_bytes() {
+            let labels = OfDir { dir: dir.path().display().to_string() };
+            usable.get_or_create(&labels).set(i64::try_from(bytes).unwrap_or(i64::MAX));
+        }
+    }
+    register_damage(registry, broker);
+    registry.register_with_unit("log_dir_usable", "Free space of the file system", Unit::Bytes, usable);
+    gauge(registry, "log_dirs_offline", "Log directories that failed", offline);
+    gauge(registry, "log_dirs_full", "Log directories that refuse appends until there is space", full);
+}
+
+fn register_cleaner(registry: &mut Registry, stats: &CleanerStats) {
+    let counter = |value: &AtomicU64| {
+        let counter: Counter = Counter::default();
+        counter.inc_by(value.load(Ordering::Relaxed));
+        counter
+    };
+    let size = |value: &AtomicU64| usize::try_from(value.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
+    registry.register("cleaner_rounds", "Rounds of compaction that came to their end", counter(&stats.rounds));
+    let read = counter(&stats.read_bytes);
+    registry.register_with_unit("cleaner_read", "Read by compaction", Unit::Bytes, read);
+    let help = "Partitions that are not compacted any more, since a round failed";
+    gauge(registry, "cleaner_uncleanable_partitions", help, size(&stats.uncleanable_partitions));
+    let help = "Share of cleanable bytes of the dirtiest log, when last looked at";
+    gauge(registry, "cleaner_max_dirty_percent", help, size(&stats.max_dirty_percent));
+}
+
+/// Of those who used something with a quota of late.
+fn register_quotas(registry: &mut Registry, broker: &Broker) {
+    let rates = Family::<OfQuota, Gauge<f64, AtomicU64>>::default();
+    let most = Family::<OfQuota, Gauge<f64, AtomicU64>>::default();
+    let throttled = Family::<OfQuota, Counter<f64, AtomicU64>>::default();
+    let now_ms = broker.clock.monotonic().as_millis() as u64;
+    for used in broker.quotas.used(now_ms).into_iter().take(limits::METRIC_SERIES) {
+        let labels =
+            OfQuota { quota: used.kind.key().to_owned(), user: escape(&used.user), client_id: escape(&used.client_id) };
+        if let Some(rate) = used.rate {
+            rates.get_or_create(&labels).set(rate);
+        }
+        most.get_or_create(&labels).set(used.limit);
+        throttled.get_or_create(&labels).inc_by(used.throttled_ms as f64 / 1000.0);
+    }
+    registry.register("quota_rate", "What clients with a quota use a second", rates);
+    registry.register("quota_limit", "What they may use a second", most);
+    registry.register_with_unit("quota_throttled", "How long they were told to wait", Unit::Seconds, throttled);
+}
+
+fn register_damage(registry: &mut Registry, broker: &Broker) {
+    let damaged = Family::<TopicPartition, Gauge>::default();
+    let mut quarantined = BTreeSet::new();
+    for range in broker.flushers().iter().flat_map(|flusher| flusher.dir().damaged_ranges()).take(limits::METRIC_SERIES)
+    {
+        let labels = TopicPartition { topic: range.topic.to_string(), partition: range.partition };
+        damaged.get_or_create(&labels).inc();
+        if range.quarantined {
+            quarantined.insert((range.topic, range.partition));
+        }
+    }
+    registry.register("log_damaged_ranges", "Ranges of offsets that cannot be read because of damage", damaged);
+    let help = "Partitions that take no records because a start found damage in them";
+    gauge(registry, "partitions_quarantined", help, quarantined.len());
+}
+
+/// Prometheus' text format, version 0.0.4, of one in OpenMetrics. There a counter has the name of its samples, and some comments
+/// do not exist.
+pub fn older_text(text: &str) -> String {
+    let counter = |line: &'_ str| line.strip_prefix("# TYPE ")?.strip_suffix(" counter").map(str::to_owned);
+    let counters: BTreeSet<String> = text.lines().filter_map(counter).collect();
+    let mut older = String::with_capacity(text.len() + 32 * counters.len());
+    for line in text.lines() {
+        let mut words = line.splitn(4, ' ');
+        match (words.next(), words.next(), words.next(), words.next()) {
+            (Some("#"), Some("UNIT" | "EOF"), ..) => continue,
+            (Some("#"), Some(kind), Some(name), Some(rest)) if counters.contains(name) => {
+                older.extend(["# ", kind, " ", name, "_total ", rest]);
+            }
+            _ => older.push_str(line),
+        }
+        older.push('\n');
+    }
+    older
+}
+
+fn gauge(registry: &mut Registry, name: &str, help: &str, value: usize) {
+    let gauge: Gauge = Gauge::default();
+    gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
+    registry.register(name, help, gauge);
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,413 @@
+//! Who is connected: the caps on connections, and the watch over idle and stalled ones.
+
+use std::collections::{BTreeSet, HashMap};
+use std::future::poll_fn;
+use std::hash::Hash;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::task::AtomicWaker;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::limits;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+/// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
+pub(crate) const HELD_UP: u64 = u64::MAX;
+
+/// A connection is silent after so many milliseconds without a byte. By the coarse clock, one that has just spoken may have done so a
+/// whole round of the watch ago.
+const SILENT_MS: u64 = limits::CONNECTION_CHECK.as_millis() as u64 * 3 / 2;
+
+/// What a connection's task and the watch share. Times are the coarse clock's milliseconds; 0 means "not now".
+#[derive(Default)]
+pub(crate) struct Vitals {
+    /// When the peer last sent or took a byte; [`HELD_UP`] while its next byte waits for us.
+    pub(crate) active_ms: AtomicU64,
+    /// It holds memory that others may wait for: that of a large frame, which is not complete.
+    pub(crate) holds_memory: AtomicBool,
+    /// It is not read for a while: its client has used more than its quota.
+    pub(crate) is_paused: AtomicBool,
+    /// Since when the peer takes nothing although answers wait.
+    pub(crate) stalled_since_ms: AtomicU64,
+    /// It is another node's of the cluster.
+    is_of_node: AtomicBool,
+    /// Its first request need not be looked at to see whose it is.
+    pub(crate) is_known: bool,
+    closing: AtomicBool,
+    reason: Mutex<Option<&'static str>>,
+    pub(crate) waker: AtomicWaker,
+}
+
+impl Vitals {
+    /// Why this connection must end, if it must.
+    pub(crate) fn closing(&self) -> Option<&'static str> {
+        self.closing.load(Ordering::Acquire).then(|| self.reason.lock().unwrap_or("closed"))
+    }
+
+    /// Waits until it must end.
+    pub(crate) async fn closed(&self) {
+        poll_fn(|cx| {
+            self.waker.register(cx.waker());
+            if self.closing().is_some() { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+    }
+
+    fn close(&self, reason: &'static str) {
+        self.reason.lock().get_or_insert(reason);
+        self.closing.store(true, Ordering::Release);
+        self.waker.wake();
+    }
+
+    /// The peer takes nothing, from now on if it did before.
+    pub(crate) fn stall(&self, now_ms: u64) {
+        let _ = self.stalled_since_ms.compare_exchange(0, now_ms.max(1), Ordering::Relaxed, Ordering::Relaxed);
+    }
+
+    fn quiet_ms(&self, now_ms: u64) -> u64 {
+        now_ms.saturating_sub(self.active_ms.load(Ordering::Relaxed))
+    }
+
+    /// Whether it says nothing, and misses no deadline if it goes on so during the longest rest.
+    fn lets_rest(&self, now_ms: u64, idle_ms: u64) -> bool {
+        let after_rest = now_ms + limits::QUIET_CHECK.as_millis() as u64;
+        self.quiet_ms(now_ms) > SILENT_MS && self.overdue(after_rest, idle_ms).is_none()
+    }
+
+    /// The deadline this connection has missed, if any.
+    fn overdue(&self, now_ms: u64, idle_ms: u64) -> Option<&'static str> {
+        let stalled_ms = match self.stalled_since_ms.load(Ordering::Relaxed) {
+            0 => 0,
+            since => now_ms.saturating_sub(since),
+        };
+        let quiet_ms = self.quiet_ms(now_ms);
+        let owes_bytes = self.holds_memory.load(Ordering::Relaxed) && !self.is_paused.load(Ordering::Relaxed);
+        if owes_bytes && quiet_ms > limits::FRAME_PAUSE.as_millis() as u64 {
+            Some("nothing came of a large frame that had begun")
+        } else if stalled_ms > limits::WRITE_DEADLINE.as_millis() as u64 {
+            Some("it does not read its answers")
+        } else if quiet_ms > idle_ms {
+            Some("it was idle for connections.max.idle.ms")
+        } else {
+            None
+        }
+    }
+}
+
+/// Why a connection is not taken.
+#[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
+pub(crate) enum Refused {
+    /// The broker holds as many connections as it may.
+    #[error("max.connections={0} reached")]
+    Total(usize),
+    /// So does this listener.
+    #[error("listener.name.{}.max.connections={limit} reached", .listener.to_ascii_lowercase())]
+    OfListener {
+        /// The listener's name.
+        listener: Arc<str>,
+        /// Its limit.
+        limit: usize,
+    },
+    /// This address holds as many connections as it may.
+    #[error("max.connections.per.ip={limit} reached by {address}")]
+    PerAddress {
+        /// The client's address.
+        address: IpAddr,
+        /// Its limit.
+        limit: usize,
+    },
+    /// The broker stops.
+    #[error("the broker is stopping")]
+    Stopping,
+}
+
+/// Who comes to a listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Comers {
+    /// Clients alone.
+    Clients,
+    /// Nodes of the cluster alone.
+    Nodes,
+    /// Both: the first request of a connection tells whose it is.
+    Both,
+}
+
+/// The most connections at a time: of all, of one listener, and of one address.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Most {
+    pub(crate) total: usize,
+    pub(crate) of_listener: usize,
+    pub(crate) per_address: usize,
+}
+
+/// Where a connection came from, and how many there may be.
+#[derive(Clone, Debug)]
+pub(crate) struct Origin {
+    pub(crate) listener: Arc<str>,
+    pub(crate) address: IpAddr,
+    pub(crate) most: Most,
+}
+
+struct Known {
+    vitals: Arc<Vitals>,
+    origin: Origin,
+}
+
+#[derive(Default)]
+struct Connections {
+    by_id: HashMap<u64, Known>,
+    /// Those that came when a limit was reached, and may be a node's: they hold no place until they have shown that they are.
+    on_trial: BTreeSet<u64>,
+    per_listener: HashMap<Arc<str>, usize>,
+    per_address: HashMap<IpAddr, usize>,
+    stopping: bool,
+}
+
+impl Connections {
+    /// The limits that leave no place for one more of that origin, were each so much higher.
+    fn reached(&self, origin: &Origin, higher: usize) -> Vec<Refused> {
+        let (listener, address, most) = (&origin.listener, origin.address, origin.most);
+        let is_reached = |held: usize, limit: usize| held >= limit.saturating_add(higher);
+        let total = is_reached(self.by_id.len() - self.on_trial.len(), most.total);
+        let of_listener = is_reached(self.per_listener.get(listener).copied().unwrap_or(0), most.of_listener);
+        let per_address = is_reached(self.per_address.get(&address).copied().unwrap_or(0), most.per_address);
+        let refusals = [
+            total.then_some(Refused::Total(most.total)),
+            of_listener.then(|| Refused::OfListener { listener: listener.clone(), limit: most.of_listener }),
+            per_address.then_some(Refused::PerAddress { address, limit: most.per_address }),
+        ];
+        refusals.into_iter().flatten().collect()
+    }
+
+    /// Finds places for a node. Of the clients that hold them, the one that has been quiet for longest gives way.
+    fn make_room(&self, origin: &Origin) -> Result<(), Refused> {
+        if let Some(refused) = self.reached(origin, limits::PLACES_OF_NODES).pop() {
+            return Err(refused);
+        }
+        for reached in self.reached(origin, 0) {
+            let holds_it = |other: &Origin| match &reached {
+                Refused::OfListener { listener, .. } => other.listener == *listener,
+                Refused::PerAddress { address, .. } => other.address == *address,
+                Refused::Total(_) | Refused::Stopping => true,
+            };
+            let clients = self.by_id.iter().filter(|(id, other)| {
+                let is_of_node = other.vitals.is_of_node.load(Ordering::Relaxed);
+                !is_of_node
+                    && other.vitals.closing().is_none()
+                    && holds_it(&other.origin)
+                    && !self.on_trial.contains(id)
+            });
+            if let Some((_, quietest)) =
+                clients.min_by_key(|(_, client)| client.vitals.active_ms.load(Ordering::Relaxed))
+            {
+                quietest
+                    .vitals
+                    .close("a limit of connections is reached, and another node of the cluster needs its place");
+            }
+        }
+        Ok(())
+    }
+
+    fn hold_place(&mut self, origin: &Origin) {
+        *self.per_listener.entry(origin.listener.clone()).or_default() += 1;
+        *self.per_address.entry(origin.address).or_default() += 1;
+    }
+
+    /// Makes room on trial by ending the one that has been there for longest: a node says at once who it is.
+    fn try_out(&mut self, id: u64) {
+        if self.on_trial.len() >= limits::CONNECTIONS_ON_TRIAL {
+            let oldest =
+                self.on_trial.iter().filter_map(|id| self.by_id.get(id)).find(|it| it.vitals.closing().is_none());
+            if let Some(oldest) = oldest {
+                oldest.vitals.close(NOT_A_NODE);
+            }
+        }
+        self.on_trial.insert(id);
+    }
+}
+
+const NOT_A_NODE: &str = "a limit of connections is reached, and it did not show that it is another broker's";
+
+/// All connections of this broker.
+#[derive(Default)]
+pub struct Registry {
+    next_id: AtomicU64,
+    is_stopping: AtomicBool,
+    connections: Mutex<Connections>,
+    /// At the last look no connection needed watching, and none has stirred since.
+    is_silent: AtomicBool,
+    /// Tells that somebody is connected after nobody was, or stirs after all were silent.
+    came: Notify,
+}
+
+impl Registry {
+    /// Takes a connection in, within the limits. Nodes of the cluster always get in, up to a bound: a client gives way. Where
+    /// both come, who finds no place may still say that it is a node: see [`Registry::introduce`].
+    pub(crate) fn enter(&self, origin: Origin, comers: Comers, now_ms: u64) -> Result<(u64, Arc<Vitals>), Refused> {
+        let mut connections = self.connections.lock();
+        if connections.stopping {
+            return Err(Refused::Stopping);
+        }
+        let mut reached = connections.reached(&origin, 0);
+        match comers {
+            // A limit of a listener that is for nodes alone is one for nodes.
+            Comers::Nodes if !reached.iter().any(|it| matches!(it, Refused::OfListener { .. })) => {
+                connections.make_room(&origin)?;
+                reached.clear();
+            }
+            Comers::Nodes | Comers::Clients if !reached.is_empty() => return Err(reached.swap_remove(0)),
+            _ => {}
+        }
+        // 0 is what came on no connection.
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed) + 1;
+        let vitals = Arc::new(Vitals {
+            active_ms: AtomicU64::new(now_ms),
+            is_of_node: AtomicBool::new(comers == Comers::Nodes),
+            is_known: comers != Comers::Both,
+            ..Vitals::default()
+        });
+        if reached.is_empty() {
+            connections.hold_place(&origin);
+        } else {
+            connections.try_out(id);
+        }
+        connections.by_id.insert(id, Known { vitals: vitals.clone(), origin });
+        if self.is_silent.swap(false, Ordering::Relaxed) || connections.by_id.len() == 1 {
+            self.came.notify_waiters();
+        }
+        Ok((id, vitals))
+    }
+
+    /// Learns from the first request of a connection whether it is a node's. If it came when a limit was reached, it gets its place
+    /// now, or none.
+    pub(crate) fn introduce(&self, id: u64, is_of_node: bool) -> Result<(), Refused> {
+        let mut connections = self.connections.lock();
+        let Some(known) = connections.by_id.get(&id) else { return Ok(()) };
+        known.vitals.is_of_node.store(is_of_node, Ordering::Relaxed);
+        if !connections.on_trial.contains(&id) {
+            return Ok(());
+        }
+        let origin = known.origin.clone();
+        if is_of_node {
+            connections.make_room(&origin)?;
+        } else if let Some(refused) = connections.reached(&origin, 0).pop() {
+            return Err(refused);
+        }
+        connections.on_trial.remove(&id);
+        connections.hold_place(&origin);
+        Ok(())
+    }
+
+    /// Forgets a connection.
+    pub(crate) fn leave(&self, id: u64) {
+        let mut connections = self.connections.lock();
+        let Some(Known { origin, .. }) = connections.by_id.remove(&id) else { return };
+        if !connections.on_trial.remove(&id) {
+            give_back(&mut connections.per_listener, &origin.listener);
+            give_back(&mut connections.per_address, &origin.address);
+        }
+    }
+
+    /// Connections now open.
+    pub fn count(&self) -> usize {
+        self.connections.lock().by_id.len()
+    }
+
+    /// Waits as long as no connection is open, at most so long; whether none was.
+    pub async fn stay_empty(&self, at_most: Duration) -> bool {
+        let came = self.came.notified();
+        self.count() == 0 && tokio::time::timeout(at_most, came).await.is_err()
+    }
+
+    /// Waits as long as all connections are silent, at most so long; whether they were.
+    async fn stay_silent(&self, at_most: Duration) -> bool {
+        let came = self.came.notified();
+        self.is_silent.load(Ordering::Relaxed) && tokio::time::timeout(at_most, came).await.is_err()
+    }
+
+    /// Tells that a connection has something to do. The coarse clock is right afterwards: it stands while the watch rests.
+    pub(crate) fn stir(&self, clock: &Clock) {
+        if self.is_silent.load(Ordering::Relaxed) {
+            clock.tick();
+            self.is_silent.store(false, Ordering::Relaxed);
+            self.came.notify_waiters();
+        }
+    }
+
+    /// Waits `usual`, or `at_most` if no connection is open meanwhile, or all are silent; whether it was so. A connection that comes
+    /// or stirs later than `usual` ends it at once.
+    pub async fn rest(&self, usual: Duration, at_most: Duration) -> bool {
+        let due = tokio::time::sleep(usual).deadline();
+        let has_rested = match self.count() {
+            0 => self.stay_empty(at_most).await,
+            _ => self.stay_silent(at_most).await,
+        };
+        if has_rested {
+            return true;
+        }
+        tokio::time::sleep_until(due).await;
+        false
+    }
+
+    /// Ends those that missed a deadline, and notes whether all are silent.
+    pub fn check(&self, now_ms: u64, idle_ms: u64) {
+        let connections = self.connections.lock();
+        let mut is_silent = connections.on_trial.is_empty();
+        for (id, Known { vitals, .. }) in &connections.by_id {
+            is_silent = is_silent && vitals.lets_rest(now_ms, idle_ms);
+            if let Some(reason) = vitals.overdue(now_ms, idle_ms) {
+                vitals.close(reason);
+            } else if connections.on_trial.contains(id) && vitals.quiet_ms(now_ms) > limits::TRIAL.as_millis() as u64 {
+                vitals.close(NOT_A_NODE);
+            }
+        }
+        if self.is_silent.swap(is_silent, Ordering::Relaxed) && !is_silent {
+            self.came.notify_waiters();
+        }
+    }
+
+    /// Waits until no connection is open, at most so long.
+    pub async fn emptied(&self, at_most: Duration) {
+        let empty = async {
+            while self.count() > 0 {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        if tokio::time::timeout(at_most, empty).await.is_err() {
+            tracing::warn!(connections = self.count(), "stopping although connections are open");
+        }
+    }
+
+    /// Ready once the connections are to end. It wakes nobody: it is for what a connection's task polls, which is woken then.
+    pub async fn stopping(&self) {
+        poll_fn(|_| if self.is_stopping.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }).await;
+    }
+
+    /// Ends all as soon as what they asked for is answered, and takes no more.
+    pub fn stop(&self) {
+        self.is_stopping.store(true, Ordering::Release);
+        let mut connections = self.connections.lock();
+        connections.stopping = true;
+        for known in connections.by_id.values() {
+            known.vitals.close("the broker is stopping");
+        }
+    }
+}
+
+/// One less at `key`; nothing stays of the last one.
+fn give_back<K: Eq + Hash>(held: &mut HashMap<K, usize>, key: &K) {
+    if let Some(count) = held.get_mut(key) {
+        *count -= 1;
+        if *count == 0 {
+            held.remove(key);
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests;

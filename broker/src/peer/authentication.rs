@@ -1,0 +1,100 @@
+//! This node logs in at another one, before anything else is asked on a connection, and again before that login ends.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use jackdaw_broker_core::config::sasl::NodeLogin;
+use jackdaw_broker_core::limits;
+use jackdaw_protocol::login::{self, Ask, Login, Step};
+use jackdaw_security::sasl::client::Next;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+use super::connection::Link;
+
+/// Of the time that a login holds, this part may pass before the next.
+const RENEW_AT: f64 = 0.8;
+/// A login that holds for less is renewed no sooner: the other side would refuse it.
+const LEAST: Duration = Duration::from_millis(1100);
+
+/// Sends a request, and returns the body of its answer.
+trait Way {
+    async fn ask(&mut self, ask: Ask) -> Result<Bytes, String>;
+}
+
+/// A connection on which nothing else happens yet.
+struct Fresh<'a, S> {
+    stream: &'a mut S,
+    client_id: &'a str,
+    input: BytesMut,
+    asked: i32,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Way for Fresh<'_, S> {
+    async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
+        let gone = |error: std::io::Error| format!("the connection ended during the login: {error}");
+        self.asked += 1;
+        self.stream.write_all(&ask.frame(self.asked, self.client_id)).await.map_err(gone)?;
+        self.stream.flush().await.map_err(gone)?;
+        loop {
+            let answer = login::answer(&mut self.input, limits::LOGIN_BYTES, self.asked);
+            if let Some(answer) = answer.map_err(|error| error.to_string())? {
+                return Ok(answer);
+            }
+            if self.stream.read_buf(&mut self.input).await.map_err(gone)? == 0 {
+                return Err("the other side closed the connection during the login".to_owned());
+            }
+        }
+    }
+}
+
+impl Way for Arc<Link> {
+    async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
+        self.call(ask.key, ask.version, ask.body).await.map_err(|error| error.to_string())
+    }
+}
+
+/// Logs in; returns how long that holds, or none for as long as the connection lives.
+async fn log_in(way: &mut impl Way, login: &NodeLogin) -> Result<Option<Duration>, String> {
+    let credentials = login.credentials()?;
+    let (mut exchange, first) = credentials.begin();
+    let mut take = |message: &[u8]| exchange.take(message).map(Next::message);
+    let begun = Login::begin(credentials.mechanism().name(), first);
+    let (mut login, mut ask) = begun.map_err(|error| error.to_string())?;
+    loop {
+        let answer = way.ask(ask).await?;
+        match login.take(answer, &mut take).map_err(|error| error.to_string())? {
+            Step::Ask(next) => ask = next,
+            Step::Done(session_ms) => return Ok(session_ms.map(Duration::from_millis)),
+        }
+    }
+}
+
+/// Logs in on a connection that was just made.
+pub(crate) async fn first<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: &mut S,
+    login: &NodeLogin,
+    client_id: &str,
+) -> Result<Option<Duration>, String> {
+    let mut fresh = Fresh { stream, client_id, input: BytesMut::new(), asked: 0 };
+    log_in(&mut fresh, login).await
+}
+
+/// Logs in again in time, between other requests, until the connection ends.
+pub(crate) async fn renew(link: Weak<Link>, login: NodeLogin, mut session: Duration) {
+    loop {
+        tokio::time::sleep(session.mul_f64(RENEW_AT).max(LEAST)).await;
+        let Some(mut link) = link.upgrade().filter(|link| link.is_open()) else { return };
+        match log_in(&mut link, &login).await {
+            Ok(Some(next)) => session = next,
+            Ok(None) => return,
+            Err(error) => {
+                tracing::debug!(
+                    error,
+                    "another login on a connection to another node failed: a new connection is made"
+                );
+                return link.close();
+            }
+        }
+    }
+}

@@ -1,0 +1,276 @@
+//! One connection that this node made to another: requests are pipelined on it, answers come back in their order.
+//!
+//! One task owns the socket. It ends with the first fault, or when nobody can call any more; then everyone who waits is
+//! told why, and the link is never used again. [`Peer`](crate::peer::Peer) makes the next one.
+
+use std::collections::VecDeque;
+use std::future::Future;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use jackdaw_protocol::frame::{Next, Splitter};
+use jackdaw_protocol::{messages, wire};
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+
+use super::{PeerConfig, PeerError};
+use crate::net::buffers;
+use crate::net::stream::Stream;
+use crate::net::tls::Failure;
+
+/// A request on its way.
+struct Outbound {
+    key: i16,
+    version: i16,
+    body: Bytes,
+    answer: oneshot::Sender<Bytes>,
+    /// Its place among the requests in flight, given back with the answer.
+    place: OwnedSemaphorePermit,
+}
+
+/// A request that was written.
+struct Pending {
+    correlation_id: i32,
+    has_tags: bool,
+    answer: oneshot::Sender<Bytes>,
+    _place: OwnedSemaphorePermit,
+}
+
+/// What the two directions of a link share.
+struct Flight {
+    address: String,
+    pending: Mutex<VecDeque<Pending>>,
+    /// Something was written, so an answer is due.
+    asked: Notify,
+}
+
+/// One connection; it ends when it is dropped, or with the first fault.
+pub(crate) struct Link {
+    requests: mpsc::UnboundedSender<Outbound>,
+    /// Bounds the queue and what is in flight together.
+    places: Arc<Semaphore>,
+    ended: watch::Receiver<Option<PeerError>>,
+    close: Arc<Notify>,
+    answered: watch::Receiver<bool>,
+    address: String,
+}
+
+impl Link {
+    /// Takes over a connected socket.
+    pub(crate) fn start(stream: Stream, address: String, config: &PeerConfig) -> Link {
+        let (requests, queue) = mpsc::unbounded_channel();
+        let (end, ended) = watch::channel(None);
+        let (first_answer, answered) = watch::channel(false);
+        let places = Arc::new(Semaphore::new(config.max_in_flight.max(1)));
+        let (client_id, timeout, limit) = (config.client_id.clone(), config.request_timeout, config.max_answer_bytes);
+        let flight = Flight { address: address.clone(), pending: Mutex::new(VecDeque::new()), asked: Notify::new() };
+        let close = Arc::new(Notify::new());
+        let link = Link { requests, places, ended, close: close.clone(), answered, address };
+        tokio::spawn(async move {
+            let (from, to) = stream.split();
+            let why = tokio::select! {
+                why = write_requests(&flight, to, queue, &client_id) => why,
+                why = read_answers(&flight, from, Splitter::new(limit), timeout, &first_answer) => why,
+                () = close.notified() => flight.closed("this node closed it"),
+            };
+            // First the reason, then the senders of those who wait: they look for it when theirs is dropped.
+            end.send_replace(Some(why));
+            drop(flight);
+        });
+        link
+    }
+
+    /// Sends a request and waits for the bytes of its answer, without their header. There is no deadline in here.
+    pub(crate) async fn call(&self, key: i16, version: i16, body: Bytes) -> Result<Bytes, PeerError> {
+        let place = self.places.clone().acquire_owned().await.map_err(|_| self.why())?;
+        let (answer, answered) = oneshot::channel();
+        self.requests.send(Outbound { key, version, body, answer, place }).map_err(|_| self.why())?;
+        answered.await.map_err(|_| self.why())
+    }
+
+    /// Ends it.
+    pub(crate) fn close(&self) {
+        self.close.notify_one();
+    }
+
+    /// Whether it can still be used.
+    pub(crate) fn is_open(&self) -> bool {
+        self.ended.borrow().is_none()
+    }
+
+    /// Whether the other side has ever answered.
+    pub(crate) fn was_answered(&self) -> bool {
+        *self.answered.borrow()
+    }
+
+    /// Why it ended.
+    pub(crate) fn why(&self) -> PeerError {
+        let why = self.ended.borrow().clone();
+        why.unwrap_or_else(|| PeerError::Closed {
+            address: self.address.clone(),
+            reason: "it is being closed".to_owned(),
+        })
+    }
+
+    /// Waits until it ends.
+    pub(crate) fn closed(&self) -> impl Future<Output = PeerError> + Send + use<> {
+        let (mut ended, address) = (self.ended.clone(), self.address.clone());
+        async move {
+            let why = match ended.wait_for(Option::is_some).await {
+                Ok(why) => why.clone(),
+                Err(_) => None,
+            };
+            why.unwrap_or(PeerError::Closed { address, reason: "this node is stopping".to_owned() })
+        }
+    }
+}
+
+impl Flight {
+    fn closed(&self, reason: impl ToString) -> PeerError {
+        PeerError::Closed { address: self.address.clone(), reason: reason.to_string() }
+    }
+
+    /// The socket failed, or what is above it: with TLS, it may be only now that the other side refuses this one.
+    fn failed(&self, error: &io::Error) -> PeerError {
+        match Failure::of(error) {
+            Failure::Ended(reason) => self.closed(reason),
+            Failure::Refused(reason) => PeerError::Insecure { address: self.address.clone(), reason },
+        }
+    }
+
+    fn malformed(&self, reason: impl ToString) -> PeerError {
+        PeerError::Malformed { address: self.address.clone(), reason: reason.to_string() }
+    }
+
+    /// Hands an answer to the request that was written first of those that wait.
+    fn take_answer(&self, mut frame: Bytes) -> Result<(), PeerError> {
+        let pending = self.pending.lock().pop_front();
+        let Some(pending) = pending else {
+            return Err(self.malformed("it answered although nothing was asked"));
+        };
+        let correlation_id = frame.try_get_i32().map_err(|_| self.malformed("an answer ends within its header"))?;
+        if correlation_id != pending.correlation_id {
+            let expected = pending.correlation_id;
+            return Err(self.malformed(format!("it answered request {correlation_id} instead of {expected}")));
+        }
+        if pending.has_tags {
+            let tags = wire::tags_len(&frame);
+            frame.advance(tags.map_err(|_| self.malformed("the tags of an answer's header do not fit into it"))?);
+        }
+        // The caller may have stopped waiting.
+        let _ = pending.answer.send(frame);
+        Ok(())
+    }
+}
+
+async fn write_requests(
+    flight: &Flight,
+    mut to: impl AsyncWrite + Unpin,
+    mut queue: mpsc::UnboundedReceiver<Outbound>,
+    client_id: &str,
+) -> PeerError {
+    let mut correlation_id = 0i32;
+    while let Some(request) = queue.recv().await {
+        // Nobody waits for it any more, and it was not sent yet: it shall not take effect later.
+        if request.answer.is_closed() {
+            continue;
+        }
+        correlation_id = correlation_id.wrapping_add(1);
+        let head = head(&request, correlation_id, client_id);
+        let has_tags = messages::response_header_version(request.key, request.version) == Some(1);
+        flight.pending.lock().push_back(Pending {
+            correlation_id,
+            has_tags,
+            answer: request.answer,
+            _place: request.place,
+        });
+        flight.asked.notify_one();
+        let mut bytes = head.chain(request.body);
+        let sent = async {
+            to.write_all_buf(&mut bytes).await?;
+            to.flush().await
+        };
+        if let Err(error) = sent.await {
+            return flight.failed(&error);
+        }
+    }
+    flight.closed("it is not needed any more")
+}
+
+/// Length and header of a request. A key that Kafka does not know, one of our own, has a header without tags.
+fn head(request: &Outbound, correlation_id: i32, client_id: &str) -> Bytes {
+    let is_flexible = messages::is_flexible(request.key, request.version) == Some(true);
+    let len = 10 + client_id.len() + usize::from(is_flexible);
+    let mut head = BytesMut::with_capacity(4 + len);
+    head.put_u32((len + request.body.len()) as u32);
+    head.put_i16(request.key);
+    head.put_i16(request.version);
+    head.put_i32(correlation_id);
+    head.put_i16(client_id.len() as i16);
+    head.put_slice(client_id.as_bytes());
+    if is_flexible {
+        head.put_u8(0);
+    }
+    head.freeze()
+}
+
+async fn read_answers(
+    flight: &Flight,
+    mut from: impl AsyncRead + Unpin,
+    splitter: Splitter,
+    timeout: Duration,
+    first_answer: &watch::Sender<bool>,
+) -> PeerError {
+    let mut input = BytesMut::new();
+    let mut frame_bytes = 0;
+    loop {
+        let at_most = buffers::room_for_frame(&mut input, frame_bytes);
+        match read_some(flight, &mut from, &mut input, at_most, timeout).await {
+            Err(why) => return why,
+            Ok(0) => return flight.closed("the other side closed it"),
+            Ok(_) => {}
+        }
+        frame_bytes = loop {
+            match splitter.next(&mut input) {
+                Ok(Next::Frame(frame)) => {
+                    if let Err(why) = flight.take_answer(frame) {
+                        return why;
+                    }
+                    first_answer.send_if_modified(|answered| !std::mem::replace(answered, true));
+                }
+                Ok(Next::NeedMore { at_least }) => break if input.is_empty() { 0 } else { input.len() + at_least },
+                Err(error) => return flight.malformed(error),
+            }
+        };
+        if input.is_empty() {
+            buffers::give(std::mem::take(&mut input));
+        }
+    }
+}
+
+/// Reads what comes. While an answer is due, something must come within the request timeout: a peer that was cut off
+/// without a word is noticed by that, and the next connection finds out what is the matter.
+async fn read_some(
+    flight: &Flight,
+    from: &mut (impl AsyncRead + Unpin),
+    input: &mut BytesMut,
+    at_most: usize,
+    timeout: Duration,
+) -> Result<usize, PeerError> {
+    let mut target = input.limit(at_most);
+    let mut reading = std::pin::pin!(from.read_buf(&mut target));
+    let failed = |error: io::Error| flight.failed(&error);
+    while flight.pending.lock().is_empty() {
+        tokio::select! {
+            read = &mut reading => return read.map_err(failed),
+            () = flight.asked.notified() => {}
+        }
+    }
+    match tokio::time::timeout(timeout, reading).await {
+        Ok(read) => read.map_err(failed),
+        Err(_) => Err(PeerError::TimedOut { address: flight.address.clone(), after: timeout }),
+    }
+}

@@ -1,0 +1,514 @@
+//! One client connection: one task that reads, works and writes.
+//!
+//! Frames are cut from one read buffer; Produce requests that arrived together are appended together; answers leave in
+//! request order, as Kafka's protocol guide promises clients, coalesced into one vectored write. An answer that is not ready (a
+//! long poll, a join, a durable ack) becomes a slot; requests behind it are worked on meanwhile, up to a bound.
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context as TaskContext, Poll, ready};
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use jackdaw_broker_core::limits;
+use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{Instant, Sleep, sleep};
+
+use super::pre_auth;
+use super::pre_auth::Entry;
+use crate::api::produce::ProduceRun;
+use crate::api::{self, ConnectionInfo, Context, Served};
+use crate::authentication::{Barred, Login};
+use crate::authorizer;
+use crate::broker::Broker;
+use crate::net::buffers;
+use crate::net::connections::{HELD_UP, Refused, Vitals};
+use crate::net::request_budget::Share;
+use crate::net::stream::Stream;
+use crate::server::response_queue::Answers;
+
+/// Why a connection ends.
+#[derive(Debug, thiserror::Error)]
+enum Closing {
+    #[error("the client closed it")]
+    ByPeer,
+    #[error("{0}")]
+    Watch(&'static str),
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    #[error("{0}")]
+    Frame(#[from] FrameError),
+    #[error("{0}")]
+    Request(String),
+    #[error("{0}")]
+    Refused(#[from] Refused),
+    #[error("{0}")]
+    Barred(#[from] Barred),
+}
+
+impl Closing {
+    /// Of what is said before a login, each kind is logged once. A client with the wrong settings is to be found among
+    /// those that say anything.
+    fn kind(&self) -> &'static str {
+        match self {
+            Closing::Frame(FrameError::TlsHello) => "TLS instead of a request",
+            Closing::Frame(FrameError::Http) => "HTTP instead of a request",
+            _ => "no request",
+        }
+    }
+}
+
+struct Connection {
+    stream: Stream,
+    info: Arc<ConnectionInfo>,
+    vitals: Arc<Vitals>,
+    /// It is known whether it is a client's or another node's.
+    is_known: bool,
+    broker: Arc<Broker>,
+    splitter: Splitter,
+    input: BytesMut,
+    /// Bytes that the frame now arriving needs in all; 0 between frames.
+    frame_bytes: usize,
+    /// The memory of a frame larger than a read buffer, while it arrives and is worked on.
+    share: Share,
+    /// Frames are left in `input` because there was no room to work on them.
+    held_back: bool,
+    run: ProduceRun,
+    answers: Answers,
+    /// On a listener that speaks SASL, until somebody has logged in.
+    entry: Option<Entry>,
+    /// Until then nothing is read, and no frame worked on: its client has used more than its quota.
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+/// Serves a connection until either side closes it. Where somebody has to log in, that is done by the `deadline`.
+pub(crate) async fn run(
+    stream: Stream,
+    info: Arc<ConnectionInfo>,
+    vitals: Arc<Vitals>,
+    broker: Arc<Broker>,
+    deadline: Instant,
+) {
+    let entry = info.login.as_ref().map(|_| Entry::until(deadline));
+    let splitter = Splitter::new(match &entry {
+        Some(_) => broker.config().sasl.max_receive_size,
+        None => broker.config().socket_request_max_bytes,
+    });
+    let mut connection = Connection {
+        stream,
+        info,
+        is_known: vitals.is_known,
+        vitals,
+        broker,
+        splitter,
+        input: BytesMut::new(),
+        frame_bytes: 0,
+        share: Share::default(),
+        held_back: false,
+        run: ProduceRun::default(),
+        answers: Answers::default(),
+        entry,
+        pause: None,
+    };
+    let closing = connection.serve_timed().await;
+    connection.report(&closing);
+}
+
+impl Connection {
+    /// Where there are quotas, all time that a thread spends on the connection is noted.
+    async fn serve_timed(&mut self) -> Closing {
+        let (broker, info) = (self.broker.clone(), self.info.clone());
+        let mut serving = std::pin::pin!(self.serve());
+        poll_fn(|cx| {
+            broker.connections.stir(&broker.clock);
+            if !broker.quotas.is_on() {
+                return serving.as_mut().poll(cx);
+            }
+            let started = broker.clock.monotonic();
+            let polled = serving.as_mut().poll(cx);
+            info.worked.add(broker.clock.monotonic().saturating_sub(started));
+            polled
+        })
+        .await
+    }
+
+    async fn serve(&mut self) -> Closing {
+        let closing = loop {
+            if let Err(closing) = self.work() {
+                break closing;
+            }
+            if let Err(closing) = poll_fn(|cx| self.poll_progress(cx)).await {
+                break closing;
+            }
+        };
+        let delay = Duration::from_millis(self.broker.config().sasl.failure_delay_ms);
+        let end = self.entry.as_ref().map(|entry| entry.end(delay));
+        let is_barred = matches!(closing, Closing::Barred(_));
+        if is_barred {
+            self.broker.authentication.refused.inc();
+            // A client that guesses passwords has to wait for each answer.
+            pre_auth::until(end, sleep(delay)).await;
+        }
+        if self.may_owe_answers(&closing) {
+            pre_auth::until(end, self.take_leave(is_barred)).await;
+        }
+        closing
+    }
+
+    /// Whether there may be answers that the client does not have yet: here, in what encrypts them, or in the socket. That drops them if
+    /// more has come than was read, which is the rule behind a request that nobody can read.
+    fn may_owe_answers(&self, closing: &Closing) -> bool {
+        match closing {
+            Closing::ByPeer | Closing::Io(_) => false,
+            Closing::Frame(_) | Closing::Request(_) => true,
+            _ => !self.answers.is_empty() || self.vitals.stalled_since_ms.load(Ordering::Relaxed) != 0,
+        }
+    }
+
+    /// Sends the answers to what was done, as far as they come soon. A client that `may_go_first` gets some time for it: some look at
+    /// the end of a connection before the answer in front of it, and would not know why they are refused.
+    async fn take_leave(&mut self, may_go_first: bool) {
+        let answered = |connection: &mut Self, cx: &mut TaskContext<'_>| match connection.poll_answers(cx) {
+            Ok(()) if !connection.answers.is_empty() => Poll::Pending,
+            sent => Poll::Ready(sent.is_ok()),
+        };
+        let sent = tokio::time::timeout(limits::LAST_ANSWERS, poll_fn(|cx| answered(self, cx))).await;
+        if sent == Ok(true) && may_go_first {
+            let _ = tokio::time::timeout(limits::LINGER, self.read_to_end()).await;
+        }
+        if sent == Ok(true) {
+            let _ = tokio::time::timeout(limits::LINGER, self.shut_down()).await;
+        }
+    }
+
+    /// Closed with bytes unread, a socket drops what is still on its way out.
+    async fn shut_down(&mut self) {
+        if self.stream.shutdown().await.is_ok() {
+            self.read_to_end().await;
+        }
+    }
+
+    async fn read_to_end(&mut self) {
+        self.input.clear();
+        while matches!(self.stream.read_buf(&mut (&mut self.input).limit(limits::READ_BUFFER_BYTES)).await, Ok(1..)) {
+            self.input.clear();
+        }
+    }
+
+    /// Works on every complete frame, as far as the bounds allow.
+    fn work(&mut self) -> Result<(), Closing> {
+        let outcome = self.work_on_frames();
+        self.finish_run()?;
+        // A large frame is read to its own end only: the rest would be the frame itself.
+        if self.input.is_empty() && !self.share.is_empty() {
+            self.share = Share::default();
+            self.vitals.holds_memory.store(false, Ordering::Relaxed);
+        }
+        outcome
+    }
+
+    fn work_on_frames(&mut self) -> Result<(), Closing> {
+        self.frame_bytes = 0;
+        self.held_back = true;
+        while self.has_room() {
+            match self.splitter.next(&mut self.input).map_err(|error| self.misframed(error))? {
+                Next::Frame(bytes) => self.take_frame(bytes)?,
+                Next::NeedMore { at_least } => {
+                    self.frame_bytes = if self.input.is_empty() { 0 } else { self.input.len() + at_least };
+                    self.held_back = false;
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn has_room(&self) -> bool {
+        let most = if self.entry.is_some() { limits::LOGIN_ANSWER_BYTES } else { limits::OUTGOING_BYTES };
+        self.pause.is_none()
+            && !self.answers.blocks_requests()
+            && self.answers.waiting() + self.run.len() < limits::IN_FLIGHT_PER_CONNECTION
+            && self.answers.bytes() < most
+    }
+
+    fn take_frame(&mut self, bytes: Bytes) -> Result<(), Closing> {
+        if self.entry.is_some() && self.info.login.as_ref().is_some_and(Login::expects_raw_token) {
+            return self.take_raw_token(&bytes);
+        }
+        let frame = frame::parse_header(bytes, api::is_flexible)?;
+        if !self.is_known {
+            let is_of_node = frame.client_id.as_ref().is_some_and(|name| self.broker.is_name_of_node(name));
+            self.broker.connections.introduce(self.info.id, is_of_node)?;
+            self.is_known = true;
+        }
+        let Some(row) = api::find(frame.api_key) else {
+            return Err(Closing::Request(format!("API key {} is not served", frame.api_key)));
+        };
+        if !row.scope.is_served(self.info.serving) {
+            return Err(Closing::Request(format!("{} is not served on this listener", row.name)));
+        }
+        if let Some(login) = &self.info.login {
+            pre_auth::check(login, row, self.broker.clock.coarse_ms())?;
+        }
+        if !(row.min..=row.max).contains(&frame.api_version) {
+            return self.refuse_version(row, &frame);
+        }
+        let Some(serve) = row.each() else {
+            return self.take_produce(frame);
+        };
+        self.finish_run()?;
+        let ctx = Context {
+            broker: &self.broker,
+            connection: &self.info,
+            client_id: frame.client_id.as_ref(),
+            api_key: frame.api_key,
+            api_version: frame.api_version,
+        };
+        match serve(&ctx, frame.correlation_id, frame.body, self.answers.place()) {
+            Served::Answered => self.take_pause(),
+            Served::Silent => {}
+            Served::Later(answer) if row.is_exclusive => self.answers.later_exclusive(answer, frame.size),
+            Served::Later(answer) => self.answers.later_to(answer, frame.size),
+            Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
+        }
+        if pre_auth::is_of_login(row) { self.follow_login() } else { Ok(()) }
+    }
+
+    /// A token that comes after SaslHandshake version 0.
+    fn take_raw_token(&mut self, token: &Bytes) -> Result<(), Closing> {
+        let Some(login) = &self.info.login else { return Ok(()) };
+        let image = self.broker.topics.image();
+        // A refused client gets no answer: there is no form for one.
+        if let Ok(answer) = login.take(token, &self.broker.authentication, &image.access, &self.info.authenticated) {
+            self.answers.place().token(&answer.token);
+        }
+        self.follow_login()
+    }
+
+    /// After each step of a login: somebody is in, or out.
+    fn follow_login(&mut self) -> Result<(), Closing> {
+        let Some(login) = &self.info.login else { return Ok(()) };
+        if let Some(barred) = login.barred() {
+            return Err(barred.into());
+        }
+        if self.entry.is_some() && login.has_been_open() {
+            self.entry = None;
+            if let Some(mechanism) = login.mechanism().filter(|_| self.broker.authorizer.is_some()) {
+                let info = &self.info;
+                authorizer::log_authenticated(info.principal(), info.peer.ip(), &info.listener, mechanism.name());
+            }
+            self.stream.read_ahead();
+            self.splitter = Splitter::new(self.broker.config().socket_request_max_bytes);
+        }
+        Ok(())
+    }
+
+    fn misframed(&self, error: FrameError) -> Closing {
+        match (&self.entry, error) {
+            (Some(_), FrameError::TooLarge { size, limit }) => pre_auth::too_large(size, limit).into(),
+            (_, error) => error.into(),
+        }
+    }
+
+    /// ApiVersions above our range is answered with error 35 in version 0 (KIP-511); any other API has no answer for it.
+    fn refuse_version(&mut self, row: &api::Row, frame: &Frame) -> Result<(), Closing> {
+        if row.key != api::api_versions::KEY || frame.api_version < 0 {
+            return Err(Closing::Request(format!(
+                "{} version {} is not served, only {} to {}",
+                row.name, frame.api_version, row.min, row.max
+            )));
+        }
+        self.finish_run()?;
+        api::api_versions::unsupported(frame.correlation_id, self.answers.place()).map_err(Closing::Request)
+    }
+
+    fn take_produce(&mut self, frame: Frame) -> Result<(), Closing> {
+        if self.run.is_full() {
+            self.finish_run()?;
+        }
+        let ctx = Context {
+            broker: &self.broker,
+            connection: &self.info,
+            client_id: frame.client_id.as_ref(),
+            api_key: frame.api_key,
+            api_version: frame.api_version,
+        };
+        let throttle_ms = self
+            .run
+            .add(&ctx, frame.correlation_id, frame.body)
+            .map_err(|reason| Closing::Request(format!("Produce: {reason}")))?;
+        self.pause(throttle_ms);
+        Ok(())
+    }
+
+    /// Does what the answers say that are on their way.
+    fn take_pause(&mut self) {
+        let ms = self.answers.out().take_pause();
+        self.pause(ms);
+    }
+
+    fn pause(&mut self, ms: i32) {
+        let Ok(ms @ 1..) = u64::try_from(ms) else { return };
+        let pause = sleep(Duration::from_millis(ms));
+        if self.pause.as_ref().is_none_or(|before| before.deadline() < pause.deadline()) {
+            self.pause = Some(Box::pin(pause));
+            self.vitals.is_paused.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Appends the Produce requests collected so far and queues their answers.
+    fn finish_run(&mut self) -> Result<(), Closing> {
+        if self.run.is_empty() {
+            return Ok(());
+        }
+        self.run.finish(&self.broker, &self.info, &mut self.answers).map_err(Closing::Request)
+    }
+
+    /// Writes, takes in what became ready, reads: returns after any progress that may make work.
+    fn poll_progress(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Closing>> {
+        self.vitals.waker.register(cx.waker());
+        if let Some(reason) = self.vitals.closing() {
+            return Poll::Ready(Err(Closing::Watch(reason)));
+        }
+        if let Some(entry) = &mut self.entry
+            && let Poll::Ready(barred) = entry.poll_late(cx)
+        {
+            return Poll::Ready(Err(barred.into()));
+        }
+        self.poll_answers(cx)?;
+        if self.pause.as_mut().is_some_and(|pause| pause.as_mut().poll(cx).is_ready()) {
+            self.pause = None;
+            // Only from now on can anything come of it.
+            self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
+            self.vitals.is_paused.store(false, Ordering::Relaxed);
+        }
+        match self.has_room() {
+            true if self.held_back => Poll::Ready(Ok(())),
+            true => self.poll_read(cx),
+            false => {
+                // A client that has to wait for longer than it may be idle is disconnected: it may have left long ago.
+                if self.pause.is_none() {
+                    self.vitals.active_ms.store(HELD_UP, Ordering::Relaxed);
+                }
+                Poll::Pending
+            }
+        }
+    }
+
+    /// Writes answers until none is ready, or the peer takes no more.
+    fn poll_answers(&mut self, cx: &mut TaskContext<'_>) -> Result<(), Closing> {
+        loop {
+            let is_all = self.answers.poll_ready(cx, limits::OUTGOING_BYTES).map_err(Closing::Request)?;
+            self.take_pause();
+            self.poll_write(cx)?;
+            if is_all || !self.answers.out().is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    fn poll_write(&mut self, cx: &mut TaskContext<'_>) -> Result<(), Closing> {
+        let out = self.answers.out();
+        let now = self.broker.clock.coarse_ms();
+        while !out.is_empty() {
+            match self.stream.poll_send(cx, out) {
+                Poll::Ready(Ok(0)) => return Err(Closing::ByPeer),
+                Poll::Ready(Ok(written)) => {
+                    out.advance(written);
+                    self.vitals.active_ms.store(now, Ordering::Relaxed);
+                    self.vitals.stalled_since_ms.store(0, Ordering::Relaxed);
+                }
+                Poll::Ready(Err(error)) => return Err(error.into()),
+                Poll::Pending => {
+                    self.vitals.stall(now);
+                    return Ok(());
+                }
+            }
+        }
+        if !self.stream.is_over_tls() {
+            return Ok(());
+        }
+        match self.stream.poll_sent(cx) {
+            Poll::Ready(sent) => {
+                sent?;
+                self.vitals.stalled_since_ms.store(0, Ordering::Relaxed);
+            }
+            Poll::Pending => self.vitals.stall(now),
+        }
+        Ok(())
+    }
+
+    fn poll_read(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Closing>> {
+        if let Some(size) = buffers::next_size(&self.input, self.frame_bytes) {
+            ready!(self.poll_memory(cx, size));
+        }
+        if self.vitals.active_ms.load(Ordering::Relaxed) == HELD_UP {
+            self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
+        }
+        let at_most = match self.entry {
+            Some(_) => buffers::room_before_login(&mut self.input, self.frame_bytes),
+            None => buffers::room_for_frame(&mut self.input, self.frame_bytes),
+        };
+        let polled = std::pin::pin!(self.stream.read_buf(&mut (&mut self.input).limit(at_most))).poll(cx);
+        match polled {
+            Poll::Pending => {
+                if self.input.is_empty() {
+                    buffers::give(std::mem::take(&mut self.input));
+                }
+                Poll::Pending
+            }
+            Poll::Ready(Err(error)) => Poll::Ready(Err(error.into())),
+            Poll::Ready(Ok(0)) => Poll::Ready(Err(Closing::ByPeer)),
+            Poll::Ready(Ok(_)) => {
+                self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
+                Poll::Ready(Ok(()))
+            }
+        }
+    }
+
+    /// Ready once the frame that arrives may have a buffer of that size.
+    fn poll_memory(&mut self, cx: &mut TaskContext<'_>, size: usize) -> Poll<()> {
+        if size <= limits::READ_BUFFER_BYTES {
+            return Poll::Ready(());
+        }
+        self.vitals.holds_memory.store(true, Ordering::Relaxed);
+        let covered = self.share.poll_cover(cx, &self.broker.request_budget, size);
+        if covered.is_pending() {
+            self.vitals.active_ms.store(HELD_UP, Ordering::Relaxed);
+        }
+        covered
+    }
+
+    fn report(&self, closing: &Closing) {
+        let peer = self.info.peer;
+        // Each try comes from another port: without it, equal lines are counted instead of written.
+        let address = peer.ip();
+        match closing {
+            Closing::ByPeer | Closing::Io(_) => tracing::debug!(%peer, %closing, "connection closed"),
+            Closing::Refused(refused) => tracing::warn!(peer = %address, %refused, "connection refused"),
+            Closing::Watch(reason) => tracing::info!(%peer, reason, "connection closed by the broker"),
+            Closing::Barred(Barred { kind, .. }) if !self.broker.authentication.is_news(address, kind) => {
+                tracing::debug!(%peer, %closing, "connection closed again");
+            }
+            Closing::Barred(barred) => {
+                tracing::warn!(%peer, listener = %self.info.listener, reason = %barred, "login refused; the next of this kind from this address is told in ten minutes at the earliest");
+            }
+            // Before a login somebody may say anything, each time something else.
+            Closing::Frame(_) | Closing::Request(_)
+                if self.entry.is_some() && !self.broker.authentication.is_news(address, closing.kind()) =>
+            {
+                tracing::debug!(%peer, %closing, "connection closed again");
+            }
+            Closing::Frame(_) | Closing::Request(_) => {
+                tracing::warn!(peer = %address, listener = %self.info.listener, reason = %closing, "connection closed: it does not speak Kafka's protocol as served here");
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

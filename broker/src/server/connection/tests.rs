@@ -1,0 +1,119 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use std::sync::OnceLock;
+
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::quota::Worked;
+use socket2::SockRef;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::{Builder, Runtime};
+
+use super::*;
+use crate::api::Serving;
+use crate::authentication::Authentication;
+use crate::testing::TestBroker;
+
+/// ApiVersions 0, and SaslHandshake 1 for a mechanism that is not to be had.
+const API_VERSIONS: &[u8] = b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff";
+const BY_KERBEROS: &[u8] = b"\0\0\0\x12\0\x11\0\x01\0\0\0\x01\xff\xff\0\x06GSSAPI";
+/// An API that is none.
+const UNKNOWN: &[u8] = b"\0\0\0\x0a\x03\xe7\0\0\0\0\0\x01\xff\xff";
+/// What a client has left of its time.
+const LEFT: Duration = Duration::from_millis(50);
+
+/// The login of a connection to a listener that speaks SASL.
+fn login() -> Login {
+    let settings = [
+        ("listeners", "SASL_PLAINTEXT://:1"),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("sasl.jaas.config", "x.PlainLoginModule required user_alice=\"geheim\";"),
+    ];
+    let overrides = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+    let sources = ConfigSources { overrides: overrides.collect(), ..ConfigSources::default() };
+    let config = Config::load(&sources).unwrap().config;
+    Authentication::new(&config, Arc::new(Clock::new())).login("SASL_PLAINTEXT").unwrap()
+}
+
+fn now() -> Instant {
+    sleep(Duration::ZERO).deadline()
+}
+
+/// Serves a client that has sent `requests` and reads nothing, from when its time is nearly over; how long that takes, and the client.
+async fn serve(broker: Arc<Broker>, requests: &[u8]) -> (Duration, TcpStream) {
+    let door = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = TcpStream::connect(door.local_addr().unwrap()).await.unwrap();
+    let (stream, _) = door.accept().await.unwrap();
+    SockRef::from(&client).set_recv_buffer_size(4096).unwrap();
+    SockRef::from(&stream).set_send_buffer_size(4096).unwrap();
+    client.write_all(requests).await.unwrap();
+    // Time stands still only while something can be done at once.
+    while stream.peek(&mut vec![0; requests.len()]).await.unwrap() < requests.len() {}
+    let (info, begun) = (info(&stream, Some(login())), now());
+    run(Stream::Plain(stream), info, Arc::default(), broker, begun + LEFT).await;
+    (now() - begun, client)
+}
+
+fn info(stream: &TcpStream, login: Option<Login>) -> Arc<ConnectionInfo> {
+    Arc::new(ConnectionInfo {
+        id: 1,
+        peer: stream.peer_addr().unwrap(),
+        local: stream.local_addr().unwrap(),
+        listener: "SASL_PLAINTEXT".into(),
+        serving: Serving::Clients,
+        authenticated: OnceLock::new(),
+        login,
+        worked: Worked::default(),
+    })
+}
+
+/// A broker, and a runtime whose clock goes on by itself when there is nothing to do.
+fn scene() -> (Runtime, TestBroker, Runtime) {
+    let threads = Runtime::new().unwrap();
+    let broker = threads.block_on(TestBroker::start(&[]));
+    (threads, broker, Builder::new_current_thread().enable_all().start_paused(true).build().unwrap())
+}
+
+#[test]
+fn who_does_not_log_in_is_gone_in_time_though_he_reads_no_answers() {
+    let (_threads, broker, paused) = scene();
+    let (took, _client) = paused.block_on(serve(broker.broker().clone(), &API_VERSIONS.repeat(2000)));
+    assert!(took >= LEFT && took < 2 * LEFT, "{took:?}");
+}
+
+#[test]
+fn who_is_refused_at_the_last_moment_is_answered_and_gone_in_time() {
+    let (_threads, broker, paused) = scene();
+    let (took, mut client) = paused.block_on(serve(broker.broker().clone(), BY_KERBEROS));
+    assert!(took >= LEFT && took < 2 * LEFT, "{took:?}");
+    let mut answer = Vec::new();
+    paused.block_on(client.read_to_end(&mut answer)).unwrap();
+    assert_eq!(answer.get(4..10), Some(&[0, 0, 0, 1, 0, 33][..]), "UNSUPPORTED_SASL_MECHANISM");
+}
+
+#[test]
+fn answers_on_their_way_to_a_slow_client_outlast_a_request_that_nobody_can_read() {
+    const ASKED: usize = 1_000;
+    let (_threads, broker, _) = scene();
+    let together = Builder::new_current_thread().enable_all().build().unwrap();
+    let answers = together.block_on(async {
+        let door = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(door.local_addr().unwrap()).await.unwrap();
+        let (stream, _) = door.accept().await.unwrap();
+        let info = info(&stream, None);
+        let serving = run(Stream::Plain(stream), info, Arc::default(), broker.broker().clone(), now());
+        let asking = async move {
+            client.write_all(&API_VERSIONS.repeat(ASKED)).await.unwrap();
+            // The broker's socket has all answers by then, and this one has room for a few.
+            client.readable().await.unwrap();
+            // The broker may hang up before it has read all of that.
+            let _ = client.write_all(&[UNKNOWN, &API_VERSIONS.repeat(20_000)].concat()).await;
+            let mut answers = Vec::new();
+            let _ = client.read_to_end(&mut answers).await;
+            answers
+        };
+        tokio::join!(serving, asking).1
+    });
+    let one = 4 + u32::from_be_bytes(*answers.first_chunk().unwrap()) as usize;
+    assert_eq!(answers.len(), ASKED * one);
+}

@@ -1,0 +1,127 @@
+//! Listening sockets, and the door at which connections are counted.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::quota::{Door, Rates, Worked};
+use socket2::SockRef;
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
+
+use super::connection;
+use crate::api::{Authenticated, ConnectionInfo};
+use crate::authorizer;
+use crate::broker::{Broker, Serving};
+use crate::net::bind::Bound;
+use crate::net::connections::{Comers, Most, Origin};
+use crate::net::is_at;
+
+/// Accepts connections until the task is dropped.
+pub async fn serve(bound: Bound, broker: Arc<Broker>) {
+    // The system takes another length of the queue of a socket that listens already.
+    let backlog = i32::try_from(broker.config().socket_listen_backlog_size).unwrap_or(i32::MAX);
+    if let Err(error) = SockRef::from(&bound.listener).listen(backlog) {
+        tracing::warn!(listener = %bound.name, backlog, %error, "socket.listen.backlog.size is not taken");
+    }
+    let turned_away = Arc::new(Semaphore::new(limits::CONNECTIONS_TURNED_AWAY));
+    loop {
+        match bound.listener.accept().await {
+            Ok((stream, peer)) => match door(&bound.name, plain(peer), &broker) {
+                Door::Open => admit(stream, peer, &bound.name, &broker),
+                Door::Wait(ms) => {
+                    // Clients that come meanwhile wait in the backlog.
+                    tokio::time::sleep(Duration::from_millis(ms)).await;
+                    admit(stream, peer, &bound.name, &broker);
+                }
+                Door::Closed(ms) => turn_away(stream, ms, &turned_away),
+            },
+            Err(error) => {
+                // Out of descriptors, most often: the connections that are open go on, new ones wait in the backlog.
+                tracing::warn!(listener = %bound.name, %error, "cannot accept a connection; trying again");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+}
+
+/// Whether the quotas let one more connection in. As in Kafka, the inter-broker listener is exempt from the broker's rate, but
+/// not from the quota of an address: clients may use it too.
+fn door(listener: &str, peer: SocketAddr, broker: &Broker) -> Door {
+    let (config, address) = (broker.config(), peer.ip());
+    let mut rates = Rates { listener: config.max_connection_creation_rate_of(listener), ..Rates::default() };
+    if !broker.is_for_nodes(listener) {
+        rates.broker = config.max_connection_creation_rate();
+    }
+    if broker.serving(listener) == Serving::Clients {
+        rates.address = broker.quotas.connections_from(address, is_at);
+    }
+    broker.quotas.connected(listener, address, rates, broker.clock.monotonic().as_millis() as u64)
+}
+
+/// Closes a connection late: a client that is closed at once comes again at once.
+fn turn_away(stream: TcpStream, ms: u64, places: &Arc<Semaphore>) {
+    tracing::debug!(peer = ?stream.peer_addr(), ms, "connection refused: its address has reached its connection_creation_rate");
+    if let Ok(place) = places.clone().try_acquire_owned() {
+        tokio::spawn(async move {
+            tokio::time::sleep(Duration::from_millis(ms)).await;
+            drop((stream, place));
+        });
+    }
+}
+
+fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<Broker>) {
+    let peer = plain(peer);
+    let (total, per_address) = broker.connection_limits(peer.ip());
+    let most = Most { total, of_listener: broker.config().max_connections_of(listener), per_address };
+    let origin = Origin { listener: listener.clone(), address: peer.ip(), most };
+    let comers = match broker.is_for_nodes(listener) {
+        true => Comers::Nodes,
+        false if broker.is_also_for_nodes(listener) => Comers::Both,
+        false => Comers::Clients,
+    };
+    // It may have stood while nobody was connected.
+    broker.clock.tick();
+    let (id, vitals) = match broker.connections.enter(origin, comers, broker.clock.coarse_ms()) {
+        Ok(entered) => entered,
+        Err(refused) => {
+            // Without the port, equal lines are counted instead of written.
+            tracing::warn!(peer = %peer.ip(), %refused, "connection refused");
+            return;
+        }
+    };
+    let Ok(local) = stream.local_addr() else {
+        broker.connections.leave(id);
+        return;
+    };
+    // Answers are small and complete: waiting for more to fill a packet only delays them.
+    if let Err(error) = stream.set_nodelay(true) {
+        tracing::debug!(%peer, %error, "TCP_NODELAY refused");
+    }
+    let serving = broker.serving(listener);
+    let (local, listener, authenticated) = (plain(local), listener.clone(), OnceLock::new());
+    let (login, worked) = (broker.authentication.login(&listener), Worked::default());
+    let info = Arc::new(ConnectionInfo { id, peer, local, listener, serving, authenticated, login, worked });
+    let broker = broker.clone();
+    tokio::spawn(async move {
+        let deadline = tokio::time::sleep(limits::LOGIN).deadline();
+        let admitted = tokio::select! {
+            admitted = broker.tls.admit(stream, peer, &info.listener, deadline) => admitted,
+            () = vitals.closed() => None,
+        };
+        if let Some((stream, principal)) = admitted {
+            if let Some(principal) = principal.as_ref().filter(|_| broker.authorizer.is_some()) {
+                authorizer::log_authenticated(principal, peer.ip(), &info.listener, "a certificate");
+            }
+            // Nobody has said before whose the connection is.
+            let _ = principal.map(|principal| info.authenticated.set(Authenticated { principal, by_token: false }));
+            connection::run(stream, info, vitals, broker.clone(), deadline).await;
+        }
+        broker.connections.leave(id);
+        broker.members.connection_closed(broker.clock.monotonic(), id);
+    });
+}
+
+#[cfg(test)]
+mod tests;

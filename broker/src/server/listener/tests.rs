@@ -1,0 +1,47 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::*;
+use crate::testing::TestBroker;
+
+#[tokio::test]
+async fn every_address_is_one_of_ipv4_and_one_of_ipv6_and_a_client_has_its_own_kind() {
+    let bound = bind("PLAINTEXT", "", 0).await.unwrap();
+    let port = bound.address.port();
+    // A machine without IPv6 has nobody who could come that way.
+    let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await.is_ok();
+    for host in [Some("127.0.0.1"), has_ipv6.then_some("::1")].into_iter().flatten() {
+        let client = TcpStream::connect((host, port)).await.unwrap();
+        let (_, peer) = bound.listener.accept().await.unwrap();
+        assert_eq!(plain(peer), client.local_addr().unwrap());
+        assert_eq!(plain(peer).ip().to_string(), host);
+    }
+}
+
+#[tokio::test]
+async fn a_port_that_is_taken_is_no_reason_to_take_half_of_the_addresses() {
+    let taken = bind("A", "", 0).await.unwrap();
+    assert!(matches!(bind("B", "", taken.address.port()).await, Err(ListenError::InUse { .. })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_more_clients_wait_to_be_accepted_than_are_set() {
+    let settings = [
+        ("socket.listen.backlog.size", "1"),
+        // After the first one, somebody is accepted once a second.
+        ("max.connection.creation.rate", "1"),
+        ("quota.window.num", "2"),
+    ];
+    let test = TestBroker::start(&settings).await;
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, u16::try_from(test.port()).unwrap()));
+    // Once it is served, the setting is in force.
+    let mut served = TcpStream::connect(address).await.unwrap();
+    served.write_all(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff").await.unwrap();
+    served.read_u32().await.unwrap();
+    let mut waiting = Vec::new();
+    while let Ok(connected) = tokio::time::timeout(Duration::from_millis(200), TcpStream::connect(address)).await {
+        waiting.push(connected.unwrap());
+        assert!(waiting.len() < 20, "all of them may wait");
+    }
+}

@@ -1,0 +1,77 @@
+//! The time before a login, on a listener that speaks SASL: short, and with little memory.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use jackdaw_broker_core::limits;
+use jackdaw_protocol::messages::{ApiVersionsRequest, Request, SaslAuthenticateRequest, SaslHandshakeRequest};
+use tokio::time::{Instant, Sleep};
+
+use crate::api::Row;
+use crate::authentication::{Barred, Login};
+
+/// A connection on which nobody has logged in yet.
+pub(crate) struct Entry {
+    deadline: Pin<Box<Sleep>>,
+}
+
+impl Entry {
+    pub(crate) fn until(deadline: Instant) -> Entry {
+        Entry { deadline: Box::pin(tokio::time::sleep_until(deadline)) }
+    }
+
+    /// Ready when it has taken too long.
+    pub(crate) fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Barred> {
+        self.deadline.as_mut().poll(cx).map(|()| Barred {
+            kind: "no login",
+            why: format!("nobody has logged in within {:?}: the client may not speak SASL", limits::LOGIN),
+        })
+    }
+
+    /// When its connection is closed at the latest. Who is refused waits for the answer for `delay`, however long that is.
+    pub(crate) fn end(&self, delay: Duration) -> Instant {
+        self.deadline.deadline() + delay.saturating_sub(limits::LOGIN)
+    }
+}
+
+/// Does something until the `end`, if there is one. What needs no waiting is done even then.
+pub(crate) async fn until(end: Option<Instant>, work: impl Future<Output = ()>) {
+    match end {
+        Some(end) => {
+            let _ = tokio::time::timeout_at(end, work).await;
+        }
+        None => work.await,
+    }
+}
+
+/// Whether a request is a step of a login.
+pub(crate) fn is_of_login(row: &Row) -> bool {
+    [SaslHandshakeRequest::KEY, SaslAuthenticateRequest::KEY].contains(&row.key)
+}
+
+/// Lets a request in if somebody has logged in, and that still holds, or if a login needs it.
+pub(crate) fn check(login: &Login, row: &Row, coarse_ms: u64) -> Result<(), Barred> {
+    if login.is_open(coarse_ms) || is_of_login(row) || row.key == ApiVersionsRequest::KEY {
+        return Ok(());
+    }
+    Err(match login.has_been_open() {
+        true => Barred {
+            kind: "session expired",
+            why: format!(
+                "{} came after the time of the last login (connections.max.reauth.ms, or that of its token)",
+                row.name
+            ),
+        },
+        false => Barred {
+            kind: "request before the login",
+            why: format!("{} came first: set the client's security.protocol and sasl.mechanism", row.name),
+        },
+    })
+}
+
+/// A request longer than any login needs.
+pub(crate) fn too_large(size: u32, limit: usize) -> Barred {
+    let why = format!("{size} bytes were announced before the login; sasl.server.max.receive.size lets {limit} in");
+    Barred { kind: "request too large", why }
+}

@@ -1,0 +1,137 @@
+//! Answers in the order of their requests.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use crate::net::outgoing::Outgoing;
+
+/// An answer that comes later.
+pub type LaterAnswer = Pin<Box<dyn Future<Output = Outgoing> + Send>>;
+
+enum Slot {
+    Ready(Outgoing),
+    /// With the bytes of the request that it holds.
+    Later(LaterAnswer, usize),
+}
+
+impl Slot {
+    fn bytes(&self) -> usize {
+        match self {
+            Slot::Ready(out) => out.len(),
+            Slot::Later(_, held) => *held,
+        }
+    }
+}
+
+/// The queue of one connection's answers: what may be written now, and behind it what waits for its turn.
+#[derive(Default)]
+pub struct Answers {
+    out: Outgoing,
+    slots: VecDeque<Slot>,
+    /// Bytes of all slots but the last, which may still grow.
+    settled: usize,
+    /// The last slot is that of an exclusive request.
+    is_exclusive: bool,
+}
+
+impl Answers {
+    /// Where the answer to the next request goes: directly to what is written next if nothing waits in front of it.
+    pub fn place(&mut self) -> &mut Outgoing {
+        if self.slots.is_empty() {
+            return &mut self.out;
+        }
+        if !matches!(self.slots.back(), Some(Slot::Ready(_))) {
+            self.push(Slot::Ready(Outgoing::default()));
+        }
+        match self.slots.back_mut() {
+            Some(Slot::Ready(out)) => out,
+            _ => &mut self.out,
+        }
+    }
+
+    /// Queues an answer that comes later.
+    pub fn later(&mut self, answer: LaterAnswer) {
+        self.later_to(answer, 0);
+    }
+
+    /// Queues an answer that comes later, and holds a request of so many bytes until then.
+    pub fn later_to(&mut self, answer: LaterAnswer, request_bytes: usize) {
+        self.push(Slot::Later(answer, request_bytes));
+    }
+
+    /// Queues the response to a request whose future may change state: see [`Answers::blocks_requests`].
+    pub(crate) fn later_exclusive(&mut self, answer: LaterAnswer, request_bytes: usize) {
+        self.later_to(answer, request_bytes);
+        self.is_exclusive = true;
+    }
+
+    /// Whether an exclusive request is unfinished. Later requests would overtake it, and must wait.
+    pub(crate) fn blocks_requests(&self) -> bool {
+        self.is_exclusive && !self.slots.is_empty()
+    }
+
+    fn push(&mut self, slot: Slot) {
+        self.is_exclusive = false;
+        self.settled += self.slots.back().map_or(0, Slot::bytes);
+        self.slots.push_back(slot);
+    }
+
+    /// Places in the queue taken by answers that are not ready, or wait behind such.
+    pub fn waiting(&self) -> usize {
+        self.slots.len()
+    }
+
+    /// Whether everything is answered and written.
+    pub fn is_empty(&self) -> bool {
+        self.slots.is_empty() && self.out.is_empty()
+    }
+
+    /// What may be written now.
+    pub fn out(&mut self) -> &mut Outgoing {
+        &mut self.out
+    }
+
+    /// Bytes held here: of answers, whether or not it is their turn, and of requests whose answers are not ready.
+    pub fn bytes(&self) -> usize {
+        self.out.len() + self.settled + self.slots.back().map_or(0, Slot::bytes)
+    }
+
+    /// All of them as one answer, once the last is ready.
+    pub async fn into_one(mut self) -> Outgoing {
+        std::future::poll_fn(|cx| match self.poll_ready(cx, usize::MAX) {
+            Err(reason) => Poll::Ready(Outgoing::broken(reason)),
+            Ok(_) if self.slots.is_empty() => Poll::Ready(std::mem::take(&mut self.out)),
+            Ok(_) => Poll::Pending,
+        })
+        .await
+    }
+
+    /// Moves what became ready, as far as the order allows, to what may be written, but no more than `enough` bytes and one
+    /// answer. Whether that is all; an error is the reason to close, and ends the answers.
+    pub fn poll_ready(&mut self, cx: &mut Context<'_>, enough: usize) -> Result<bool, String> {
+        while self.out.len() < enough {
+            let Some(slot) = self.slots.front_mut() else { return Ok(true) };
+            let bytes = slot.bytes();
+            let mut ready = match slot {
+                Slot::Ready(out) => std::mem::take(out),
+                Slot::Later(future, _) => match future.as_mut().poll(cx) {
+                    Poll::Ready(out) => out,
+                    Poll::Pending => return Ok(true),
+                },
+            };
+            self.slots.pop_front();
+            self.settled -= if self.slots.is_empty() { 0 } else { bytes };
+            if let Some(reason) = ready.take_broken() {
+                (self.slots, self.settled) = (VecDeque::new(), 0);
+                return Err(reason);
+            }
+            self.out.append(ready);
+        }
+        Ok(self.slots.is_empty())
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests;

@@ -1,0 +1,24 @@
+//! Checks every `log.cleaner.backoff.ms` whether a log needs compaction, and starts a worker of the [`Cleaner`] if so.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::limits;
+
+use crate::cleaner::Cleaner;
+
+/// Runs until its task is dropped.
+pub(crate) async fn run(cleaner: Arc<Cleaner>) {
+    if !cleaner.config.load().log_cleaner_enable {
+        return;
+    }
+    loop {
+        let backoff = Duration::from_millis(cleaner.config.load().log_cleaner_backoff_ms);
+        tokio::time::sleep(backoff.max(limits::CLEANER_REST_MIN)).await;
+        let checking = cleaner.clone();
+        // The panic hook has reported any panic in there; the next check runs as usual.
+        if tokio::task::spawn_blocking(move || checking.has_work()).await.is_ok_and(|has_work| has_work) {
+            cleaner.spawn_worker();
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Reads the public keys that sign tokens of OAUTHBEARER: at start, again after a while, and when a token names one that is not
+//! known.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::config::sasl::{KeySource, redacted_url};
+use jackdaw_security::sasl::jwt::Keys;
+use jackdaw_security::tls::Settings;
+use tokio::task::JoinSet;
+
+use crate::authentication::Authentication;
+use crate::authentication::keys::KeySet;
+use crate::broker::Broker;
+use crate::net;
+
+/// A client that makes up names of keys must not keep the broker, or the server of the keys, busy.
+const PAUSE: Duration = Duration::from_secs(10);
+/// A set of keys is read before the listeners open, if it comes so soon.
+const FIRST: Duration = Duration::from_secs(10);
+
+async fn read(set: &KeySet) -> Result<(), String> {
+    let json = match &set.source {
+        KeySource::File(path) => jackdaw_broker_core::config::read_file(path).map_err(|error| error.to_string())?,
+        KeySource::Url { url, tls } => {
+            let read =
+                |path: &str| jackdaw_broker_core::config::read_file(path.as_ref()).map_err(|error| error.to_string());
+            let tls = Settings::new(tls.iter().map(|(name, value)| (&**name, value.reveal())), read);
+            net::fetch(url, &tls).await?
+        }
+    };
+    set.keys.store(Arc::new(Keys::parse(&json)?));
+    Ok(())
+}
+
+async fn read_or_complain(set: &KeySet) {
+    if let Err(error) = read(set).await {
+        complain(set, &error);
+    }
+}
+
+fn complain(set: &KeySet, error: &str) {
+    let source = match &set.source {
+        KeySource::File(path) => path.display().to_string(),
+        KeySource::Url { url, .. } => redacted_url(url),
+    };
+    tracing::warn!(source, error, "the keys that sign tokens cannot be read (sasl.oauthbearer.jwks.endpoint.url)");
+}
+
+/// When a set is read again.
+#[derive(Clone, Copy)]
+struct Pace {
+    refresh: Duration,
+    /// The first pause after a failure, and the longest.
+    backoff: Duration,
+    longest: Duration,
+}
+
+impl Pace {
+    fn of(config: &Config) -> Pace {
+        let ms = |name: &str| config.get(name).and_then(|ms| ms.parse().ok()).map(Duration::from_millis);
+        let refresh = ms("sasl.oauthbearer.jwks.endpoint.refresh.ms").unwrap_or(Duration::from_secs(3600));
+        let backoff = ms("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms").unwrap_or(Duration::from_millis(100));
+        let longest = ms("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms").unwrap_or(PAUSE);
+        Pace { refresh, backoff, longest }
+    }
+
+    /// The pauses between tries that fail, one after the other.
+    fn pauses(self) -> impl Iterator<Item = Duration> {
+        let first = self.backoff.max(Duration::from_millis(1));
+        let longest = self.longest.max(first);
+        std::iter::successors(Some(first), move |pause| Some((2 * *pause).min(longest)))
+    }
+}
+
+/// Reads all sets, so that the first who come are not refused: other controllers come before there is a cluster. Then keeps the sets as
+/// their sources have them, until what it returns is dropped.
+pub async fn begin(authentication: &Authentication, config: &Config) -> JoinSet<()> {
+    read_all(authentication).await;
+    let pace = Pace::of(config);
+    let mut readers = JoinSet::new();
+    for set in &authentication.key_sets {
+        readers.spawn(keep(set.clone(), pace));
+    }
+    readers
+}
+
+async fn read_all(authentication: &Authentication) {
+    let sets = &authentication.key_sets;
+    let _ =
+        tokio::time::timeout(FIRST, futures_util::future::join_all(sets.iter().map(|set| read_or_complain(set)))).await;
+    sets.iter().filter(|set| set.load().is_empty()).for_each(|set| set.ask_again());
+}
+
+/// Reads all sets of a running broker now.
+pub async fn read_first(broker: &Broker) {
+    read_all(&broker.authentication).await;
+}
+
+/// Keeps the sets of a running broker as their sources have them, as [`begin`] does.
+pub async fn follow(broker: Arc<Broker>) {
+    let config = Arc::clone(&broker.config());
+    begin(&broker.authentication, &config).await.join_all().await;
+}
+
+async fn keep(set: Arc<KeySet>, pace: Pace) {
+    loop {
+        let _ = tokio::time::timeout(pace.refresh, set.wanted.notified()).await;
+        let mut is_news = true;
+        for pause in pace.pauses() {
+            let Err(error) = read(&set).await else { break };
+            if std::mem::take(&mut is_news) {
+                complain(&set, &error);
+            }
+            tokio::time::sleep(pause).await;
+        }
+        tokio::time::sleep(PAUSE.min(pace.refresh)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,179 @@
+//! A whole broker in a test's hands, asked without a socket.
+
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use std::io::{Error, ErrorKind};
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::quota::Worked;
+use jackdaw_protocol::messages::{Decodable, StrBytes, TopicName};
+use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
+use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, Operation, Origin};
+use uuid::Uuid;
+
+use crate::api::{ConnectionInfo, Context, Handler, Reply, Serving};
+use crate::broker::{Broker, Running};
+use crate::net::Outgoing;
+use crate::partition::{Flusher, Partition};
+
+/// A broker on a directory of its own.
+pub(crate) struct TestBroker {
+    running: Running,
+    dir: tempfile::TempDir,
+    connection: Arc<ConnectionInfo>,
+}
+
+impl TestBroker {
+    pub(crate) async fn start(overrides: &[(&str, &str)]) -> TestBroker {
+        TestBroker::start_in(tempfile::tempdir().unwrap(), overrides).await
+    }
+
+    async fn start_in(dir: tempfile::TempDir, overrides: &[(&str, &str)]) -> TestBroker {
+        let sources = ConfigSources {
+            overrides: overrides.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
+            data_dir: Some(dir.path().join("data")),
+            listen: vec!["127.0.0.1:0".to_owned()],
+            ..ConfigSources::default()
+        };
+        let running = Broker::start(Config::load(&sources).unwrap().config).await.unwrap();
+        let (listener, local) = running.listening[0].clone();
+        let peer = "127.0.0.1:9".parse().unwrap();
+        let connection = Arc::new(ConnectionInfo {
+            id: 1,
+            peer,
+            local,
+            listener,
+            serving: Serving::Clients,
+            authenticated: OnceLock::new(),
+            login: None,
+            worked: Worked::default(),
+        });
+        TestBroker { running, dir, connection }
+    }
+
+    /// Stops cleanly and starts again on the same directory.
+    pub(crate) async fn restart(self, overrides: &[(&str, &str)]) -> TestBroker {
+        self.restart_after(overrides, |_| {}).await
+    }
+
+    /// The same, with something done to the data directory in between.
+    pub(crate) async fn restart_after(self, overrides: &[(&str, &str)], tamper: impl FnOnce(&Path)) -> TestBroker {
+        let data = self.data_dir();
+        let TestBroker { running, dir, .. } = self;
+        running.stop().await;
+        tamper(&data);
+        TestBroker::start_in(dir, overrides).await
+    }
+
+    pub(crate) fn broker(&self) -> &Arc<Broker> {
+        &self.running.broker
+    }
+
+    pub(crate) fn data_dir(&self) -> std::path::PathBuf {
+        Path::new(self.dir.path()).join("data")
+    }
+
+    /// The address that clients are told.
+    pub(crate) fn port(&self) -> i32 {
+        i32::from(self.connection.local.port())
+    }
+
+    /// What a request of that version is handled in.
+    pub(crate) fn context(&self, version: i16) -> Context<'_> {
+        self.context_of(-1, version)
+    }
+
+    fn context_of(&self, api_key: i16, api_version: i16) -> Context<'_> {
+        Context { broker: self.broker(), connection: &self.connection, client_id: None, api_key, api_version }
+    }
+
+    /// Handles a request of that version, and makes sure that the answer can be written in it.
+    pub(crate) async fn ask<H: Handler>(&self, version: i16, request: H) -> H::Response
+    where
+        H::Response: Clone,
+    {
+        let response = match request.handle(&self.context(version)) {
+            Reply::Now(response) => response,
+            Reply::Later(future) => future.await,
+            Reply::Silent | Reply::Close(_) => panic!("no answer"),
+        };
+        <H as Handler>::encode(response.clone(), 1, version, &mut Outgoing::default()).unwrap();
+        response
+    }
+
+    /// Sends a request through the table of APIs, as a connection would.
+    pub(crate) async fn serve<H: Handler>(&self, version: i16, request: H) -> H::Response {
+        let mut body = bytes::BytesMut::new();
+        request.encode(&mut body, version).unwrap();
+        let begun = crate::api::shared::local_dispatch::begin(&self.context_of(H::KEY, version), H::KEY, body.freeze())
+            .unwrap();
+        H::Response::decode(&mut begun.finish().await.unwrap(), version).unwrap()
+    }
+
+    /// Makes a topic with the broker's defaults for replicas.
+    pub(crate) fn create(&self, name: &str, partitions: i32, configs: &[(&str, &str)]) {
+        let command = jackdaw_broker_core::metadata::catalog::CreateTopic {
+            partitions,
+            configs: configs.iter().map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned()))).collect(),
+            ..jackdaw_broker_core::metadata::catalog::CreateTopic::with_defaults(name)
+        };
+        self.broker().topics.create(&[command], false).remove(0).unwrap();
+    }
+
+    /// Appends a batch of one record for each timestamp to partition 0.
+    pub(crate) fn append(&self, topic: &str, timestamps: &[i64]) {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for timestamp in timestamps {
+            builder.push(*timestamp, Some(b"k"), Some(b"v"), &[]);
+        }
+        let batch = Batch::check(builder.build()).unwrap();
+        let mut results = Vec::new();
+        let partition = self.broker().topics.find(topic, 0).unwrap();
+        partition.append(&[batch], Origin::Client, self.broker().clock.now_ms(), &mut results);
+        results.remove(0).unwrap();
+    }
+}
+
+/// Takes half of its records from a partition, which had been synced. To be done while the broker is stopped.
+#[allow(clippy::disallowed_methods, reason = "a test damages a file")]
+pub(crate) fn damage(data_dir: &Path, partition: &str) {
+    let file = data_dir.join(partition).join("00000000000000000000.log");
+    let bytes = std::fs::read(&file).unwrap();
+    std::fs::write(&file, &bytes[..bytes.len() / 2]).unwrap();
+}
+
+/// The same partition, without records, in a log directory of its own that is full.
+pub(crate) fn on_full_disk(partition: &Partition) -> (tempfile::TempDir, Arc<Partition>) {
+    let temp = tempfile::tempdir().unwrap();
+    let mut options = LogDirOptions::new(1);
+    options.faults = Some(Arc::new(|operation: Operation, path: &Path| match operation {
+        Operation::Create if path.ends_with("late-0") => Err(Error::from(ErrorKind::StorageFull)),
+        _ => Ok(()),
+    }));
+    let dir = Arc::new(LogDir::open(temp.path(), options, &|_| LogConfig::default(), &|_| {}).unwrap());
+    let (topic, id) = (partition.topic().clone(), partition.topic_id());
+    let log = dir.create(&topic, id, 0, LogConfig::default()).unwrap();
+    dir.create("late", Uuid::from_u128(8), 0, LogConfig::default()).unwrap_err();
+    assert!(dir.is_full());
+    let flusher = Flusher::start(dir, Arc::new(Clock::new())).unwrap();
+    (temp, Partition::new(topic, id, 0, log, partition.topic_config(), flusher))
+}
+
+/// A topic's name for a request.
+pub(crate) fn topic(name: &str) -> TopicName {
+    TopicName(StrBytes::from_string(name.to_owned()))
+}
+
+/// Waits for something that is to come by itself.
+pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let waiting = async {
+        while !is_so() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    assert!(tokio::time::timeout(Duration::from_secs(20), waiting).await.is_ok(), "{what}");
+}

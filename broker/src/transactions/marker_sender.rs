@@ -1,0 +1,160 @@
+//! Markers: once the end of a transaction is decided, each of its partitions is told, through failovers of their leaders.
+//!
+//! The next coordinator goes on where this broker stops: the decisions stand in `__transaction_state`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::txn::{Partitions, Shard};
+use jackdaw_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
+use jackdaw_protocol::messages::{ResponseError, StrBytes, TopicName, WriteTxnMarkersRequest};
+
+use super::write_marker::{Marker, write};
+use crate::broker::Broker;
+use crate::coordinator::machine::Unserved;
+use crate::coordinator::shards::Shards;
+use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transactions::machine::Decided;
+
+/// Between two attempts, at first and at most.
+const PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// What the leaders of other brokers' partitions understand.
+const VERSION: i16 = 1;
+
+impl Transactions {
+    /// Writes the markers of every transaction whose end is decided, until it is dropped.
+    pub async fn run_markers(self: Arc<Self>, broker: Arc<Broker>) {
+        let Some(mut decided) = self.decided.lock().take() else { return };
+        while let Some(decided) = decided.recv().await {
+            drop(tokio::spawn(end(self.shards.clone(), broker.clone(), decided)));
+        }
+    }
+}
+
+async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, cell, until }: Decided) {
+    let mut pause = PAUSE;
+    // A marker cannot be taken back, so the decision must be where no failover loses it.
+    while let Err(error) = cell.when_durable(until, Ok::<_, Unserved>(())).wait().await {
+        if error == Unserved::NotHere {
+            return;
+        }
+        rest(&mut pause).await;
+    }
+    let mut left = ending.partitions.clone();
+    let mut pause = PAUSE;
+    loop {
+        // Another broker coordinates it now, or this one has read it again, and another task goes on with its end. A
+        // producer whose epoch stays may have begun its next transaction by then: a marker would end that one.
+        if !cell.ready().is_ok_and(|inner| inner.machine.is_ending(&ending)) {
+            return;
+        }
+        let marker = Marker {
+            producer_id: ending.producer_id,
+            producer_epoch: ending.producer_epoch,
+            coordinator_epoch: cell.led_in(),
+            commit: ending.commit,
+            transaction_version: ending.version.level() as i8,
+        };
+        let (by_leader, mut ended) = by_leader(&broker.topics.image(), &left);
+        let told = by_leader.into_iter().map(|(leader, partitions)| tell(&broker, leader, marker, partitions));
+        for (partition, result) in join_all(told).await.into_iter().flatten() {
+            match result {
+                Ok(()) => ended.push(partition),
+                Err(ResponseError::TransactionCoordinatorFenced) => {
+                    let (topic, index) = &partition;
+                    tracing::warn!(
+                        topic = %topic, partition = index, id = ?ending.id, coordinator_epoch = marker.coordinator_epoch,
+                        "transaction marker rejected with TRANSACTION_COORDINATOR_FENCED: the partition has a marker of a \
+                         higher coordinator epoch; the transaction completes once a coordinator has at least that epoch"
+                    );
+                    return;
+                }
+                Err(ResponseError::InvalidProducerEpoch) => {
+                    let (topic, index) = &partition;
+                    tracing::warn!(topic = %topic, partition = index, id = %ending.id, "a later transaction of the producer is there already");
+                    ended.push(partition);
+                }
+                Err(_) => {}
+            }
+        }
+        shards.housekeeping(&cell, |shard, step| shard.partition_ended(&ending, &ended, step));
+        ended.sort();
+        left.retain(|partition| ended.binary_search(partition).is_err());
+        if left.is_empty() {
+            return;
+        }
+        rest(&mut pause).await;
+    }
+}
+
+async fn rest(pause: &mut Duration) {
+    tokio::time::sleep(*pause).await;
+    *pause = (*pause * 2).min(LONGEST_PAUSE);
+}
+
+/// The partitions by who leads them now, without those that have no leader; and those that are gone.
+fn by_leader(image: &Image, partitions: &Partitions) -> (BTreeMap<i32, Partitions>, Partitions) {
+    let (mut by_leader, mut gone) = (BTreeMap::<i32, Partitions>::new(), Partitions::new());
+    for (topic, index) in partitions {
+        match leader_of(image, topic, *index) {
+            Some(leader) if leader >= 0 => by_leader.entry(leader).or_default().push((topic.clone(), *index)),
+            Some(_) => {}
+            None => gone.push((topic.clone(), *index)),
+        }
+    }
+    (by_leader, gone)
+}
+
+/// `None` of a partition that is gone.
+fn leader_of(image: &Image, topic: &str, index: i32) -> Option<i32> {
+    Some(image.topic(topic)?.partitions.get(usize::try_from(index).ok()?)?.leader)
+}
+
+type Told = Vec<((Arc<str>, i32), Result<(), ResponseError>)>;
+
+/// Has one broker write a marker into partitions that it leads.
+async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Partitions) -> Told {
+    if leader == broker.node_id() {
+        let results = write(broker.clone(), marker, partitions.clone()).await;
+        return partitions.into_iter().zip(results).collect();
+    }
+    match tell_elsewhere(broker, leader, marker, &partitions).await {
+        Some(told) => told,
+        None => partitions.into_iter().map(|partition| (partition, Err(ResponseError::NetworkException))).collect(),
+    }
+}
+
+async fn tell_elsewhere(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: &Partitions) -> Option<Told> {
+    let peer = broker.channel.broker_for_markers(&broker.topics.image(), leader)?;
+    let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
+        let name = topic.first().map_or("", |(name, _)| name);
+        WritableTxnMarkerTopic::default()
+            .with_name(TopicName(StrBytes::from_string(name.to_owned())))
+            .with_partition_indexes(topic.iter().map(|(_, index)| *index).collect())
+    });
+    let request = WriteTxnMarkersRequest::default().with_markers(vec![marker.to_request(topics.collect())]);
+    let within = Duration::from_millis(broker.config().request_timeout_ms);
+    let leads_all =
+        |image: &Image| partitions.iter().all(|(topic, index)| leader_of(image, topic, *index) == Some(leader));
+    let answer = match broker.topics.call_while(leads_all, peer.call(&request, VERSION, within)).await? {
+        Ok(answer) => answer,
+        Err(error) => {
+            tracing::debug!(leader, %error, "cannot tell a broker that a transaction has ended");
+            return None;
+        }
+    };
+    let topics = answer.markers.into_iter().flat_map(|marker| marker.topics);
+    let told = topics.flat_map(|topic| {
+        let name: Arc<str> = topic.name.as_str().into();
+        let result = |code| ResponseError::try_from_code(code).map_or(Ok(()), Err);
+        topic.partitions.into_iter().map(move |it| ((name.clone(), it.partition_index), result(it.error_code)))
+    });
+    Some(told.collect())
+}
+
+#[cfg(test)]
+mod tests;

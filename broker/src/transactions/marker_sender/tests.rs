@@ -1,0 +1,112 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use std::pin::pin;
+
+use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
+use jackdaw_broker_core::metadata::record::{Endpoint, Record, Registration};
+use jackdaw_broker_core::txn::{Ending, InitProducer, TransactionalId, TxnVersion};
+use jackdaw_protocol::messages::FindCoordinatorRequest;
+use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
+use jackdaw_storage::Origin;
+use uuid::Uuid;
+
+use super::*;
+use crate::broker::verification_state::Question;
+use crate::testing::TestBroker;
+use crate::transactions::verification;
+
+/// The leader of the partition, as the coordinator knows it.
+const LEADER: i32 = 12;
+/// In sync by the metadata, and never asks for records.
+const SILENT: i32 = 11;
+
+fn created(name: &str, replicas: Vec<i32>, configs: Configs) -> Record {
+    Record::TopicCreated { name: name.to_owned(), id: Uuid::new_v4(), assignments: vec![replicas], configs }
+}
+
+fn change(test: &TestBroker, broker: [Record; 2], topics: Vec<Record>) {
+    let records = broker.into_iter().chain(topics).collect();
+    test.broker().topics.change(|_| (records, ())).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_marker_that_waits_for_a_replica_keeps_no_question_about_another_transaction_waiting() {
+    let (coordinator, leader) = (TestBroker::start(&[]).await, TestBroker::start(&[]).await);
+    // The leader also coordinates transactions.
+    let find = || FindCoordinatorRequest::default().with_key_type(1).with_key("txn".into());
+    while leader.ask(3, find()).await.error_code != 0 {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let both = Configs::from([("min.insync.replicas".to_owned(), "2".to_owned())]);
+    let replicas = vec![leader.broker().node_id(), SILENT];
+    let silent = registered(SILENT, registration(SILENT, far_epoch(SILENT)));
+    change(&leader, silent, vec![created("t", replicas, both)]);
+    let endpoint = Endpoint {
+        name: coordinator.broker().config().inter_broker_listener_name.clone(),
+        host: "127.0.0.1".to_owned(),
+        port: u16::try_from(leader.port()).unwrap(),
+        security_protocol: 0,
+    };
+    let known = Registration { listeners: vec![endpoint], ..registration(LEADER, far_epoch(LEADER)) };
+    let led = ["t", TRANSACTION_STATE].map(|name| created(name, vec![LEADER], Configs::new()));
+    change(&coordinator, registered(LEADER, known), led.into());
+
+    let partitions: Partitions = vec![("t".into(), 0)];
+    let marker =
+        Marker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 0, commit: true, transaction_version: 0 };
+    let log = leader.broker().topics.find("t", 0).unwrap().log().clone();
+    let mut told = pin!(tell_elsewhere(coordinator.broker(), LEADER, marker, &partitions));
+    while log.log_end_offset() == 0 {
+        tokio::select! {
+            _ = &mut told => panic!("the marker waits for no replica"),
+            () = tokio::time::sleep(Duration::from_millis(1)) => {}
+        }
+    }
+    let question = Question {
+        transactional_id: "txn".into(),
+        producer_id: 8,
+        producer_epoch: 0,
+        partitions: partitions.clone(),
+        adds: false,
+    };
+    tokio::select! {
+        biased;
+        _ = &mut told => panic!("the marker was answered first"),
+        verdicts = verification::ask(coordinator.broker(), &question) => {
+            assert_eq!(verdicts, [Err(ResponseError::InvalidProducerIdMapping)]);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_same_epoch() {
+    let test = TestBroker::start(&[]).await;
+    test.create(TRANSACTION_STATE, 1, &[]);
+    test.create("t", 1, &[]);
+    let (broker, transactions) = (test.broker(), &test.broker().transactions);
+    let (id, partitions): (TransactionalId, Partitions) = ("txn".into(), vec![("t".into(), 0)]);
+    let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
+    let producer = transactions.init(&id, init, async { Ok::<_, String>(7) }).await.unwrap();
+    transactions.add_partitions(&id, producer, partitions.clone(), TxnVersion::V0).wait().await.unwrap();
+    let mut batch = BatchBuilder::new(Codec::None).producer(producer.0, producer.1, 0).transactional(true);
+    batch.push(0, None, Some(b"v"), &[]);
+    let partition = broker.topics.find("t", 0).unwrap();
+    let mut results = Vec::new();
+    partition.append(&[Batch::check(batch.build()).unwrap()], Origin::Coordinator, 0, &mut results);
+    results.remove(0).unwrap();
+
+    let ending = Ending {
+        id: id.clone(),
+        producer_id: producer.0,
+        producer_epoch: producer.1,
+        commit: false,
+        partitions,
+        version: TxnVersion::V0,
+        number: 0,
+    };
+    let cell = transactions.shards.cell(&id).unwrap();
+    end(transactions.shards.clone(), broker.clone(), Decided { ending, cell, until: 0 }).await;
+    assert_eq!(partition.log().producers().remove(0).txn_start_offset, Some(0), "it is open");
+}

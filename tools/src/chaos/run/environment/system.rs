@@ -1,0 +1,17 @@
+//! Programs of the system that the harness needs for a moment.
+
+use std::process::{Command, Stdio};
+
+use crate::chaos::run::RunError;
+
+/// Runs it to its end; what it complains about is the error.
+pub(crate) fn run(command: &mut Command) -> Result<(), RunError> {
+    let output = command.stdin(Stdio::null()).output();
+    let name = format!("{command:?}").replace('"', "");
+    let output = output.map_err(|error| RunError::system(&name, error))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let said = String::from_utf8_lossy(&output.stderr);
+    Err(RunError::Broken(format!("{name}: {}: {}", output.status, said.trim())))
+}

@@ -1,0 +1,18 @@
+//! The faults: their seeded schedule, how each is injected and healed, and the check that it took effect.
+
+pub(super) mod cluster_changes;
+pub(super) mod effect_check;
+pub(super) mod final_phase;
+pub(super) mod min_isr;
+pub(super) mod multi_step;
+pub(super) mod nemesis;
+pub(super) mod reassignment;
+pub(super) mod recreated_topic;
+pub(super) mod replacement;
+pub(super) mod resource_exhaustion;
+pub(super) mod schedule;
+pub(super) mod sequence;
+pub(super) mod snapshot_install;
+pub(super) mod throttled_reassignment;
+pub(super) mod unmounted;
+pub(super) mod victim;

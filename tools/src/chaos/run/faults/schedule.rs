@@ -1,0 +1,264 @@
+//! Kinds of fault, and the seeded schedule of a run.
+
+use std::time::Duration;
+
+use clap::ValueEnum;
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom;
+use rand::{Rng, SeedableRng};
+use serde::Serialize;
+
+/// What can be done to a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, ValueEnum, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Kind {
+    /// kill -9 of one node, any one
+    KillOne,
+    /// kill -9 of the leader of a partition under load
+    KillLeader,
+    /// kill -9 of the active controller
+    KillController,
+    /// kill -9 of a group's coordinator
+    KillCoordinator,
+    /// kill -9 of a majority at once
+    KillMajority,
+    /// kill -9 of all nodes at once
+    KillAll,
+    /// SIGTERM of the leader of a partition, and a start
+    StopLeader,
+    /// Each node in turn is stopped cleanly and started again
+    RollingRestart,
+    /// SIGSTOP of one node, later SIGCONT
+    Pause,
+    /// SIGSTOP and SIGCONT in short turns
+    Stutter,
+    /// One node hears the others, and they do not hear it
+    Mute,
+    /// The others hear one node, and it does not hear them
+    Deafen,
+    /// Each node hears its neighbour on one side only; of five, each sees both neighbours, and no other
+    Ring,
+    /// Two sides that see one node, and not each other
+    Bridge,
+    /// The leader of a partition sees clients, and no other node
+    IsolateLeader,
+    /// The active controller sees clients, and no other node
+    IsolateController,
+    /// A share of all packets is lost
+    Loss,
+    /// All packets between nodes are late
+    Delay,
+    /// Packets come twice, and out of order
+    Disorder,
+    /// Connections are reset all the time
+    Resets,
+    /// Wall clocks jump, each its own way
+    ClockJump,
+    /// The power of one node fails: what it had not synced is gone
+    PowerCut,
+    /// The power of all nodes fails at once
+    PowerCutAll,
+    /// The disk of one node is full, and has room again
+    FullDisk,
+    /// The disk of one node stands still again and again
+    SlowDisk,
+    /// One node may open hardly any file or connection more, and has to
+    FewFiles,
+    /// One node loses its data, and comes back empty
+    Wipe,
+    /// One disk of several fails, and is replaced by an empty one
+    ReplaceDisk,
+    /// A broker is unregistered and replaced by an empty one; then the only replica that has everything dies
+    ReplaceBroker,
+    /// Replicas move between nodes under load
+    Reassign,
+    /// Leaders are elected again all the time
+    Elections,
+    /// A voter leaves the metadata quorum, and comes back
+    Membership,
+    /// kill -9 of a node while it installs a snapshot of the metadata
+    KillInstalling,
+    /// min.insync.replicas becomes 1; who then acknowledges alone dies, and an older replica comes back first
+    MinIsr,
+    /// A throttled move of a partition, of which one end dies on the way
+    MoveThrottled,
+    /// A topic is deleted and made again, again and again, while a group reads it
+    MakeAgain,
+    /// A majority of the voters restarts with empty directories, and gets its disks back later
+    EmptyMajority,
+}
+
+/// What a kind needs to be possible.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Need {
+    Nothing,
+    /// Packets in its own hands: to TCP, a proxy can do the rest.
+    Packets,
+    /// A file system for each node.
+    Volumes,
+    /// A wall clock that can be made to jump.
+    Clock,
+    /// Voters that can change.
+    DynamicQuorum,
+}
+
+impl Kind {
+    pub(crate) fn all() -> &'static [Kind] {
+        Kind::value_variants()
+    }
+
+    /// Its name on the command line.
+    pub(crate) fn name(self) -> String {
+        self.to_possible_value().map_or_else(|| format!("{self:?}"), |value| value.get_name().to_owned())
+    }
+
+    pub(crate) fn need(self) -> Need {
+        match self {
+            Kind::Disorder => Need::Packets,
+            Kind::PowerCut | Kind::PowerCutAll | Kind::FullDisk | Kind::SlowDisk | Kind::ReplaceDisk => Need::Volumes,
+            Kind::ClockJump => Need::Clock,
+            Kind::Membership | Kind::EmptyMajority => Need::DynamicQuorum,
+            _ => Need::Nothing,
+        }
+    }
+
+    /// Whether it waits until everything is in sync, if no other fault lasts: it takes something away for good, or begins
+    /// with all nodes.
+    pub(crate) fn needs_all(self) -> bool {
+        self.takes_a_disk()
+            || matches!(self, Kind::MinIsr | Kind::MoveThrottled | Kind::MakeAgain | Kind::KillInstalling)
+    }
+
+    /// Whether it is over when it is healed, and another one may come before that.
+    pub(crate) fn can_overlap(self) -> bool {
+        let kills = [Kind::KillOne, Kind::KillLeader, Kind::KillController, Kind::KillCoordinator, Kind::StopLeader];
+        let silences = [Kind::Pause, Kind::Mute, Kind::Deafen, Kind::IsolateLeader, Kind::IsolateController];
+        let others =
+            [Kind::Loss, Kind::Delay, Kind::Resets, Kind::SlowDisk, Kind::PowerCut, Kind::Wipe, Kind::Elections];
+        kills.contains(&self) || silences.contains(&self) || others.contains(&self)
+    }
+
+    /// Whether it goes on by itself while the next one comes.
+    fn goes_on(self) -> bool {
+        // What is done again and again ends when something else is done. And without the vote of one node, the loss of another
+        // ends all that could be shown.
+        self.can_overlap() && !matches!(self, Kind::SlowDisk | Kind::Elections) && !self.takes_a_vote()
+    }
+
+    /// Whether it is done to the network.
+    pub(crate) fn is_of_the_network(self) -> bool {
+        let cuts = [Kind::Mute, Kind::Deafen, Kind::Ring, Kind::Bridge, Kind::IsolateLeader, Kind::IsolateController];
+        cuts.contains(&self) || matches!(self, Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets)
+    }
+
+    /// Whether it shows only when somebody is given up, which takes a while.
+    fn takes_patience(self) -> bool {
+        matches!(self, Kind::Pause | Kind::SlowDisk | Kind::Ring | Kind::Bridge)
+            || matches!(self, Kind::Mute | Kind::Deafen | Kind::IsolateLeader | Kind::IsolateController)
+    }
+
+    /// Whether only the sends of clients can show that it bit: no controller is left to replace anybody, or the node is there
+    /// again before anybody would do without it.
+    pub(crate) fn shows_to_clients_only(self) -> bool {
+        matches!(self, Kind::KillMajority | Kind::KillAll | Kind::PowerCutAll | Kind::Stutter)
+    }
+
+    /// Whether what one node has is gone for good.
+    pub(crate) fn takes_a_disk(self) -> bool {
+        matches!(self, Kind::Wipe | Kind::ReplaceDisk | Kind::ReplaceBroker)
+    }
+
+    /// Whether a voter is taken out of the quorum for it.
+    pub(crate) fn takes_a_vote(self) -> bool {
+        matches!(self, Kind::Wipe | Kind::Membership | Kind::ReplaceBroker)
+    }
+
+    /// Whether a node goes short of something, and must be of use afterwards as it is.
+    pub(crate) fn starves(self) -> bool {
+        matches!(self, Kind::FullDisk | Kind::FewFiles | Kind::KillInstalling)
+    }
+}
+
+/// One fault of a schedule.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Fault {
+    pub(crate) kind: Kind,
+    /// Which node, where the kind leaves that to chance; also the seed of its other choices.
+    pub(crate) node: usize,
+    pub(crate) lasts_ms: u64,
+    /// Quiet time after it is healed.
+    pub(crate) rest_ms: u64,
+    /// The next one comes before it is healed.
+    pub(crate) overlaps: bool,
+}
+
+impl Fault {
+    pub(crate) fn lasts(&self) -> Duration {
+        Duration::from_millis(self.lasts_ms)
+    }
+
+    pub(crate) fn rest(&self) -> Duration {
+        Duration::from_millis(self.rest_ms)
+    }
+}
+
+/// How long most faults last, in milliseconds.
+const LASTS: std::ops::Range<u64> = 2_000..12_000;
+/// One of so many that take patience lasts longer than any session.
+const LONG_ONES: f64 = 0.25;
+const LASTS_LONG: std::ops::Range<u64> = 12_000..40_000;
+
+/// Faults without end for a seed: every kind once in each round, in an order of its own.
+pub(crate) struct Schedule {
+    kinds: Vec<Kind>,
+    nodes: usize,
+    overlap: f64,
+    random: StdRng,
+    round: Vec<Kind>,
+}
+
+impl Schedule {
+    /// `overlap` of a hundred faults that can last into the next one do.
+    pub(crate) fn new(seed: u64, kinds: &[Kind], nodes: usize, overlap: u8) -> Schedule {
+        let (random, overlap) = (StdRng::seed_from_u64(seed), f64::from(overlap) / 100.0);
+        Schedule { kinds: kinds.to_vec(), nodes, overlap, random, round: Vec::new() }
+    }
+
+    /// Draws whether a fault lasts into the next one, which is one that allows that, if any is left in this round.
+    fn draws_another(&mut self, kind: Kind) -> bool {
+        let wanted = self.random.random_bool(self.overlap) && kind.goes_on();
+        let other = self.round.iter().rposition(|other| other.can_overlap());
+        match other {
+            Some(at) if wanted => {
+                let next = self.round.remove(at);
+                self.round.push(next);
+                true
+            }
+            _ => false,
+        }
+    }
+}
+
+impl Iterator for Schedule {
+    type Item = Fault;
+
+    fn next(&mut self) -> Option<Fault> {
+        if self.round.is_empty() {
+            self.round.clone_from(&self.kinds);
+            self.round.shuffle(&mut self.random);
+        }
+        let kind = self.round.pop()?;
+        let overlaps = self.draws_another(kind);
+        let is_long = self.random.random_bool(LONG_ONES) && kind.takes_patience();
+        Some(Fault {
+            kind,
+            node: self.random.random_range(1..=self.nodes),
+            lasts_ms: self.random.random_range(if is_long { LASTS_LONG } else { LASTS }),
+            rest_ms: self.random.random_range(1_000..6_000),
+            overlaps,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,125 @@
+//! What an export cannot know or take along, and whoever goes on in Kafka has to: told before it begins.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use jackdaw_quorum::inspect::{Entry, FileKind as QuorumFile, Record, What, journal, snapshot};
+use jackdaw_storage::inspect::{FileKind, directory_meta, snapshot_producers};
+
+use super::{Destination, ExportError, Topics, directory};
+use crate::escape;
+use crate::log::files::{self, FileError};
+use crate::log::plan::CONSUMER_OFFSETS;
+use crate::log::quorum::{Command, State};
+use crate::log::source::{FoundPartition, QUORUM};
+
+/// Transactions that are open: their coordinator stays behind, so that nobody would ever end them.
+pub(super) fn open_transactions(topics: &Topics<'_>) -> Result<Vec<String>, ExportError> {
+    let mut notes = Vec::new();
+    for found in topics.values().flatten() {
+        let Some(path) = last_snapshot(found) else { continue };
+        let bytes = files::small(path)?.unwrap_or_default();
+        let bad = |reason| ExportError::BadFile { path: path.clone(), reason };
+        for producer in snapshot_producers(&bytes).map_err(bad)? {
+            let Some(from) = producer.txn_first_offset else { continue };
+            let (topic, partition, id) = (&found.topic, found.partition, producer.producer_id);
+            notes.push(format!(
+                "the transaction of producer {id} in {topic}-{partition}, open since offset {from}, is not ended, and readers of \
+                 committed records stop there: start this broker until it has ended, and stop it again; or have Kafka abort it \
+                 (kafka-transactions.sh abort --topic {} --partition {partition} --start-offset {from})",
+                escape::shell_word(topic)
+            ));
+        }
+    }
+    Ok(notes)
+}
+
+/// Groups go on in Kafka where it knows them to stand, and may read again, or pass over, what was exported.
+pub(super) fn committed_offsets(all: &[FoundPartition], topics: &Topics<'_>) -> Vec<String> {
+    let has_any = |found: &FoundPartition| found.topic == CONSUMER_OFFSETS && found.recovery_point != Some(0);
+    if topics.contains_key(CONSUMER_OFFSETS) || !all.iter().any(has_any) {
+        return Vec::new();
+    }
+    let note = "committed offsets stay behind: `jackdaw group describe` shows where each group stands here, and \
+                kafka-consumer-groups.sh --reset-offsets lets it go on there in Kafka";
+    vec![note.to_owned()]
+}
+
+/// What a log that was closed says of its producers.
+fn last_snapshot(found: &FoundPartition) -> Option<&PathBuf> {
+    let snapshots = found.files.iter().filter_map(|file| match FileKind::of(&file.name) {
+        FileKind::ProducerSnapshot { offset } => Some((offset, &file.path)),
+        _ => None,
+    });
+    let (offset, path) = snapshots.max()?;
+    found.recovery_point.is_none_or(|end| offset >= end).then_some(path)
+}
+
+/// Partitions that Kafka's broker has in another of its log directories: it does not start where one is in two.
+pub(super) fn other_directories(topics: &Topics<'_>, destination: &Destination) -> Result<Vec<String>, FileError> {
+    let meta = files::small(&destination.path.join("meta.properties"))?;
+    let here = meta.and_then(|bytes| directory_meta(&bytes).ok()).map(|meta| meta.directory_id);
+    let (Some(image), Some(here)) = (&destination.image, here.filter(|id| !id.is_nil())) else { return Ok(Vec::new()) };
+    let is_elsewhere = |found: &&&FoundPartition| {
+        let known = image.topics.get(&found.topic).and_then(|topic| topic.partitions.get(&found.partition));
+        known.and_then(|known| known.directory_of(destination.node_id)).is_some_and(|id| id != here)
+    };
+    let elsewhere = topics.values().flatten().filter(is_elsewhere).map(|found| directory::name(found));
+    let elsewhere: Vec<String> = elsewhere.collect();
+    let note = || {
+        format!(
+            "this broker of Kafka has {} in another of its log directories, and does not start while a partition is in two: delete \
+             the folders there before it starts",
+            elsewhere.join(", ")
+        )
+    };
+    Ok(if elsewhere.is_empty() { Vec::new() } else { vec![note()] })
+}
+
+/// Other brokers may have taken records after this one had stopped.
+pub(super) fn other_brokers(dirs: &[PathBuf]) -> Result<Vec<String>, FileError> {
+    let mut notes = Vec::new();
+    for dir in dirs {
+        if brokers(&dir.join(QUORUM))?.len() > 1 {
+            notes.push(format!(
+                "the broker of {} is one of several: what replicas elsewhere have taken since it stopped is not here. Export \
+                 from the broker that stopped last, or stop them while nobody writes",
+                dir.display()
+            ));
+        }
+    }
+    Ok(notes)
+}
+
+/// The brokers that the metadata in a quorum's folder names.
+fn brokers(quorum: &Path) -> Result<BTreeSet<String>, FileError> {
+    let mut brokers = BTreeSet::new();
+    if !files::is_dir(quorum)? {
+        return Ok(brokers);
+    }
+    for file in files::list(quorum)? {
+        let bytes = || Ok::<_, FileError>(files::small(&file.path)?.unwrap_or_default());
+        match QuorumFile::of(&file.name) {
+            Some(QuorumFile::Snapshot) => {
+                let state = snapshot(&bytes()?).and_then(|found| State::read(&found.state));
+                let known = state.ok().and_then(|state| state.fields.get("brokers")?.as_object().cloned());
+                brokers.extend(known.into_iter().flat_map(|known| known.into_iter().map(|(id, _)| id)));
+            }
+            Some(QuorumFile::Journal) => {
+                for place in journal(&bytes()?) {
+                    if let What::Record { record: Record::Entry { entry: Entry::Command(text), .. }, .. } = place.what
+                        && let Ok(command) = Command::read(&text)
+                    {
+                        let came = command.records.iter().filter(|record| record.kind == "broker_registered");
+                        brokers.extend(came.filter_map(|record| Some(record.fields.get("broker")?.to_string())));
+                    }
+                }
+            }
+            Some(QuorumFile::Identity) | None => {}
+        }
+    }
+    Ok(brokers)
+}
+
+#[cfg(test)]
+mod tests;
