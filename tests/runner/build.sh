@@ -21,7 +21,7 @@ on_release() { JACKDAW_BIN=$release_binary "$@"; } # CMD...
 link_binary() { mkdir -p "$target/tested/$1" && ln -f "$target/$1/jackdaw" "$target/tested/$1/jackdaw"; } # PROFILE
 
 build() { # NAME CMD...
-  say "$1 (minutes the first time; progress is in ${logs#"$root"/}/$1.log)"
+  say "$1 (the first build takes minutes; progress is in ${logs#"$root"/}/$1.log)"
   within "$build_limit" judge build "$@"
   succeeded "$1"
 }

@@ -12,7 +12,7 @@ need() { # TIER or PART: installs missing programs if it can; otherwise names th
     programs) wanted+=(python3) ;;
     scripts) wanted+=(python3 shellcheck) ;;
     instructions) wanted+=(python3 valgrind) ;;
-    clients | secure | suites | real-data | misuse | cluster | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
+    clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
     *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind) ;;
   esac
   case $1 in
@@ -48,13 +48,13 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
       for name in "${@:-${names[@]}}"; do echo "tests/clients/$name/secure install"; done ;;
     misuse | real-data) echo "tests/$part/run install" ;;
     benchmarks) printf '%s\n' 'benches/peers/kafka install 4.3.1' 'tests/clients/confluent-kafka/run install' ;;
-    cluster) echo "$tools"; for name in tests/clients/*/{ride,run}; do echo "$name install"; done ;;
+    scenarios) echo "$tools"; for name in tests/clients/*/{workload,run}; do echo "$name install"; done ;;
     chaos) echo 'tests/clients/confluent-kafka/run install' ;;
     basic) installers clients "${basic_clients[@]}" ;;
     # The suites, and the client that one of them builds, take long to compile: the compile lane installs them.
-    extended) for part in kafka chaos clients secure cluster real-data misuse; do installers $part; done | grep -v rust-rdkafka ;;
-    compiled) echo 'tests/clients/rust-rdkafka-0.39.0/ride install'; installers suites ;;
-    soak) for part in chaos benchmarks cluster; do installers $part; done ;;
+    extended) for part in kafka chaos clients secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka ;;
+    compiled) echo 'tests/clients/rust-rdkafka-0.39.0/workload install'; installers suites ;;
+    soak) for part in chaos benchmarks scenarios; do installers $part; done ;;
   esac
 }
 

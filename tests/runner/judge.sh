@@ -36,8 +36,8 @@ end_hung() { # PID NAME: ends what takes too long, and says in its log what it w
   local pid all
   read -r -t "$limit" -u "$silence"
   mapfile -t all < <(below "$1")
-  { echo "FAIL $2 was ended after $limit s; what ran then:"; ps -o pid=,ppid=,etime=,stat=,wchan:20=,args= -p "${all[*]}"
-    for pid in "${all[@]}"; do [[ ! -r /proc/$pid/task ]] || { echo "of $pid:"; cat /proc/"$pid"/task/*/stack 2>/dev/null | sort | uniq -c | sort -rn | head -n 20; }; done
+  { echo "FAIL $2 timed out after $limit s; its processes were:"; ps -o pid=,ppid=,etime=,stat=,wchan:20=,args= -p "${all[*]}"
+    for pid in "${all[@]}"; do [[ ! -r /proc/$pid/task ]] || { echo "kernel stacks of process $pid:"; cat /proc/"$pid"/task/*/stack 2>/dev/null | sort | uniq -c | sort -rn | head -n 20; }; done
     awk '/has been running for over/ {slow[$2]=1} /^test .* \.\.\. / {delete slow[$2]} END {for (name in slow) print "FAIL still running: " name}' "$logs/$2.log"
   } >"$scratch/hung-$2" 2>&1
   cat "$scratch/hung-$2" >>"$logs/$2.log"
@@ -59,7 +59,7 @@ attempt() { # NAME CMD...: output to $logs/NAME.log; exit status, wall seconds a
   echo "$status $((SECONDS - start)) $([[ $user$system =~ ^[0-9]+$ ]] && echo $((user + system)) || echo '?')" >"$scratch/status-$1"
   mv "$scratch/status-$1" "$logs/$1.status" # another lane may be waiting for it
   if ((status == 0)); then echo "   passed: $1, $((SECONDS - start)) s"; else
-    echo "   FAILED: $1 (status $status), $((SECONDS - start)) s; all of it in ${logs#"$PWD"/}/$1.log"
+    echo "   FAILED: $1 (status $status), $((SECONDS - start)) s; full output in ${logs#"$PWD"/}/$1.log"
     [[ ! -e $scratch/hung-$1 ]] || sed 's/^/      /' "$scratch/hung-$1" | cut -c 1-160 | head -n 100
     { grep -E '^(FAIL|error|test .* FAILED|---- |thread .* panicked|COMPLAINT)' "$logs/$1.log" || tail -n 15 "$logs/$1.log"; } | head -n 40 | sed 's/^/      /'
   fi
@@ -80,12 +80,12 @@ succeeded() { # NAME: waits until another lane has run it; fails if it failed
   return "$status"
 }
 lost() { # NAME
-  echo "   LOSS: $1 says that data is lost or wrong. That is never tried again"
+  echo "   LOSS: $1 reports lost or corrupt data; such a failure is never retried"
   [[ -n ${KEEP_GOING:-} ]] || kill -USR1 $$
 }
 end_at_once() {
   trap '' USR1
-  say "the run ends here (KEEP_GOING=1 lets the rest run)"
+  say "aborting the run (set KEEP_GOING=1 to run the remaining tests)"
   end_children
   wait
   summary
@@ -121,7 +121,7 @@ pieces() { # KIND NAME: what of it is tried once more, a line each; nothing wher
     cargo) # the tests that failed, each after a tab; the whole program if it crashed; nothing if it hung
       if grep -q '^test result: ' "$logs/$2.log"; then failed_tests "$logs/$2.log" | sed "s/^/$2\t/"
       elif [[ ! -e $scratch/hung-$2 ]]; then echo "$2"; fi ;;
-    client | login | suite | cluster | misuse | benchmark | packages | chaos | finds | short | interrupted) echo "$2" ;;
+    client | login | suite | scenario | misuse | benchmark | packages | chaos | finds | short | interrupted) echo "$2" ;;
   esac
 }
 
@@ -134,10 +134,10 @@ second_tries() { # each by itself, as nothing else runs any more
     if ((status == 0)) || is_loss "$kind" "$name"; then continue; fi
     mapfile -t pieces < <(pieces "$kind" "$name")
     for piece in "${pieces[@]}"; do
-      ((tries > 0)) || say "what failed, once more by itself"
-      ((++tries <= 12)) || { echo "   more failed than is worth it"; return; }
+      ((tries > 0)) || say "retrying the failed tests, one at a time"
+      ((++tries <= 12)) || { echo "   too many failures: the others are not retried"; return; }
       log=$name.again-$tries
-      echo "   $log is ${piece//$'\t'/ }"
+      echo "   $log retries ${piece//$'\t'/ }"
       # A name that no test has would pass, too.
       if attempt "$log" again "$kind" "$name" "$piece" && [[ $piece != *$'\t'?* || $(count '^test .* ok$' "$logs/$log.log") != 0 ]]; then
         mended[$name]=$((${mended[$name]:-0} + 1))
@@ -150,11 +150,11 @@ second_tries() { # each by itself, as nothing else runs any more
 summary() { # exits 0 if all passed
   local all line kind name log status seconds cpu ok later bad again raced=() failed=0 total_ok=0 total_later=0 total_bad=0
   mapfile -t all <"$ran"
-  printf '\n%-32s %6s %6s %6s %7s %7s\n' '' ok later FAIL 'wall s' 'CPU s'
+  printf '\n%-32s %6s %6s %6s %7s %7s\n' '' ok skip FAIL 'wall s' 'CPU s'
   for line in "${all[@]}"; do
     read -r kind name <<<"$line"
     log=$logs/$name.log again=${mended[$name]:-0}
-    [[ -e $logs/$name.status ]] || { printf '%-32s was not finished\n' "$name"; failed=1; continue; }
+    [[ -e $logs/$name.status ]] || { printf '%-32s did not finish\n' "$name"; failed=1; continue; }
     read -r status seconds cpu <"$logs/$name.status"
     if ((again > 0)); then
       case $kind in
@@ -180,16 +180,16 @@ summary() { # exits 0 if all passed
     ((total_ok += ok, total_later += later, total_bad += bad))
   done
   if ((${#unsteady[@]})); then
-    printf '\nflaky: failed, then passed alone; both outputs are in %s\n' "${logs#"$PWD"/}"
+    printf '\nflaky: failed, then passed on retry; both logs are in %s\n' "${logs#"$PWD"/}"
     printf '   %s\n' "${unsteady[@]}"
-    ((${#unsteady[@]} <= most)) || { echo "   These are more than $most: too many"; failed=1; ((total_bad += ${#unsteady[@]})); }
+    ((${#unsteady[@]} <= most)) || { echo "   more than $most flaky tests: the run fails"; failed=1; ((total_bad += ${#unsteady[@]})); }
   fi
   if ((${#raced[@]})); then
-    printf '\ntests of others that their suites ran twice, as some race with clocks of their own:\n'
+    printf '\ntiming-dependent third-party tests that their suites ran twice:\n'
     printf '   %s\n' "${raced[@]}"
   fi
-  printf '\n%d checks and tests hold' "$total_ok"
-  ((total_later == 0)) || printf '; %d are left to later, each named in tests/clients/later.txt or tests/suites/*/later.txt' "$total_later"
+  printf '\n%d checks and tests passed' "$total_ok"
+  ((total_later == 0)) || printf '; %d skipped, as listed in tests/clients/later.txt or tests/suites/*/later.txt' "$total_later"
   times >"$scratch/times" # includes the brokers that several parts shared
   cpu=$(awk -F '[ms ]+' '{sum += 60 * ($1 + $3) + $2 + $4} END {printf "%d", sum}' "$scratch/times")
   printf ' (%d:%02d, %d CPU s)\n' $((SECONDS / 60)) $((SECONDS % 60)) "$cpu"

@@ -23,7 +23,7 @@ is_loss() { # KIND NAME of something that failed
       [[ ! -e $scratch/hung-$2 ]] || grep -q '^test .* FAILED$' "$log" ;;
     cargo:*) reports_loss "$log" || failed_tests "$log" | grep -qE '^(upgrade|simulation)::' ;;
     chaos:* | short:*) reports_loss "$log" ;;
-    client:* | cluster:*)
+    client:* | scenario:*)
       reports_loss "$log" || check_failed INTEGRITY "$log" || { check_failed READBACK "$log" && ! check_failed TRANSFER "$log"; } ;;
     *) return 1 ;;
   esac

@@ -25,7 +25,7 @@ is_one_of() { [[ " ${*:2} " == *" $1 "* ]]; } # WORD WORD...
 execute() { # NAME ARGUMENT...: the executable that has these tests, against the binary that they need
   local program=${subsets[$1]:-$1} directory executable
   IFS=$'\t' read -r _ directory executable < <(awk -v name="${program%% *}" '$1 == name' "$scratch/programs")
-  [[ -n $executable ]] || { echo "FAIL $1 is no test program; there are: $(all_programs | sort | xargs)"; return 1; }
+  [[ -n $executable ]] || { echo "FAIL $1 is not a test program; the programs are: $(all_programs | sort | xargs)"; return 1; }
   echo "JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
   local command=(in_own_session env -C "$directory" "$executable" "${@:2}")
   if is_one_of "$1" "${release_subsets[@]}"; then on_release "${command[@]}"; else "${command[@]}"; fi
@@ -33,7 +33,7 @@ execute() { # NAME ARGUMENT...: the executable that has these tests, against the
 
 run_tests() { # NAME ARGUMENT...: fails if the arguments select no test
   execute "$@" | tee "$scratch/tests-$1" || return
-  grep -q '^test .* ok$' "$scratch/tests-$1" || { echo "FAIL $1 ran no test"; return 1; }
+  grep -q '^test .* ok$' "$scratch/tests-$1" || { echo "FAIL $1 ran no tests"; return 1; }
 }
 run_program() { # NAME [FILTER...]
   local arguments=("${@:2}") subset words filter

@@ -60,9 +60,9 @@ extended_cluster_lane() {
   programs "${extended_cluster_programs[@]}"
   succeeded install-extended
   programs kafka
-  cluster kafka-tools locked rolling-restart
+  scenarios kafka-tools secured rolling-restart
   succeeded install-compiled
-  cluster exactly-once
+  scenarios exactly-once
 }
 extended_client_lane() {
   local others
@@ -99,5 +99,5 @@ soak_compute_lane() {
   within "$build_limit" judge profiles profiles gently tests/packages/run profiles
 }
 soak_cluster_lane() { within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; on_release benchmarks; }
-soak_exactly_once_lane() { succeeded test-sim; cluster exactly-once; } # its clients' deadline needs free cores
+soak_exactly_once_lane() { succeeded test-sim; scenarios exactly-once; } # its clients' deadline needs free cores
 soak_chaos_lane() { on_release seeded_chaos; }

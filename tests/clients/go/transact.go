@@ -37,7 +37,7 @@ func (r *run) transact(topic string) {
 				committed++
 			}
 			if number == 0 {
-				fmt.Println("riding")
+				fmt.Println("workload started")
 			}
 			longest = max(longest, time.Since(start))
 		}

@@ -52,7 +52,7 @@ public class Transact extends Lifecycle {
                     commits++;
                     for (int i = 0; i < RECORDS; i++) committed.add(value(label, i));
                 }
-                if (number == 0) System.out.println("riding");
+                if (number == 0) System.out.println("workload started");
                 longestMs = Math.max(longestMs, (System.nanoTime() - start) / 1_000_000);
             }
         }

@@ -200,7 +200,7 @@ def transact(client, checks, topic):
             records, start = make_records(client, f"transaction-{number}", 10), time.monotonic()
             outcomes[transaction(records, number % 3 != 1)].append(records)
             if number == 0:
-                print("riding", flush=True)
+                print("workload started", flush=True)
             number, longest = number + 1, max(longest, time.monotonic() - start)
     if checks.failed:
         return  # what became of that transaction nobody knows

@@ -48,7 +48,7 @@ impl Transactions {
                 self.committed.push(number);
             }
             if number == 0 {
-                println!("riding");
+                println!("workload started");
             }
             self.begun += 1;
             self.longest = self.longest.max(start.elapsed());

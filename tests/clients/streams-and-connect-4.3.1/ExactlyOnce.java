@@ -44,7 +44,7 @@ public class ExactlyOnce extends Checks {
     void run(Work... all) throws Exception {
         for (Work work : all) work.feed();
         for (Work work : all) waitFor(() -> work.getClass().getName() + " did not begin", () -> !work.isBehind());
-        System.out.println("riding");
+        System.out.println("workload started");
         Thread done = new Thread(() -> {
             for (Scanner lines = new Scanner(System.in); !lines.nextLine().equals("done"); ) {}
         });

@@ -34,11 +34,11 @@ fn tool_and_options(command: &str) -> Vec<&str> {
 
 #[test]
 fn the_tests_of_three_nodes_type_each_command_of_kafkas_tools_that_is_on_a_page() {
-    let read = |name: &str| std::fs::read_to_string(repository().join("tests/three-nodes").join(name)).unwrap();
-    let all = (read("kafka-tools") + &read("locked.said")).replace("\\\n", " ");
+    let read = |name: &str| std::fs::read_to_string(repository().join("tests/scenarios").join(name)).unwrap();
+    let all = (read("kafka-tools") + &read("secured.expected")).replace("\\\n", " ");
     for command in on_pages(|command| command.starts_with("kafka-") && command.contains(".sh ")) {
         let wanted = tool_and_options(&command);
         let is_there = all.lines().any(|line| wanted.iter().all(|word| line.split(' ').any(|other| other == *word)));
-        assert!(is_there, "no test in tests/three-nodes has {wanted:?}: {command}");
+        assert!(is_there, "no test in tests/scenarios has {wanted:?}: {command}");
     }
 }

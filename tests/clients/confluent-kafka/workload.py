@@ -1,7 +1,7 @@
 """Produces to a topic of its own, and consumes from it in a group of two, until the second line of input; then says whether anything
 was to be noticed of what happened to the brokers meanwhile. Record n of a partition has the value n.
 
-Called as: ride.py BOOTSTRAP PREFIX
+Called as: workload.py BOOTSTRAP PREFIX
 """
 import sys
 import threading
@@ -15,11 +15,11 @@ from lifecycle import Checks, expect, wait_for
 PARTITIONS = 6
 
 
-class Ride(Checks):
+class Workload(Checks):
     def __init__(self, bootstrap, prefix):
         super().__init__("confluent-kafka")
         self.settings = {"bootstrap.servers": bootstrap}
-        self.topic, self.group = f"{prefix}-ride", f"{prefix}-riders"
+        self.topic, self.group = f"{prefix}-workload", f"{prefix}-workload-group"
         self.errors = []  # what an application would have had to handle
         # The offset of each acknowledged record, and those read in their order, by partition.
         self.acknowledged = [{} for _ in range(PARTITIONS)]
@@ -37,7 +37,7 @@ class Ride(Checks):
         producer = threading.Thread(target=self.produce)
         producer.start()
         wait_for(lambda: all(len(records) > 10 for records in self.read), "nothing is read")
-        print("riding", flush=True)
+        print("workload started", flush=True)
         sys.stdin.readline()  # what comes next is worse; this client need not know
         sys.stdin.readline()
         self.producing = False
@@ -95,14 +95,14 @@ class Ride(Checks):
 
 
 class Member(threading.Thread):
-    def __init__(self, ride):
+    def __init__(self, workload):
         super().__init__(daemon=True)
-        self.ride, self.assigned, self.changes = ride, [], 0
+        self.workload, self.assigned, self.changes = workload, [], 0
         self.start()
 
     def moved(self, assigned):
         def told(_, partitions):
-            if self.ride.consuming:
+            if self.workload.consuming:
                 self.assigned = partitions if assigned else []
                 self.changes += 1
 
@@ -111,24 +111,24 @@ class Member(threading.Thread):
     def committed(self, error, _):
         # What is worth another try is tried with the next commit, also when the coordinator was not found yet.
         if error and not error.retriable() and error.code() not in (KafkaError._WAIT_COORD, KafkaError._TRANSPORT):
-            self.ride.errors.append(f"commit: {error}")
+            self.workload.errors.append(f"commit: {error}")
 
     def run(self):
         try:
             consumer = Consumer({
-                **self.ride.settings, "group.id": self.ride.group, "auto.offset.reset": "earliest",
+                **self.workload.settings, "group.id": self.workload.group, "auto.offset.reset": "earliest",
                 "auto.commit.interval.ms": 200, "on_commit": self.committed,
             })
-            consumer.subscribe([self.ride.topic], on_assign=self.moved(True), on_revoke=self.moved(False))
-            while self.ride.consuming:
+            consumer.subscribe([self.workload.topic], on_assign=self.moved(True), on_revoke=self.moved(False))
+            while self.workload.consuming:
                 for message in consumer.consume(500, timeout=0.1):
                     if message.error():
                         raise KafkaException(message.error())
-                    self.ride.read[message.partition()].append((message.value(), message.offset()))
+                    self.workload.read[message.partition()].append((message.value(), message.offset()))
             consumer.close()
         except Exception as error:
-            self.ride.errors.append(f"consumer: {error}")
+            self.workload.errors.append(f"consumer: {error}")
 
 
 if __name__ == "__main__":
-    Ride(*sys.argv[1:]).run()
+    Workload(*sys.argv[1:]).run()

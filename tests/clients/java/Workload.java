@@ -12,9 +12,9 @@ import org.apache.kafka.common.serialization.*;
  * Produces to a topic of its own, and consumes from it in a group of two, until the second line of input; then says whether anything
  * was to be noticed of what happened to the brokers meanwhile. Record n of a partition has the value n.
  *
- * Called as: Ride NAME BOOTSTRAP PREFIX
+ * Called as: Workload NAME BOOTSTRAP PREFIX
  */
-public class Ride extends Checks {
+public class Workload extends Checks {
     static final int PARTITIONS = 6;
     static final long PATIENCE_MS = 30_000;
 
@@ -28,11 +28,11 @@ public class Ride extends Checks {
     volatile long longestWaitMs;
     volatile boolean producing = true, consuming = true;
 
-    Ride(String name, String bootstrap, String prefix) {
+    Workload(String name, String bootstrap, String prefix) {
         super(name);
         this.bootstrap = bootstrap;
-        topic = prefix + "-ride";
-        group = prefix + "-riders";
+        topic = prefix + "-workload";
+        group = prefix + "-workload-group";
         for (int p = 0; p < PARTITIONS; p++) {
             acknowledged.add(new ConcurrentHashMap<>());
             read.add(Collections.synchronizedList(new ArrayList<>()));
@@ -40,9 +40,9 @@ public class Ride extends Checks {
     }
 
     public static void main(String[] args) throws Exception {
-        Ride ride = new Ride(args[0], args[1], args[2]);
-        ride.run();
-        System.exit(ride.failed ? 1 : 0);
+        Workload workload = new Workload(args[0], args[1], args[2]);
+        workload.run();
+        System.exit(workload.failed ? 1 : 0);
     }
 
     void run() throws Exception {
@@ -57,7 +57,7 @@ public class Ride extends Checks {
             Thread producer = new Thread(this::produce);
             producer.start();
             waitFor("nothing is read", () -> read.stream().allMatch(records -> records.size() > 10));
-            System.out.println("riding");
+            System.out.println("workload started");
             BufferedReader lines = new BufferedReader(new InputStreamReader(System.in));
             lines.readLine(); // what comes next is worse; this client need not know
             lines.readLine();

@@ -3,7 +3,7 @@
 # make_nodes, start_node, stop_node, kill_node, wait_ready, wait_in_sync; and $bootstrap, $scratch. Who writes properties of their own calls
 # find_places in place of make_nodes.
 set -euo pipefail
-three=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+scenarios=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 jackdaw=${JACKDAW_BIN:?the broker under test; tests/run builds it and sets this}
 scratch=$(mktemp -d)
 declare -A node_pid
@@ -62,7 +62,7 @@ wait_ready() { # N
     kill -0 "${node_pid[$1]}" 2>/dev/null || break
     sleep 0.05
   done
-  echo "node $1 did not get ready: $(tail -n 5 "$scratch/$1.log" "$scratch/$1.out")" >&2
+  echo "node $1 did not become ready: $(tail -n 5 "$scratch/$1.log" "$scratch/$1.out")" >&2
   return 1
 }
 start_nodes() {
@@ -90,6 +90,6 @@ in_sync() {
 wait_in_sync() {
   local _
   for _ in $(seq 300); do ! in_sync || return 0; sleep 0.1; done
-  echo "not in sync after 30 s: $(tr -d '\n' <"$scratch/status")" >&2
+  echo "the replicas are not in sync after 30 s: $(tr -d '\n' <"$scratch/status")" >&2
   return 1
 }

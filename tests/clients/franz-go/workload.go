@@ -23,7 +23,7 @@ var ctx = context.Background()
 
 // Produces to a topic of its own, and consumes from it in a group of two, until the second line of input; then says whether anything
 // was to be noticed of what happened to the brokers meanwhile. Record n of a partition has the value n.
-type ride struct {
+type workload struct {
 	bootstrap, topic, group string
 	producing, consuming    atomic.Bool
 
@@ -37,36 +37,36 @@ type ride struct {
 }
 
 func main() {
-	r := &ride{bootstrap: os.Args[1], topic: os.Args[2] + "-ride", group: os.Args[2] + "-riders"}
-	for p := range r.acknowledged {
-		r.acknowledged[p] = map[int]int64{}
+	w := &workload{bootstrap: os.Args[1], topic: os.Args[2] + "-workload", group: os.Args[2] + "-workload-group"}
+	for p := range w.acknowledged {
+		w.acknowledged[p] = map[int]int64{}
 	}
-	if err := r.run(); err != nil {
+	if err := w.run(); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}
-	if r.wrong {
+	if w.wrong {
 		os.Exit(1)
 	}
 }
 
-func (r *ride) check(what string, body func() error) {
+func (w *workload) check(what string, body func() error) {
 	if err := body(); err != nil {
-		r.wrong = true
+		w.wrong = true
 		fmt.Printf("FAIL %s %s: %v\n", os.Args[3], what, err)
 		return
 	}
 	fmt.Printf("ok %s %s\n", os.Args[3], what)
 }
 
-func (r *ride) run() error {
-	admin := kadm.NewClient(r.open())
-	if _, err := admin.CreateTopic(ctx, partitions, 3, nil, r.topic); err != nil {
+func (w *workload) run() error {
+	admin := kadm.NewClient(w.open())
+	if _, err := admin.CreateTopic(ctx, partitions, 3, nil, w.topic); err != nil {
 		return err
 	}
-	r.producing.Store(true)
-	r.consuming.Store(true)
-	members := []*rider{r.join(), r.join()}
+	w.producing.Store(true)
+	w.consuming.Store(true)
+	members := []*groupMember{w.join(), w.join()}
 	err := waitFor("two members do not share the partitions", func() bool {
 		return members[0].assigned.Load() == partitions/2 && members[1].assigned.Load() == partitions/2
 	})
@@ -76,47 +76,47 @@ func (r *ride) run() error {
 	changes := members[0].changes.Load() + members[1].changes.Load()
 	produced := make(chan struct{})
 	go func() {
-		r.produce()
+		w.produce()
 		close(produced)
 	}()
-	if err := waitFor("nothing is read", func() bool { return r.count() > 10*partitions }); err != nil {
+	if err := waitFor("nothing is read", func() bool { return w.count() > 10*partitions }); err != nil {
 		return err
 	}
-	fmt.Println("riding")
+	fmt.Println("workload started")
 	// From the first line on, a broker dies at once. If the coordinator cannot be called before another broker has taken its place,
 	// this client gives its place in the group up and joins again: that is told to the application, which may read a record twice.
 	lines := bufio.NewReader(os.Stdin)
 	lines.ReadString('\n')
-	r.mutex.Lock()
-	errorsSoFar := slices.Clone(r.errors)
-	r.mutex.Unlock()
+	w.mutex.Lock()
+	errorsSoFar := slices.Clone(w.errors)
+	w.mutex.Unlock()
 	changesSoFar := members[0].changes.Load() + members[1].changes.Load()
 	lines.ReadString('\n')
-	r.producing.Store(false)
+	w.producing.Store(false)
 	<-produced
 	total, acknowledged := 0, 0
-	for p := range r.sent {
-		total += r.sent[p]
-		acknowledged += len(r.acknowledged[p])
+	for p := range w.sent {
+		total += w.sent[p]
+		acknowledged += len(w.acknowledged[p])
 	}
-	r.check(fmt.Sprintf("no send failed of %d, the longest took %d ms", total, r.longest.Milliseconds()), func() error {
-		if acknowledged != total || r.longest > 30*time.Second {
-			return fmt.Errorf("%d were acknowledged; %v", acknowledged, r.errors)
+	w.check(fmt.Sprintf("no send failed of %d, the longest took %d ms", total, w.longest.Milliseconds()), func() error {
+		if acknowledged != total || w.longest > 30*time.Second {
+			return fmt.Errorf("%d were acknowledged; %v", acknowledged, w.errors)
 		}
 		return nil
 	})
-	r.check("every acknowledged record is read once, in order, at its offset [INTEGRITY]", func() error {
-		if err := waitFor("not all are read", r.isAtEnds); err != nil {
-			return fmt.Errorf("%d of %d: %w", r.count(), total, err)
+	w.check("every acknowledged record is read once, in order, at its offset [INTEGRITY]", func() error {
+		if err := waitFor("not all are read", w.isAtEnds); err != nil {
+			return fmt.Errorf("%d of %d: %w", w.count(), total, err)
 		}
-		return r.compare()
+		return w.compare()
 	})
-	r.consuming.Store(false)
+	w.consuming.Store(false)
 	for _, m := range members {
 		<-m.done
 	}
-	r.check("no poll and no commit failed", func() error {
-		for _, err := range r.errors[len(errorsSoFar):] {
+	w.check("no poll and no commit failed", func() error {
+		for _, err := range w.errors[len(errorsSoFar):] {
 			if !strings.Contains(err, "unable to join group session") {
 				return errors.New(err)
 			}
@@ -126,17 +126,17 @@ func (r *ride) run() error {
 		}
 		return nil
 	})
-	r.check("no rebalance, as no member came or went, before the crash", func() error {
+	w.check("no rebalance, as no member came or went, before the crash", func() error {
 		if changesSoFar != changes {
 			return fmt.Errorf("%d changes", changesSoFar-changes)
 		}
 		return nil
 	})
-	r.check("committed offsets are those of the ends", func() error {
-		committed, err := admin.FetchOffsets(ctx, r.group)
-		for p := range r.sent {
-			if at, _ := committed.Lookup(r.topic, int32(p)); err == nil && at.At != int64(r.sent[p]) {
-				err = fmt.Errorf("partition %d: %d, not %d", p, at.At, r.sent[p])
+	w.check("committed offsets are those of the ends", func() error {
+		committed, err := admin.FetchOffsets(ctx, w.group)
+		for p := range w.sent {
+			if at, _ := committed.Lookup(w.topic, int32(p)); err == nil && at.At != int64(w.sent[p]) {
+				err = fmt.Errorf("partition %d: %d, not %d", p, at.At, w.sent[p])
 			}
 		}
 		return err
@@ -144,8 +144,8 @@ func (r *ride) run() error {
 	return nil
 }
 
-func (r *ride) open(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(r.bootstrap, ",")...))...)
+func (w *workload) open(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(w.bootstrap, ",")...))...)
 	if err != nil {
 		panic(err)
 	}
@@ -161,31 +161,31 @@ func waitFor(what string, condition func() bool) error {
 	return nil
 }
 
-func (r *ride) count() (total int) {
-	r.mutex.Lock()
-	defer r.mutex.Unlock()
-	for _, records := range r.read {
+func (w *workload) count() (total int) {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	for _, records := range w.read {
 		total += len(records)
 	}
 	return total
 }
 
-func (r *ride) isAtEnds() bool {
-	r.mutex.Lock()
-	defer r.mutex.Unlock()
-	for p, records := range r.read {
-		if len(records) == 0 || records[len(records)-1].Offset != r.acknowledged[p][r.sent[p]-1] {
+func (w *workload) isAtEnds() bool {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	for p, records := range w.read {
+		if len(records) == 0 || records[len(records)-1].Offset != w.acknowledged[p][w.sent[p]-1] {
 			return false
 		}
 	}
 	return true
 }
 
-func (r *ride) compare() error {
-	r.mutex.Lock()
-	defer r.mutex.Unlock()
-	for p, records := range r.read {
-		if r.rejoined() {
+func (w *workload) compare() error {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	for p, records := range w.read {
+		if w.rejoined() {
 			// What was read before it could be committed is read again, and in order, too.
 			var kept []*kgo.Record
 			for _, record := range records {
@@ -195,14 +195,14 @@ func (r *ride) compare() error {
 			}
 			records = kept
 		}
-		if len(records) != r.sent[p] {
-			return fmt.Errorf("partition %d has %d of %d", p, len(records), r.sent[p])
+		if len(records) != w.sent[p] {
+			return fmt.Errorf("partition %d has %d of %d", p, len(records), w.sent[p])
 		}
 		for n, record := range records {
 			if string(record.Value) != strconv.Itoa(n) {
 				return fmt.Errorf("record %d of partition %d is %s", n, p, record.Value)
 			}
-			if at := r.acknowledged[p][n]; at != record.Offset {
+			if at := w.acknowledged[p][n]; at != record.Offset {
 				return fmt.Errorf("record %d of partition %d was acknowledged at %d, read at %d", n, p, at, record.Offset)
 			}
 		}
@@ -210,33 +210,33 @@ func (r *ride) compare() error {
 	return nil
 }
 
-func (r *ride) rejoined() bool {
-	return slices.ContainsFunc(r.errors, func(err string) bool { return strings.Contains(err, "unable to join group session") })
+func (w *workload) rejoined() bool {
+	return slices.ContainsFunc(w.errors, func(err string) bool { return strings.Contains(err, "unable to join group session") })
 }
 
-func (r *ride) failed(what string, err error) {
-	r.mutex.Lock()
-	defer r.mutex.Unlock()
-	r.errors = append(r.errors, fmt.Sprintf("%s: %v", what, err))
+func (w *workload) failed(what string, err error) {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	w.errors = append(w.errors, fmt.Sprintf("%s: %v", what, err))
 }
 
-func (r *ride) produce() {
-	client := r.open(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(2*time.Millisecond))
+func (w *workload) produce() {
+	client := w.open(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(2*time.Millisecond))
 	defer client.Close()
-	for i := 0; r.producing.Load(); i++ {
+	for i := 0; w.producing.Load(); i++ {
 		p := i % partitions
-		n, start := r.sent[p], time.Now()
-		r.sent[p]++
-		record := &kgo.Record{Topic: r.topic, Partition: int32(p), Value: []byte(strconv.Itoa(n))}
+		n, start := w.sent[p], time.Now()
+		w.sent[p]++
+		record := &kgo.Record{Topic: w.topic, Partition: int32(p), Value: []byte(strconv.Itoa(n))}
 		client.Produce(ctx, record, func(record *kgo.Record, err error) {
 			if err != nil {
-				r.failed("send", err)
+				w.failed("send", err)
 				return
 			}
-			r.mutex.Lock()
-			defer r.mutex.Unlock()
-			r.longest = max(r.longest, time.Since(start))
-			r.acknowledged[p][n] = record.Offset
+			w.mutex.Lock()
+			defer w.mutex.Unlock()
+			w.longest = max(w.longest, time.Since(start))
+			w.acknowledged[p][n] = record.Offset
 		})
 		if p == partitions-1 {
 			time.Sleep(20 * time.Millisecond)
@@ -245,54 +245,54 @@ func (r *ride) produce() {
 	limited, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	if err := client.Flush(limited); err != nil {
-		r.failed("flush", err)
+		w.failed("flush", err)
 	}
 }
 
-type rider struct {
+type groupMember struct {
 	assigned, changes atomic.Int32
 	done              chan struct{}
 }
 
-func (r *ride) join() *rider {
-	m := &rider{done: make(chan struct{})}
+func (w *workload) join() *groupMember {
+	m := &groupMember{done: make(chan struct{})}
 	change := func(sign int32) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(_ context.Context, _ *kgo.Client, moved map[string][]int32) {
 			// It is called with nothing after each session.
-			if count := int32(len(moved[r.topic])); count > 0 && r.consuming.Load() {
+			if count := int32(len(moved[w.topic])); count > 0 && w.consuming.Load() {
 				m.assigned.Add(sign * count)
 				m.changes.Add(1)
 			}
 		}
 	}
-	client := r.open(kgo.ConsumerGroup(r.group), kgo.ConsumeTopics(r.topic), kgo.DisableAutoCommit(),
+	client := w.open(kgo.ConsumerGroup(w.group), kgo.ConsumeTopics(w.topic), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.OnPartitionsAssigned(change(1)), kgo.OnPartitionsRevoked(change(-1)), kgo.OnPartitionsLost(change(-1)))
 	go func() {
 		defer close(m.done)
 		defer client.Close()
-		for r.consuming.Load() {
-			r.poll(client)
+		for w.consuming.Load() {
+			w.poll(client)
 		}
 	}()
 	return m
 }
 
-func (r *ride) poll(client *kgo.Client) {
+func (w *workload) poll(client *kgo.Client) {
 	limited, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
 	fetches := client.PollFetches(limited)
 	fetches.EachError(func(_ string, _ int32, err error) {
 		if !errors.Is(err, context.DeadlineExceeded) {
-			r.failed("poll", err)
+			w.failed("poll", err)
 		}
 	})
 	if fetches.NumRecords() == 0 {
 		return
 	}
-	r.mutex.Lock()
-	fetches.EachRecord(func(record *kgo.Record) { r.read[record.Partition] = append(r.read[record.Partition], record) })
-	r.mutex.Unlock()
+	w.mutex.Lock()
+	fetches.EachRecord(func(record *kgo.Record) { w.read[record.Partition] = append(w.read[record.Partition], record) })
+	w.mutex.Unlock()
 	// A commit to a coordinator that has just stopped listening is not tried again by franz-go, but by its application.
 	err := client.CommitUncommittedOffsets(ctx)
 	for try := 0; try < 20 && err != nil && strings.Contains(err.Error(), "connection refused"); try++ {
@@ -300,6 +300,6 @@ func (r *ride) poll(client *kgo.Client) {
 		err = client.CommitUncommittedOffsets(ctx)
 	}
 	if err != nil {
-		r.failed("commit", err)
+		w.failed("commit", err)
 	}
 }
