@@ -36,7 +36,8 @@ pub use shared::throttle::Throttled;
 
 pub use crate::errors;
 use crate::net::Outgoing;
-use shared::{forward, throttle};
+use shared::forward::{gave_way, serve_or_forward};
+use shared::throttle;
 
 #[doc(hidden)]
 pub use crate::compat::api::*;
@@ -249,8 +250,8 @@ const fn row<H: Handler>(name: &'static str) -> Row {
 
 /// The row of an API that only the controller decides: any broker takes its requests and passes them on.
 const fn forwarded_row<H: Forwarded>(name: &'static str) -> Row {
-    let work = Work::Each(forward::serve_or_forward::<H>);
-    Row { scope: Scope::Everywhere, is_forwarded: true, gave_way: forward::gave_way::<H>, work, ..row::<H>(name) }
+    let work = Work::Each(serve_or_forward::<H>);
+    Row { scope: Scope::Everywhere, is_forwarded: true, gave_way: gave_way::<H>, work, ..row::<H>(name) }
 }
 
 const PRODUCE: Row = Row {

@@ -60,7 +60,7 @@ pub struct Authentication {
     secret: Vec<u8>,
     seen: Mutex<Seen>,
     tokens: Tokens,
-    key_sets: Vec<Arc<KeySet>>,
+    pub(crate) key_sets: Vec<Arc<KeySet>>,
     complaints: Mutex<HashMap<(IpAddr, &'static str), u64>>,
     /// Logins that succeeded, again on the same connection included.
     pub logins: Counter,

@@ -12,7 +12,6 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::limits;
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
 

@@ -14,9 +14,7 @@ pub(crate) mod api {
     pub mod forward {
         pub use crate::api::shared::forward::*;
     }
-    pub mod here {
-        pub use crate::api::shared::local_dispatch::*;
-    }
+    pub mod here {}
 }
 
 pub(crate) mod authentication {
@@ -41,9 +39,7 @@ pub(crate) mod cluster {
     pub mod fit {
         pub use crate::cluster::preflight::*;
     }
-    pub mod lifecycle {
-        pub use crate::control_plane::lifecycle::*;
-    }
+    pub mod lifecycle {}
     pub mod members {
         pub use crate::control_plane::members::*;
     }

@@ -1,25 +1,22 @@
-//! The Jackdaw broker: sockets, tasks, the clock, and the pure machines they drive.
+//! The Jackdaw broker: the sockets and tasks that drive the state machines of [`jackdaw_broker_core`].
 //!
-//! How one request travels: [`net`] reads bytes and cuts frames; [`api`] finds the row of the API, lets the guard walk the
-//! body, decodes it and calls the handler (one file per API); the handler works on a [`partition`], the topics or a group
-//! coordinator through its [`api::Context`]; the answer goes back by value and [`net`] writes the answers of a connection
-//! in the order of its requests.
+//! The path of one request: `server` reads a frame; [`api`] finds the row of the API, lets the guard check the body,
+//! decodes it and calls the handler; the handler works on a [`partition`], the [`topics`] or a [`coordinator`] through its
+//! [`api::Context`] and returns the response; `server` writes the responses of a connection in the order of its requests.
 //!
-//! Imports go one way: each of these layers may use those before it, and none after it.
+//! Imports go one way: each layer may use those before it, and none after it.
 //!
-//! 1. [`jackdaw_broker_core`]: settings, metadata, the pure state machines and the controller's decisions
-//! 2. [`partition`], [`dirs`], [`topics`]: the logs that this broker has
-//! 3. the parts of a broker: [`net`] (but for what serves), [`authentication`], [`authorizer`], [`coordinator`],
-//!    [`cleaner`], [`metrics`], and what has no tasks in [`cluster`] and [`verification`]
-//! 4. [`broker`]: the state that all parts share
-//! 5. what works with it: the rest of [`cluster`], [`replication`], [`verification`], `retention`, `housekeeping` and other tasks;
-//!    [`errors`] has the wire codes that they and the requests use
-//! 6. [`api`]: the requests
-//! 7. [`net::listener`] and its like: who brings requests
-//! 8. [`start`]: the order in which all this starts and stops
+//! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata
+//! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], [`cluster`],
+//!    [`coordinator`], [`metrics`]
+//! 3. [`broker`]: the state that all parts share
+//! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `tasks`, `http`; [`errors`] has the wire
+//!    codes
+//! 5. [`api`]: the request handlers
+//! 6. `server`: listeners and connections
+//! 7. [`start`]: the order of startup and shutdown
 //!
-//! What is not here: files are opened through `jackdaw_storage`, the time comes from [`jackdaw_broker_core::clock`], and
-//! only [`net`] names a socket.
+//! Files are opened through `jackdaw_storage`, and the time comes from [`jackdaw_broker_core::clock`].
 
 pub mod api;
 pub mod authentication;

@@ -39,9 +39,9 @@ struct GroupPartition {
 }
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct TopicPartition {
-    topic: String,
-    partition: i32,
+pub(crate) struct TopicPartition {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
 }
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
@@ -114,7 +114,7 @@ impl Metrics {
         *self.retention.lock() = RetentionState { at_risk, held };
     }
 
-    fn register_retention(&self, registry: &mut Registry) {
+    pub(crate) fn register_retention(&self, registry: &mut Registry) {
         registry.register(
             "retention_deleted_segments",
             "Segments that retention dropped",

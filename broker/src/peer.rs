@@ -26,7 +26,6 @@ use tokio::time::Instant;
 
 use crate::net::stream::Stream;
 use crate::net::tls::{Dial, Failure};
-use authentication;
 use connection::Link;
 
 /// How a node calls another one.

@@ -20,7 +20,7 @@ use crate::authentication::{Authentication, MetadataState, confirm};
 use crate::authorizer::Authorizer;
 use crate::broker::verification_state::Verification;
 use crate::broker::{Broker, Running, Serving};
-use crate::cleaner::{self, Cleaner};
+use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
 use crate::cluster::preflight::Misfit;

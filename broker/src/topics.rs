@@ -42,7 +42,7 @@ use jackdaw_broker_core::metadata::catalog::{
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::placement::{Broker, State};
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{growth, reads};
+use jackdaw_broker_core::metadata::{growth, record_versions};
 use jackdaw_security::acl::Acl;
 use parking_lot::Mutex;
 use uuid::Uuid;

@@ -35,7 +35,6 @@ use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::partition::{Divergence, FetchWaiter, Partition, Reader, Watch};
-use replica;
 
 const SESSIONS_SINCE: i16 = 7;
 const TOPIC_ID_SINCE: i16 = 13;

@@ -9,14 +9,14 @@ use tokio::sync::Notify;
 
 /// One set of keys.
 pub struct KeySet {
-    pub(super) source: KeySource,
-    pub(super) keys: ArcSwap<Keys>,
+    pub(crate) source: KeySource,
+    pub(crate) keys: ArcSwap<Keys>,
     /// It is to be read again.
-    pub(super) wanted: Notify,
+    pub(crate) wanted: Notify,
 }
 
 impl KeySet {
-    pub(super) fn new(source: KeySource) -> KeySet {
+    pub(crate) fn new(source: KeySource) -> KeySet {
         KeySet { source, keys: ArcSwap::default(), wanted: Notify::new() }
     }
 

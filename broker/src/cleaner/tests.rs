@@ -12,6 +12,7 @@ use rustix::io::Errno;
 use uuid::Uuid;
 
 use super::*;
+use crate::tasks::cleaner::run;
 use crate::testing::TestBroker;
 
 #[tokio::test(flavor = "multi_thread")]

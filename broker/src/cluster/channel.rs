@@ -199,7 +199,7 @@ impl Channel {
     }
 
     /// Waits until another controller is heard of, at most for the pause between two attempts.
-    pub(super) async fn rest(&self) {
+    pub(crate) async fn rest(&self) {
         let mut changes = self.cluster.leadership();
         changes.mark_unchanged();
         let change = async {
@@ -211,7 +211,7 @@ impl Channel {
     }
 
     /// What `call` comes to; `None` once another node leads: the one that was asked may never answer.
-    pub(super) async fn or_elsewhere<T>(&self, asked: &Active, call: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn or_elsewhere<T>(&self, asked: &Active, call: impl Future<Output = T>) -> Option<T> {
         let mut changes = self.cluster.leadership();
         let moved = async {
             loop {
@@ -232,7 +232,7 @@ impl Channel {
 
     /// Asks voters who leads. A voter need not: its quorum tells it. A controller that was taken out of the quorum, or is
     /// not yet in it, is told nothing, and asks.
-    pub(super) async fn ask_voters(&self) {
+    pub(crate) async fn ask_voters(&self) {
         self.found.store(None);
         if self.cluster.roles().controller && self.cluster.active_controller().is_some() {
             return;

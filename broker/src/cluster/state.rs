@@ -20,13 +20,13 @@ pub struct Refused {
 
 /// Where the broker stands.
 pub struct Lifecycle {
-    pub(super) epoch: AtomicI64,
-    pub(super) stopping: AtomicBool,
+    pub(crate) epoch: AtomicI64,
+    pub(crate) stopping: AtomicBool,
     /// Something happened that the controller should hear of now.
-    pub(super) news: Notify,
-    pub(super) refused: watch::Sender<Option<Refused>>,
+    pub(crate) news: Notify,
+    pub(crate) refused: watch::Sender<Option<Refused>>,
     /// Counts the heartbeats: not each can name every partition on a failed or full disk.
-    pub(super) turn: AtomicUsize,
+    pub(crate) turn: AtomicUsize,
 }
 
 impl Default for Lifecycle {
@@ -69,22 +69,22 @@ impl Lifecycle {
         }
     }
 
-    pub(super) fn is_stopping(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
     }
 }
 
 /// Who is heard.
 pub struct Members {
-    pub(super) liveness: Mutex<Liveness>,
+    pub(crate) liveness: Mutex<Liveness>,
     /// Brokers that are being fenced, with their epochs.
-    pub(super) fencing: Mutex<BTreeSet<(i32, i64)>>,
-    pub(super) observers: Mutex<BTreeMap<i32, Observer>>,
+    pub(crate) fencing: Mutex<BTreeSet<(i32, i64)>>,
+    pub(crate) observers: Mutex<BTreeMap<i32, Observer>>,
     /// Nodes that are being made learners of the quorum, or taken out of it.
-    pub(super) learners: Mutex<BTreeSet<i32>>,
-    pub(super) offline: Mutex<Offline>,
-    pub(super) full: Mutex<Full>,
-    pub(super) news: Notify,
+    pub(crate) learners: Mutex<BTreeSet<i32>>,
+    pub(crate) offline: Mutex<Offline>,
+    pub(crate) full: Mutex<Full>,
+    pub(crate) news: Notify,
 }
 
 /// How far a broker that does not vote has come in the log of the metadata, by its last heartbeat.
@@ -102,7 +102,7 @@ pub struct Observer {
 
 impl Observer {
     /// What is known after a heartbeat, given what was known before.
-    pub(super) fn heard(before: Option<Observer>, end: i64, leaders_end: i64, now_ms: i64) -> Observer {
+    pub(crate) fn heard(before: Option<Observer>, end: i64, leaders_end: i64, now_ms: i64) -> Observer {
         let caught_up_ms = match before {
             _ if end >= leaders_end => now_ms,
             // It has what there was when it was heard before.
@@ -149,15 +149,15 @@ impl Members {
 /// Topics that the controller has been asked for and has not answered yet.
 #[derive(Default)]
 pub struct Creations {
-    pub(super) asked: Mutex<HashSet<String>>,
+    pub(crate) asked: Mutex<HashSet<String>>,
     /// What the log was told last, for clients ask again and again.
-    pub(super) told: Mutex<String>,
+    pub(crate) told: Mutex<String>,
 }
 
 /// The ids in hand that no producer has yet.
 #[derive(Default)]
 pub struct ProducerIds {
-    pub(super) left: tokio::sync::Mutex<Range<i64>>,
+    pub(crate) left: tokio::sync::Mutex<Range<i64>>,
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use jackdaw_broker_core::clock::Clock;
 const EVERY_MS: u64 = 60_000;
 
 /// Tells of refusals.
-pub(super) struct Full {
+pub(crate) struct Full {
     clock: Arc<Clock>,
     /// A new group, or what else there is no room for.
     what: &'static str,

@@ -13,7 +13,7 @@ use crate::partition::Partition;
 /// A pure machine whose memory is the records of one partition: groups, or transactions.
 ///
 /// Its verbs change memory at once and write into the effects of a step what is to happen outside.
-pub(super) trait Machine: Default + Send + 'static {
+pub(crate) trait Machine: Default + Send + 'static {
     /// The topic that its partitions are of.
     const TOPIC: &'static str;
     /// Its settings.
@@ -73,12 +73,12 @@ pub(super) trait Machine: Default + Send + 'static {
 }
 
 /// Where the effects of a step are carried out.
-pub(super) struct Place<'a, M: Machine> {
+pub(crate) struct Place<'a, M: Machine> {
     /// Whose step it was.
-    pub(super) key: &'a str,
-    pub(super) cell: &'a Arc<Cell<M>>,
-    pub(super) beside: &'a mut M::Beside,
-    pub(super) outside: &'a M::Outside,
+    pub(crate) key: &'a str,
+    pub(crate) cell: &'a Arc<Cell<M>>,
+    pub(crate) beside: &'a mut M::Beside,
+    pub(crate) outside: &'a M::Outside,
 }
 
 /// Why a partition's machine takes no request.

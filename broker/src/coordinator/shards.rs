@@ -41,7 +41,7 @@ const RESUME_EVERY_MS: u64 = 1000;
 const NEVER: u64 = u64::MAX;
 
 /// The partitions of one internal topic that this broker leads, each with its machine.
-pub(super) struct Shards<M: Machine> {
+pub(crate) struct Shards<M: Machine> {
     config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
     /// Unset until the topic exists. A partition that is offline has no cell.
@@ -50,7 +50,7 @@ pub(super) struct Shards<M: Machine> {
     earlier: Arc<Notify>,
     /// There are partitions to be read.
     to_load: Notify,
-    pub(super) outside: M::Outside,
+    pub(crate) outside: M::Outside,
 }
 
 struct Cells<M: Machine> {
@@ -59,8 +59,8 @@ struct Cells<M: Machine> {
 }
 
 /// One partition with its machine.
-pub(super) struct Cell<M: Machine> {
-    pub(super) partition: Arc<Partition>,
+pub(crate) struct Cell<M: Machine> {
+    pub(crate) partition: Arc<Partition>,
     inner: Mutex<Inner<M>>,
     /// The next deadline, on the monotonic clock in milliseconds; [`NEVER`] if there is none.
     due_ms: AtomicU64,
@@ -74,7 +74,7 @@ pub(super) struct Cell<M: Machine> {
 }
 
 /// What the lock of a [`Cell`] guards.
-pub(super) struct Inner<M: Machine> {
+pub(crate) struct Inner<M: Machine> {
     status: Status,
     /// A thread is at it: another one could come to its end when the log has gone on.
     is_being_read: bool,
@@ -82,9 +82,9 @@ pub(super) struct Inner<M: Machine> {
     pause_ms: u64,
     /// It is not read again before, on the monotonic clock in milliseconds.
     again_ms: u64,
-    pub(super) machine: M,
+    pub(crate) machine: M,
     timers: Timers<M::Timer>,
-    pub(super) beside: M::Beside,
+    pub(crate) beside: M::Beside,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,18 +100,18 @@ enum Status {
 }
 
 /// What a verb came to.
-pub(super) struct Ran<M: Machine, T> {
-    pub(super) cell: Arc<Cell<M>>,
-    pub(super) result: Result<T, M::Error>,
+pub(crate) struct Ran<M: Machine, T> {
+    pub(crate) cell: Arc<Cell<M>>,
+    pub(crate) result: Result<T, M::Error>,
     /// The answer rests on the records below this offset.
-    pub(super) until: i64,
+    pub(crate) until: i64,
     /// Some of them are its own.
     wrote: bool,
 }
 
 impl<M: Machine> Shards<M> {
     /// No partition yet: [`Shards::lead`] brings them.
-    pub(super) fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>, outside: M::Outside) -> Shards<M> {
+    pub(crate) fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>, outside: M::Outside) -> Shards<M> {
         Shards {
             config,
             clock,
@@ -123,12 +123,12 @@ impl<M: Machine> Shards<M> {
     }
 
     /// The id of the topic whose partitions are open; `None` if it must be made first.
-    pub(super) fn topic_id(&self) -> Option<Uuid> {
+    pub(crate) fn topic_id(&self) -> Option<Uuid> {
         self.cells.load().as_ref().map(|cells| cells.topic_id)
     }
 
     /// Shows `look` every machine that is served, one after the other; an error if one is not loaded yet.
-    pub(super) fn each(&self, mut look: impl FnMut(&M)) -> Result<(), Unserved> {
+    pub(crate) fn each(&self, mut look: impl FnMut(&M)) -> Result<(), Unserved> {
         for cell in self.all() {
             let inner = cell.inner.lock();
             match inner.status {
@@ -141,13 +141,13 @@ impl<M: Machine> Shards<M> {
     }
 
     /// Stops: parked clients are sent to look for the coordinator again.
-    pub(super) fn stop(&self) {
+    pub(crate) fn stop(&self) {
         self.all().iter().for_each(|cell| cell.stop());
     }
 
     /// The timer task: fires the timers of all machines, removes what has expired, and has partitions read, until it is
     /// dropped.
-    pub(super) async fn run(self: &Arc<Self>, load: impl Fn() + Clone + Send + 'static) {
+    pub(crate) async fn run(self: &Arc<Self>, load: impl Fn() + Clone + Send + 'static) {
         let expire_every_ms = || M::expire_every_ms(&self.config.load());
         let mut expire_at_ms = self.now_ms() + expire_every_ms();
         loop {
@@ -178,7 +178,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// Removes what has expired.
-    pub(super) async fn expire(&self) {
+    pub(crate) async fn expire(&self) {
         for cell in self.all() {
             let mut after = None;
             loop {
@@ -205,7 +205,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// A step that nobody waits for; nothing where the machine is not served.
-    pub(super) fn housekeeping(&self, cell: &Arc<Cell<M>>, verb: impl FnOnce(&mut M, &mut M::Step<'_>)) {
+    pub(crate) fn housekeeping(&self, cell: &Arc<Cell<M>>, verb: impl FnOnce(&mut M, &mut M::Step<'_>)) {
         let mut inner = cell.inner.lock();
         if inner.status == Status::Ready {
             let _ = self.take_step(cell, &mut inner, "", verb);
@@ -214,7 +214,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// A verb whose answer is known at once, and given when what it rests on is safe.
-    pub(super) fn step<T: Send + 'static>(
+    pub(crate) fn step<T: Send + 'static>(
         &self,
         key: &str,
         verb: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
@@ -227,7 +227,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// Runs a verb on the key's machine.
-    pub(super) fn run_verb<T>(
+    pub(crate) fn run_verb<T>(
         &self,
         key: &str,
         verb: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
@@ -243,7 +243,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// Runs the machine and does what it asks for. `key` is whose records, if any, are written.
-    pub(super) fn take_step<T>(
+    pub(crate) fn take_step<T>(
         &self,
         cell: &Arc<Cell<M>>,
         inner: &mut Inner<M>,
@@ -282,7 +282,7 @@ impl<M: Machine> Shards<M> {
         Ok(())
     }
 
-    pub(super) fn publish_due(&self, cell: &Cell<M>, inner: &Inner<M>) {
+    pub(crate) fn publish_due(&self, cell: &Cell<M>, inner: &Inner<M>) {
         let due_ms = inner.timers.next_ms().unwrap_or(NEVER);
         if due_ms < cell.due_ms.swap(due_ms, Ordering::AcqRel) {
             self.earlier.notify_one();
@@ -290,31 +290,31 @@ impl<M: Machine> Shards<M> {
     }
 
     /// A look at the configuration in effect.
-    pub(super) fn with_config<T>(&self, look: impl FnOnce(&Config) -> T) -> T {
+    pub(crate) fn with_config<T>(&self, look: impl FnOnce(&Config) -> T) -> T {
         look(&self.config.load())
     }
 
     /// Whether the partition that holds the key has the replicas that a write needs.
-    pub(super) fn takes_writes(&self, key: &str) -> Result<(), Unserved> {
+    pub(crate) fn takes_writes(&self, key: &str) -> Result<(), Unserved> {
         self.cell(key)?.takes_writes()
     }
 
     /// The partition that holds the key.
-    pub(super) fn cell(&self, key: &str) -> Result<Arc<Cell<M>>, Unserved> {
+    pub(crate) fn cell(&self, key: &str) -> Result<Arc<Cell<M>>, Unserved> {
         let cells = self.cells.load();
         let cells = &cells.as_ref().ok_or(Unserved::NotHere)?.by_partition;
         cells.get(partition_for(key, cells.len())).cloned().flatten().ok_or(Unserved::NotHere)
     }
 
     /// A partition by its index.
-    pub(super) fn partition(&self, index: i32) -> Result<Arc<Cell<M>>, Unserved> {
+    pub(crate) fn partition(&self, index: i32) -> Result<Arc<Cell<M>>, Unserved> {
         let cells = self.cells.load();
         let cells = &cells.as_ref().ok_or(Unserved::NotHere)?.by_partition;
         let index = usize::try_from(index).map_err(|_| Unserved::NotHere)?;
         cells.get(index).cloned().flatten().ok_or(Unserved::NotHere)
     }
 
-    pub(super) fn all(&self) -> Vec<Arc<Cell<M>>> {
+    pub(crate) fn all(&self) -> Vec<Arc<Cell<M>>> {
         self.cells
             .load()
             .as_ref()
@@ -322,12 +322,12 @@ impl<M: Machine> Shards<M> {
             .unwrap_or_default()
     }
 
-    pub(super) fn now_ms(&self) -> u64 {
+    pub(crate) fn now_ms(&self) -> u64 {
         self.clock.monotonic().as_millis() as u64
     }
 
     /// The wall clock, for records.
-    pub(super) fn wall_ms(&self) -> i64 {
+    pub(crate) fn wall_ms(&self) -> i64 {
         self.clock.now_ms()
     }
 }
@@ -356,7 +356,7 @@ impl<M: Machine> Cell<M> {
     }
 
     /// The machine, if it is served.
-    pub(super) fn ready(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
+    pub(crate) fn ready(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
         let inner = self.inner.lock();
         match inner.status {
             Status::Ready => Ok(inner),
@@ -366,7 +366,7 @@ impl<M: Machine> Cell<M> {
     }
 
     /// Whether the partition has the replicas that a write needs.
-    pub(super) fn takes_writes(&self) -> Result<(), Unserved> {
+    pub(crate) fn takes_writes(&self) -> Result<(), Unserved> {
         if self.partition.has_min_isr() {
             return Ok(());
         }
@@ -382,7 +382,7 @@ impl<M: Machine> Cell<M> {
     }
 
     /// Appends batches, which end at the offset that is returned.
-    pub(super) fn append_checked(&self, batches: &[Batch], check: TxnCheck, now_ms: i64) -> Result<i64, AppendError> {
+    pub(crate) fn append_checked(&self, batches: &[Batch], check: TxnCheck, now_ms: i64) -> Result<i64, AppendError> {
         let mut results = Vec::with_capacity(batches.len());
         let epoch = self.partition.append_checked(batches, Origin::Coordinator, check, now_ms, &mut results);
         self.leader_epoch.store(epoch, Ordering::Release);
@@ -395,12 +395,12 @@ impl<M: Machine> Cell<M> {
 
     /// The last epoch in which the metadata have let this machine go on. The partition itself may be in a later one, in which
     /// another broker leads, before the machine is stopped for that.
-    pub(super) fn led_in(&self) -> i32 {
+    pub(crate) fn led_in(&self) -> i32 {
         self.led_in.load(Ordering::Acquire)
     }
 
     /// The epoch of leadership of the last append.
-    pub(super) fn epoch(&self) -> i32 {
+    pub(crate) fn epoch(&self) -> i32 {
         self.leader_epoch.load(Ordering::Acquire)
     }
 

@@ -36,9 +36,9 @@ const PATIENCE: Duration = Duration::from_millis(100);
 
 /// All transactional ids that this broker coordinates.
 pub struct Transactions {
-    shards: Arc<Shards<Shard>>,
+    pub(crate) shards: Arc<Shards<Shard>>,
     /// Ends that are decided, on their way to the task that writes their markers.
-    decided: Mutex<Option<mpsc::UnboundedReceiver<Decided>>>,
+    pub(crate) decided: Mutex<Option<mpsc::UnboundedReceiver<Decided>>>,
     /// The version of the metadata that was followed last.
     following: Mutex<u64>,
 }

@@ -110,6 +110,8 @@ fn listen(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// An IPv4 address as such, where it came in on a socket for both kinds.
-fn plain(address: SocketAddr) -> SocketAddr {
+pub(crate) fn plain(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }
+#[cfg(test)]
+mod tests;

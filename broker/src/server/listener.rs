@@ -14,7 +14,7 @@ use super::connection;
 use crate::api::{Authenticated, ConnectionInfo};
 use crate::authorizer;
 use crate::broker::{Broker, Serving};
-use crate::net::bind::Bound;
+use crate::net::bind::{Bound, plain};
 use crate::net::connections::{Comers, Most, Origin};
 use crate::net::is_at;
 

@@ -36,6 +36,14 @@ fn findings(rows: &BTreeSet<String>, files: &[(String, String)]) -> Vec<String> 
         }
     }
     for (name, code) in files {
+        let is_api = rows.iter().any(|api| *name == file_name(api));
+        if !is_api
+            && !name.contains('/')
+            && !["shared.rs", "tests.rs"].contains(&name.as_str())
+            && !code.contains("impl Handler for ")
+        {
+            found.push(format!("broker/src/api/{name} is not an API: move it to broker/src/api/shared/"));
+        }
         let handled = code.split("impl Handler for ").skip(1).filter_map(|rest| rest.split("Request").next());
         for api in handled {
             if !rows.contains(api) {
@@ -55,7 +63,7 @@ fn every_api_has_its_row_and_its_file() {
     assert!(rows.len() >= 30, "only {rows:?} were found in the table");
     let in_api = sources().into_iter().filter_map(|source| {
         let name = source.path.strip_prefix("broker/src/api/")?.to_owned();
-        (name != "mod.rs").then_some((name, source.code))
+        Some((name, source.code))
     });
     crate::assert_tidy(findings(&rows, &in_api.collect::<Vec<_>>()));
 }
@@ -73,6 +81,7 @@ fn an_api_without_its_file_or_row_is_found() {
     assert_eq!(findings(&rows, &good[..1]).len(), 1);
     let stray = [good[0].clone(), good[1].clone(), file("fetch.rs", "impl Handler for FetchRequest {")];
     assert_eq!(findings(&rows, &stray).len(), 1);
+    assert_eq!(findings(&rows, &[good[0].clone(), good[1].clone(), file("helper.rs", "")]).len(), 1);
     let misplaced = [file("other.rs", "impl Handler for ListOffsetsRequest {"), good[1].clone()];
     assert_eq!(findings(&rows, &misplaced).len(), 2);
 }

@@ -97,7 +97,9 @@ fn file_of(own: &[String], used: &[String], nodes: &HashMap<Vec<String>, NodeInd
 
 pub(crate) fn product_files<'a>(sources: &'a [Source], folder: &str) -> Vec<(&'a str, String)> {
     let inside = |source: &'a Source| source.path.strip_prefix(folder)?.strip_prefix("/src/");
-    let product = sources.iter().filter(|source| !source.product_code().is_empty());
+    // `compat` only re-exports, and is re-exported in turn.
+    let product =
+        sources.iter().filter(|source| !source.product_code().is_empty() && !source.path.contains("/src/compat"));
     product
         .filter_map(inside)
         .map(|path| (path, std::fs::read_to_string(top().join(folder).join("src").join(path)).unwrap()))

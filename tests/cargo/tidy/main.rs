@@ -9,6 +9,7 @@ mod apis;
 mod circles;
 mod crates;
 mod features;
+mod layout;
 mod names;
 mod order;
 mod paths;

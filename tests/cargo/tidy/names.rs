@@ -85,10 +85,18 @@ const RULES: &[Rule] = &[
         example: ("storage/src/segment.rs", "let file = File::open(path)?;"),
     },
     Rule {
-        rule: "sockets belong to broker/src/net, and to the client and benchmarks of the tools",
+        rule: "sockets belong to net, server, peer and http in the broker, and to the client and benchmarks of the tools",
         words: &["TcpStream", "TcpListener", "TcpSocket", "UdpSocket", "UnixStream", "UnixListener", "socket2"],
         within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "tools/src/"],
-        except: &["broker/src/net/", "tools/src/client/", "tools/src/bench/", "tools/src/chaos/run/"],
+        except: &[
+            "broker/src/net/",
+            "broker/src/server/",
+            "broker/src/peer/",
+            "broker/src/http/",
+            "tools/src/client/",
+            "tools/src/bench/",
+            "tools/src/chaos/run/",
+        ],
         tests_too: false,
         example: ("broker/src/api/metadata.rs", "let peer: TcpStream;"),
     },
@@ -124,7 +132,7 @@ const RULES: &[Rule] = &[
         rule: "calls go down from the requests: only what brings them, and the start, name broker/src/api",
         words: &["crate::api"],
         within: &["broker/src/"],
-        except: &["broker/src/api/", "broker/src/net/", "broker/src/start.rs"],
+        except: &["broker/src/api/", "broker/src/server/", "broker/src/start.rs", "broker/src/compat.rs"],
         tests_too: false,
         example: ("broker/src/control_plane/lifecycle.rs", "use crate::api::Handler;"),
     },
@@ -148,7 +156,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         rule: "machines and logs know neither requests nor connections",
-        words: &["crate::net", "jackdaw_protocol::messages"],
+        words: &["crate::net", "crate::peer", "crate::http", "crate::server", "jackdaw_protocol::messages"],
         within: &[
             "broker/core/src/fetch/",
             "broker/core/src/group/",
@@ -196,7 +204,9 @@ const RULES: &[Rule] = &[
 ];
 
 fn findings(rule: &Rule, source: &Source) -> Vec<String> {
-    let starts = |places: &[&str]| places.iter().any(|place| source.path.starts_with(place));
+    // A directory includes the file of its module.
+    let module = source.path.replace(".rs", "/");
+    let starts = |places: &[&str]| places.iter().any(|place| source.path.starts_with(place) || module == *place);
     if !starts(rule.within) || starts(rule.except) {
         return Vec::new();
     }

@@ -5,44 +5,21 @@ use petgraph::visit::EdgeRef;
 use crate::circles::{imports, product_files};
 use crate::tree::sources;
 
-/// Files and folders of `broker/src`, layer by layer; the longest name that fits a file counts. `broker/src/lib.rs` says what they are.
+/// The top-level modules of `broker/src`, layer by layer. `broker/src/lib.rs` describes them.
 const LAYERS: &[&[&str]] = &[
-    &["dirs", "partition", "topics"],
-    &[
-        "authentication",
-        "authorizer",
-        "cleaner",
-        "cluster/channel",
-        "cluster/fit",
-        "cluster/mod",
-        "cluster/state",
-        "coordinator",
-        "metrics",
-        "net",
-        "verification/state",
-    ],
+    &["partition", "topics"],
+    &["authentication", "authorizer", "cleaner", "cluster", "coordinator", "metrics", "net", "peer"],
     &["broker"],
-    &[
-        "",
-        "authentication/key_refresh",
-        "authentication/upkeep",
-        "coordinator/transactions/marker",
-        "coordinator/transactions/markers",
-        "metrics/text",
-    ],
+    &["control_plane", "errors", "http", "replication", "tasks", "transactions"],
     &["api"],
-    &["net/connection", "net/early", "net/entry", "net/listener", "net/metrics"],
+    &["server"],
     &["lib", "start"],
 ];
 
-/// The layer of a file. One that no name fits works with the whole broker.
-fn layer(path: &str) -> usize {
-    let path = path.trim_end_matches(".rs");
-    let fits = |name: &str| {
-        name.is_empty() || path.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
-    let named = LAYERS.iter().enumerate().flat_map(|(layer, names)| names.iter().map(move |name| (name, layer)));
-    named.filter(|(name, _)| fits(name)).max_by_key(|(name, _)| name.len()).map_or(0, |(_, layer)| layer)
+/// The layer of a file, if its module is in the list.
+fn layer(path: &str) -> Option<usize> {
+    let module = path.split(['/', '.']).next().unwrap();
+    LAYERS.iter().position(|modules| modules.contains(&module))
 }
 
 fn findings(files: &[(&str, &str)]) -> Vec<String> {
@@ -51,7 +28,7 @@ fn findings(files: &[(&str, &str)]) -> Vec<String> {
     let upward = edges.filter(|(from, to)| layer(from) < layer(to));
     upward
         .map(|(from, to)| {
-            format!("broker/src/{from} imports {to}, which stands above it: see tests/cargo/tidy/order.rs")
+            format!("broker/src/{from} imports {to}, which is in a later layer: see tests/cargo/tidy/order.rs")
         })
         .collect()
 }
@@ -63,7 +40,10 @@ fn the_broker_imports_one_way() {
     let files: Vec<_> = files.iter().map(|(path, text)| (*path, text.as_str())).collect();
     crate::assert_tidy(findings(&files));
     for name in LAYERS.iter().flat_map(|names| names.iter()) {
-        assert!(files.iter().any(|(path, _)| path.starts_with(name)), "{name} is in the list, but gone");
+        assert!(files.iter().any(|(path, _)| path.starts_with(name)), "{name} is in the list, but does not exist");
+    }
+    for (path, _) in files {
+        assert!(layer(path).is_some(), "add the module of broker/src/{path} to a layer");
     }
 }
 
@@ -74,7 +54,7 @@ fn nothing_else_in_the_core_imports_the_controller() {
     let files: Vec<_> = files.iter().map(|(path, text)| (*path, text.as_str())).collect();
     let graph = imports(&files);
     let edges = graph.edge_references().map(|edge| (graph[edge.source()], graph[edge.target()]));
-    let upward = edges.filter(|(from, to)| !from.starts_with("controller/") && to.starts_with("controller/"));
+    let upward = edges.filter(|(from, to)| !from.starts_with("controller") && to.starts_with("controller"));
     crate::assert_tidy(upward.map(|(from, to)| format!("broker/core/src/{from} imports {to}")).collect());
 }
 

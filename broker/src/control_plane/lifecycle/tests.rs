@@ -82,7 +82,7 @@ async fn a_broker_whose_process_is_gone_is_fenced_when_its_connection_closes() {
     let broker = TestBroker::start(&[]).await;
     let here = broker.broker();
     // Bound once and let go: nothing listens there.
-    let free = crate::server::listener::bind("L", "127.0.0.1", 0).await.unwrap().address.port();
+    let free = crate::net::bind::bind("L", "127.0.0.1", 0).await.unwrap().address.port();
     let wish = other(&broker, 7, free);
     let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
     let said =

@@ -23,7 +23,7 @@ use crate::partition::Partition;
 const FIRST_JOIN_MS: u64 = 25;
 
 /// An answer of the machine and what must be durable before it is given.
-pub(in crate::coordinator) struct Released {
+pub(crate) struct Released {
     pub(super) answer: Answer,
     pub(super) until: i64,
 }

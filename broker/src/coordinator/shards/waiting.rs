@@ -23,7 +23,7 @@ impl<M: Machine> Cell<M> {
     }
 
     /// Gives the answer once everything below `until` is durable.
-    pub(in crate::coordinator) fn when_durable<T: Send + 'static, E: From<Unserved> + Send + 'static>(
+    pub(crate) fn when_durable<T: Send + 'static, E: From<Unserved> + Send + 'static>(
         self: &Arc<Cell<M>>,
         until: i64,
         answer: Result<T, E>,

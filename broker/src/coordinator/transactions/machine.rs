@@ -19,7 +19,7 @@ use crate::coordinator::shards::Cell;
 use crate::partition::Partition;
 
 /// What the partitions of `__transaction_state` share.
-pub(in crate::coordinator) struct Outside {
+pub(crate) struct Outside {
     /// To the task that writes markers.
     pub(crate) decided: mpsc::UnboundedSender<Decided>,
     /// The finalized `transaction.version`.
@@ -29,7 +29,7 @@ pub(in crate::coordinator) struct Outside {
 }
 
 /// A transaction whose end is decided.
-pub(in crate::coordinator) struct Decided {
+pub(crate) struct Decided {
     pub(crate) ending: Ending,
     /// Where that is written.
     pub(crate) cell: Arc<Cell<Shard>>,

@@ -119,9 +119,6 @@ impl Told {
     }
 }
 
-/// Where the tests of a file begin.
-const TESTS: &str = "#[cfg(test)]\nmod tests";
-
 /// The Rust files of these folders, beside this crate's `Cargo.toml`: paths from there, and what they hold.
 fn sources(folders: &[&str]) -> Vec<(String, String)> {
     fn collect(top: &Path, folder: &str, found: &mut Vec<(String, String)>) {
@@ -144,10 +141,13 @@ fn sources(folders: &[&str]) -> Vec<(String, String)> {
 
 /// The program without its tests and without what only knows settings.
 fn program() -> Vec<String> {
-    let is_read =
-        |path: &str| !path.contains("/config/") && !path.ends_with("tests.rs") && !path.ends_with("/testing.rs");
+    let is_read = |path: &str| !path.contains("/config/") && path != "src/config.rs" && !is_test(path);
     let sources = sources(&["src", "../src", "../../security/src"]).into_iter().filter(|(path, _)| is_read(path));
-    sources.map(|(_, text)| text.split(TESTS).next().unwrap().to_owned()).collect()
+    sources.map(|(_, text)| text).collect()
+}
+
+fn is_test(path: &str) -> bool {
+    path.contains("/tests/") || path.ends_with("/tests.rs") || path.ends_with("/testing.rs")
 }
 
 /// Tests that know settings by their names, types and bounds, and not by what they do.
@@ -158,9 +158,7 @@ fn words_of_tests() -> BTreeSet<String> {
     let is_of_word = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let mut words = BTreeSet::new();
     for (path, text) in sources(&["src", "../src", "../../security/src", "../../tests"]) {
-        let is_test = path.starts_with("../../tests/") || path.ends_with("tests.rs");
-        let tests = if is_test { Some(&*text) } else { text.split_once(TESTS).map(|(_, tests)| tests) };
-        let tests = tests.filter(|_| !OF_NAMES.contains(&&*path)).unwrap_or_default();
+        let tests = if is_test(&path) && !OF_NAMES.contains(&&*path) { &text } else { "" };
         words.extend(tests.split(|c: char| !is_of_word(c)).map(|word| word.trim_matches('.').to_owned()));
     }
     words

@@ -15,7 +15,7 @@ use crate::net::unsent_bytes;
 static LOG: LogThrottle = LogThrottle::new();
 
 /// The bytes that are left for one response.
-pub(in crate::api) struct ResponseLimit {
+pub(crate) struct ResponseLimit {
     /// `None` after a part did not fit, so that no later part is accepted.
     left: Option<usize>,
     /// `admin.response.max.bytes`
@@ -28,13 +28,13 @@ pub(in crate::api) struct ResponseLimit {
 
 /// A part of a response does not fit.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::api) struct TooLarge {
+pub(crate) struct TooLarge {
     configured: usize,
     is_lowered: bool,
 }
 
 impl ResponseLimit {
-    pub(in crate::api) fn new(ctx: &Context<'_>) -> ResponseLimit {
+    pub(crate) fn new(ctx: &Context<'_>) -> ResponseLimit {
         let configured = ctx.broker.config().memory.response_bytes;
         let free = configured.saturating_mul(UNSENT_RESPONSES).saturating_sub(unsent_bytes());
         let left = configured.min(free.max(LARGE_RESPONSE_BYTES));
@@ -43,7 +43,7 @@ impl ResponseLimit {
     }
 
     /// Accounts for `bytes` of the response.
-    pub(in crate::api) fn take(&mut self, bytes: usize) -> Result<(), TooLarge> {
+    pub(crate) fn take(&mut self, bytes: usize) -> Result<(), TooLarge> {
         self.left = self.left.and_then(|left| left.checked_sub(bytes));
         if self.left.is_some() {
             return Ok(());
@@ -56,7 +56,7 @@ impl ResponseLimit {
     }
 
     /// Builds one part and accounts for it. After a part did not fit, `build` is not called.
-    pub(in crate::api) fn admit<T: Encodable>(&mut self, build: impl FnOnce() -> T) -> Result<T, TooLarge> {
+    pub(crate) fn admit<T: Encodable>(&mut self, build: impl FnOnce() -> T) -> Result<T, TooLarge> {
         self.take(0)?;
         let part = build();
         // A part that cannot be encoded is reported when the response is encoded.
@@ -65,24 +65,24 @@ impl ResponseLimit {
     }
 
     /// Collects all parts, or stops at the first that does not fit.
-    pub(in crate::api) fn collect<T: Encodable>(&mut self, parts: impl Iterator<Item = T>) -> Result<Vec<T>, TooLarge> {
+    pub(crate) fn collect<T: Encodable>(&mut self, parts: impl Iterator<Item = T>) -> Result<Vec<T>, TooLarge> {
         parts.map(|part| self.admit(|| part)).collect()
     }
 }
 
 impl TooLarge {
     /// Retriable if the response may fit once other clients have read theirs.
-    pub(in crate::api) fn error(self) -> ResponseError {
+    pub(crate) fn error(self) -> ResponseError {
         if self.is_lowered { ResponseError::ThrottlingQuotaExceeded } else { ResponseError::PolicyViolation }
     }
 
     /// Like [`TooLarge::error`], for a request that consumers send. Older Java consumers retry only coordinator errors,
     /// and throw any other error from `poll`.
-    pub(in crate::api) fn consumer_error(self) -> ResponseError {
+    pub(crate) fn consumer_error(self) -> ResponseError {
         if self.is_lowered { ResponseError::CoordinatorLoadInProgress } else { self.error() }
     }
 
-    pub(in crate::api) fn message(self) -> String {
+    pub(crate) fn message(self) -> String {
         let setting = format!("admin.response.max.bytes={}", self.configured);
         match self.is_lowered {
             true => format!("unread responses fill the memory that {setting} allows: retry later"),
