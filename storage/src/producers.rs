@@ -95,6 +95,12 @@ impl Producer {
     }
 
     fn push(&mut self, batch: BatchMeta) {
+        // A sequence that goes back was accepted by a leader that had forgotten this producer. The batches from before
+        // would make its next ones look like duplicates, which are acknowledged and not written.
+        let last = self.last_sequence();
+        if last != i32::MAX && batch.first_sequence() <= last {
+            self.batches = [None; BATCHES_MAX];
+        }
         match self.batches.iter_mut().find(|b| b.is_none()) {
             Some(free) => *free = Some(batch),
             None => {

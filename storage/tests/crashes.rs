@@ -255,3 +255,22 @@ fn files_that_a_full_disk_left_to_a_later_flush_have_their_names_on_the_disk_whe
         assert_eq!(only_log(&found).aborted_transactions(0, 2).unwrap().len(), 1, "seed {seed}");
     }
 }
+
+#[test]
+fn truncation_keeps_producers_whose_snapshot_is_not_written_yet() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    let log = create(&dir, &tiny());
+    append(&log, &sequenced(3, 0, 0, &["only in the first segment"])).unwrap();
+    let mut second_base = 0;
+    while log.segment_count() == 1 {
+        // The first segment stays, because it is the active one, but all its records are below the log start.
+        second_base = log.log_end_offset();
+        log.set_high_watermark(second_base);
+        log.delete_records_before(second_base).unwrap();
+        append(&log, &batch(&["filler"])).unwrap();
+    }
+    append(&log, &batch(&["truncated"])).unwrap();
+    log.truncate_to(second_base + 1).unwrap();
+    assert!(append(&log, &sequenced(3, 0, 0, &["only in the first segment"])).unwrap().duplicate);
+}

@@ -19,7 +19,7 @@ use crate::disk::{DataFile, Disk};
 use crate::error::StorageError;
 use crate::index::{OffsetIndex, TimeIndex};
 use crate::names::file_name;
-use crate::producers::encode_snapshot;
+use crate::producers::{Producers, decode_snapshot, encode_snapshot};
 use crate::segment::{End, Segment};
 use crate::times::newest_known;
 
@@ -82,6 +82,11 @@ impl SealedFiles {
         file.set_len(disk, u64::from(self.segment.end().size))?;
         self.segment.mark_sealed(); // from here on, a compaction may put another segment in its place
         Ok(())
+    }
+
+    /// The producers at the end of the segment, from the snapshot in memory, which may not be on the disk yet.
+    pub(super) fn producers(&self) -> Option<Producers> {
+        decode_snapshot(&self.snapshot_bytes).ok()
     }
 
     /// Whether [`SealedFiles::seal`] has nothing to do.

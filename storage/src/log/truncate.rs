@@ -13,7 +13,7 @@ use crate::error::{DeleteRecordsError, StorageError};
 use crate::index::{AbortedTxn, OffsetIndex, TimeIndex};
 use crate::names::ABORT_FLAG;
 use crate::segment::scan::{as_storage, scan_headers};
-use crate::segment::snapshots::{load_producers, remove_snapshots_above};
+use crate::segment::snapshots::{load_producers, remove_snapshots_above, replay_producers};
 use crate::segment::{End, Segment};
 use crate::swap::remove_leftovers;
 use crate::walk::{Walker, Want};
@@ -163,7 +163,14 @@ impl Log {
         remove_snapshots_above(&self.disk, &self.path, offset)?;
         // Segments that a start has left below the log start may hold anything: see `recovery`.
         let kept = segments.partition_point(|s| s.end().offset <= self.log_start_offset());
-        writer.producers = load_producers(&self.disk, &self.path, &segments[kept..], offset)?;
+        let readable = &segments[kept..];
+        let first = readable.first().map_or(offset, |segment| segment.base());
+        let pending = writer.sealed.last().map(|sealed| (sealed.segment.end().offset, sealed));
+        let pending = pending.filter(|(at, _)| (first..=offset).contains(at));
+        writer.producers = match pending.and_then(|(at, sealed)| Some((at, sealed.producers()?))) {
+            Some((at, producers)) => replay_producers(producers, readable, at, offset)?,
+            None => load_producers(&self.disk, &self.path, readable, offset)?,
+        };
         writer.producers.on_high_watermark(self.high_watermark());
         self.publish_stability(&writer.producers);
         writer.end = active.end();

@@ -229,3 +229,12 @@ fn write_fenced_during_its_verification_gets_invalid_producer_epoch() {
         assert!(matches!(result, Err(AppendError::InvalidProducerEpoch { epoch: 6, current: 7, .. })), "{result:?}");
     }
 }
+
+#[test]
+fn batches_from_before_a_restart_of_the_sequence_are_not_duplicates() {
+    let mut replayed = Producers::default();
+    for (offset, sequence) in [(0, 0), (1, 1), (2, 0)] {
+        replayed.apply(&batch(1, 0, sequence, 1, false).header(), offset, 1_000, None);
+    }
+    assert_eq!(append(&mut replayed, &batch(1, 0, 1, 1, false), 3).unwrap(), Admission::New);
+}
