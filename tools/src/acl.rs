@@ -1,4 +1,4 @@
-//! `jackdaw acl`: who may do what.
+//! `jackdaw acl`: lists, adds and removes ACLs.
 
 mod flags;
 
@@ -26,9 +26,9 @@ const MAX_PER_REQUEST: usize = 10_000;
 /// A new ACL counts once more for each so many bytes of its names, to stay below the 10 MiB of one metadata change.
 const BYTES_PER_ACL: usize = 256;
 
-/// Show, add and remove access rules (ACLs), in the words of kafka-acls.sh
+/// List, add and remove ACLs (authorization), with the options of kafka-acls.sh
 ///
-/// They hold where authorizer.class.name is set. A rule that denies wins over all that allow.
+/// ACLs are enforced only if authorizer.class.name is set. A deny ACL overrides all allow ACLs.
 #[derive(Debug, Args)]
 pub(crate) struct AclArgs {
     #[command(flatten)]
@@ -41,28 +41,28 @@ pub(crate) struct AclArgs {
 
 #[derive(Debug, Subcommand)]
 enum AclCommand {
-    /// List rules: all of them, or those about some resources
+    /// List all ACLs, or the ACLs of the given resources
     List {
         #[command(flatten)]
         resources: Resources,
-        /// Only rules for this user; may be repeated
+        /// Only ACLs of this principal; may be repeated
         #[arg(long = "principal", value_name = "USER:NAME")]
         principals: Vec<Principal>,
     },
-    /// Add rules
+    /// Add ACLs
     Add {
         #[command(flatten)]
         resources: Resources,
         #[command(flatten)]
         entries: Entries,
     },
-    /// Remove rules: those that are described, or, where nobody is named, all about the resources
+    /// Remove the matching ACLs; without a principal, remove all ACLs of the given resources
     Remove {
         #[command(flatten)]
         resources: Resources,
         #[command(flatten)]
         entries: Entries,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long, alias = "force")]
         yes: bool,
         /// Only show what would be removed

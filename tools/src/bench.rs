@@ -27,7 +27,7 @@ mod wire;
 
 pub(crate) use error::BenchError;
 
-/// Measure a broker: fixed work, its rate and latency, and, given the broker's pid, what it cost.
+/// Benchmark a broker: throughput, latency, and CPU and memory use.
 #[derive(Debug, clap::Args)]
 pub(crate) struct BenchArgs {
     #[command(subcommand)]
@@ -36,17 +36,17 @@ pub(crate) struct BenchArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum BenchCommand {
-    /// Send pre-encoded Produce requests.
+    /// Measure produce throughput and latency with pre-encoded Produce requests.
     Produce(produce::ProduceArgs),
-    /// Read a log with raw Fetch requests and check what arrives.
+    /// Measure consume throughput with raw Fetch requests, and verify the fetched batches.
     Consume(consume::ConsumeArgs),
-    /// One record at a time: the round trip of acks=1, and the way to a waiting consumer.
+    /// Measure produce latency and end-to-end latency, one record at a time.
     Latency(latency::LatencyArgs),
-    /// New connections by schedule, each with a full handshake and one request.
+    /// Open connections at a fixed rate, each with a full handshake and one request.
     Connect(connect::ConnectArgs),
-    /// Start a broker: time to its first answer, then its memory and CPU when idle.
+    /// Start a broker and measure the time to its first response, then its idle memory and CPU use.
     Start(start::StartArgs),
-    /// What the machine itself allows: bare servers and disk loops to compare a broker with.
+    /// Measure the limits of this machine with minimal servers and disk loops, as a baseline for a broker.
     #[command(hide = true)]
     Limit(limit::LimitArgs),
 }

@@ -12,7 +12,7 @@ use crate::cluster::{MovingArgs, drain, health, plan, state};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
 
-/// Show brokers; empty one
+/// List, drain and uncordon brokers
 #[derive(Debug, Args)]
 pub(crate) struct BrokerArgs {
     #[command(flatten)]
@@ -25,9 +25,9 @@ pub(crate) struct BrokerArgs {
 
 #[derive(Debug, Subcommand)]
 enum BrokerCommand {
-    /// List brokers and what they carry
+    /// List the brokers and their load
     List,
-    /// Move everything that a broker holds to the others, and cordon it so that it gets no new replicas
+    /// Reassign all replicas of a broker to other brokers, and cordon it so that it gets no new replicas
     Drain {
         /// node.id of the broker
         #[arg(value_name = "NODE")]
@@ -35,7 +35,7 @@ enum BrokerCommand {
         #[command(flatten)]
         moving: MovingArgs,
     },
-    /// Let a drained broker take new replicas again
+    /// Allow a drained broker to receive new replicas again
     Uncordon {
         /// node.id of the broker
         #[arg(value_name = "NODE")]

@@ -25,7 +25,7 @@ use crate::report::Report;
 use plan::{Load, Move};
 use state::Layout;
 
-/// Show the cluster; change its voters; spread its load
+/// Show cluster health, manage the metadata quorum, and rebalance partitions
 #[derive(Debug, Args)]
 pub(crate) struct ClusterArgs {
     #[command(flatten)]
@@ -38,16 +38,16 @@ pub(crate) struct ClusterArgs {
 
 #[derive(Debug, Subcommand)]
 enum ClusterCommand {
-    /// Show the quorum, the brokers, and what is not as it should be
+    /// Show cluster health: the metadata quorum, the brokers, and offline or under-replicated partitions
     Status,
-    /// Let a node vote in the metadata quorum
+    /// Add a controller to the voters of the metadata quorum
     AddVoter(quorum::AddVoterArgs),
-    /// Take a voter out of the metadata quorum
+    /// Remove a voter from the metadata quorum
     RemoveVoter(quorum::RemoveVoterArgs),
     Recover(recover::RecoverArgs),
-    /// Move replicas so that every broker carries the same
+    /// Reassign partitions to balance the replicas across the brokers
     Rebalance(RebalanceArgs),
-    /// Forget a broker that will not come back
+    /// Unregister a broker that has been removed permanently
     Unregister(UnregisterArgs),
 }
 
@@ -55,21 +55,21 @@ enum ClusterCommand {
 struct RebalanceArgs {
     #[command(flatten)]
     moving: MovingArgs,
-    /// Give up all moves that are under way
+    /// Cancel all partition reassignments in progress
     #[arg(long, conflicts_with = "at_once")]
     cancel: bool,
 }
 
-/// How moves are carried out.
+/// Options for partition reassignments.
 #[derive(Debug, Args)]
 pub(crate) struct MovingArgs {
-    /// Only show what would move
+    /// Only show the reassignment plan
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     pub(crate) yes: bool,
-    /// Partitions that move at the same time
+    /// Maximum number of partitions to reassign concurrently
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) at_once: u16,
 }
@@ -79,13 +79,13 @@ struct UnregisterArgs {
     /// node.id of the broker
     #[arg(value_name = "NODE")]
     id: i32,
-    /// Although it still has replicas: they are lost to their partitions
+    /// Unregister the broker even if it still has replicas; their partitions lose them
     #[arg(long)]
     force: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be done
+    /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
 }

@@ -14,7 +14,7 @@ use crate::{human, pattern};
 const RESOURCE_BROKER: i8 = 4;
 const RESOURCE_GROUP: i8 = 32;
 
-/// Show settings, where they come from, and what they mean
+/// Show broker, topic and group configs with their sources and documentation
 #[derive(Debug, Args)]
 pub(crate) struct ConfigArgs {
     #[command(flatten)]
@@ -27,32 +27,32 @@ pub(crate) struct ConfigArgs {
 
 #[derive(Debug, Subcommand)]
 enum ConfigCommand {
-    /// Show the value in effect, its source and its meaning
+    /// Show the effective value of a config, its source and its documentation
     ///
-    /// Without a topic, broker or group: of the broker with the lowest id.
+    /// Without --topic, --broker or --group, shows the configs of the broker with the lowest id.
     Get(GetArgs),
 }
 
 #[derive(Debug, Args)]
 struct GetArgs {
-    /// Settings; may be patterns ('retention.*'); a list of all, if none is named
+    /// Config names or patterns ('retention.*') [default: list all]
     #[arg(value_name = "KEY")]
     keys: Vec<String>,
     #[command(flatten)]
     of: Of,
 }
 
-/// Whose settings.
+/// The resource whose configs are shown.
 #[derive(Debug, Args)]
 #[group(multiple = false)]
 struct Of {
-    /// Settings of this topic
+    /// Show the configs of this topic
     #[arg(short, long)]
     topic: Option<String>,
-    /// Settings of the broker with this node.id
+    /// Show the configs of the broker with this node.id
     #[arg(long, value_name = "NODE")]
     broker: Option<i32>,
-    /// Settings of this group
+    /// Show the configs of this group
     #[arg(short, long)]
     group: Option<String>,
 }

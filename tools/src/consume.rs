@@ -34,10 +34,10 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_DECOMPRESSED: usize = 512 << 20;
 const WRITE_BUFFER: usize = 256 << 10;
 
-/// Read records and print them
+/// Consume records from a topic and print them
 ///
-/// Format tokens, as in kcat: %s value, %S its length, %R its length as 4 binary bytes, %k key, %K its length, %t topic,
-/// %p partition, %o offset, %T timestamp in ms, %h headers; and \n \r \t \0 \xHH.
+/// Format tokens, as in kcat: %s value, %S its length, %R its length as 4 binary bytes, %k key, %K its length, %t
+/// topic, %p partition, %o offset, %T timestamp in ms, %h headers; and \n \r \t \0 \xHH.
 ///
 /// On a terminal, control characters in records are escaped. A pipe or a file gets the exact bytes.
 #[derive(Debug, Args)]
@@ -45,44 +45,45 @@ pub(crate) struct ConsumeArgs {
     topic: String,
     #[command(flatten)]
     connect: ConnectArgs,
-    /// Begin with the first record (a group: where it has no committed offset)
+    /// Start at the earliest offset (with --group: only in partitions without a committed offset)
     #[arg(long, conflicts_with_all = ["offset", "timestamp"])]
     from_beginning: bool,
-    /// Begin at N, N records before the end, beginning, or end (default, but beginning with --exit)
+    /// Start at offset N, N records before the end, the beginning, or the end [default: end; beginning with --exit]
     #[arg(short, long, value_name = "N|-N|beginning|end", allow_hyphen_values = true, value_parser = start::parse_offset)]
     offset: Option<Start>,
-    /// Begin at the first record of this time or later: 2026-01-31, 2026-01-31T12:00:00Z, -5m for five minutes ago, ms since 1970
+    /// Start at the first record at or after this time: 2026-01-31, 2026-01-31T12:00:00Z, -5m (five minutes ago), or
+    /// milliseconds since 1970
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = timestamp::parse, conflicts_with = "offset")]
     timestamp: Option<TimeArgument>,
-    /// Share the partitions with the other members of this group, and commit what was printed
+    /// Join this consumer group, and commit the offsets of the printed records
     #[arg(short, long, conflicts_with_all = ["offset", "timestamp", "partition"])]
     group: Option<String>,
     /// Read this partition only; may be repeated
     #[arg(short, long)]
     partition: Vec<i32>,
-    /// Stop after the records that are there now
+    /// Exit at the current end of the partitions
     #[arg(short, long)]
     exit: bool,
-    /// Stop after so many records
+    /// Exit after this many records
     #[arg(short = 'n', long, value_name = "COUNT")]
     max_messages: Option<u64>,
-    /// What to print for each record
+    /// Format string for each record
     #[arg(short, long, default_value = "%s\\n", allow_hyphen_values = true, value_parser = format::parse)]
     format: Printer,
     /// Print each record as a JSON object, as kcat -J does
     #[arg(short = 'J', long, conflicts_with = "format")]
     json: bool,
-    /// Whether to show records of open and aborted transactions
+    /// Isolation level: whether to show records of open and aborted transactions
     #[arg(long, value_enum, default_value = "committed")]
     isolation: Isolation,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Isolation {
-    /// Only what was committed, up to the first open transaction.
+    /// Only committed records, up to the last stable offset.
     #[value(alias = "read_committed")]
     Committed,
-    /// Everything.
+    /// All records.
     #[value(alias = "read_uncommitted")]
     Uncommitted,
 }

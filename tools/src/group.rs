@@ -27,7 +27,7 @@ const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// lasts for 9 s.
 const LEADERS_WITHIN: Duration = Duration::from_secs(10);
 
-/// List consumer groups, show members, offsets and lag; reset and delete
+/// Manage consumer groups: show members, offsets and consumer lag; reset offsets; delete groups
 #[derive(Debug, Args)]
 pub(crate) struct GroupArgs {
     #[command(flatten)]
@@ -40,18 +40,18 @@ pub(crate) struct GroupArgs {
 
 #[derive(Debug, Subcommand)]
 enum GroupCommand {
-    /// List the groups of all brokers
+    /// List the consumer groups in the cluster
     List,
-    /// Show a group's members, and offset and lag of each partition
+    /// Show a group's members, and the committed offset and consumer lag of each partition
     Describe {
         #[arg(required = true, value_name = "GROUP")]
         names: Vec<String>,
     },
-    /// Let a group without members go on somewhere else
+    /// Reset the committed offsets of an inactive group
     Reset(reset::ResetArgs),
-    /// Delete groups without members, with their offsets
+    /// Delete inactive groups and their committed offsets
     Delete(delete::DeleteArgs),
-    /// Forget a group's offsets of topics that it reads no more
+    /// Delete a group's committed offsets for topics that it no longer consumes
     DeleteOffsets(delete::DeleteOffsetsArgs),
 }
 

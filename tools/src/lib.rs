@@ -33,7 +33,7 @@ use clap::{Parser, Subcommand};
 use output::CliError;
 use serve::log_dedup;
 
-/// A Kafka-compatible log broker, and the tools to live with it
+/// A Kafka-compatible broker and its command-line tools
 #[derive(Parser, Debug)]
 #[command(version)]
 struct Cli {

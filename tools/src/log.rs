@@ -23,9 +23,9 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-/// Look at the files of a data directory, check them, exchange them with Apache Kafka
+/// Dump and verify log files, and import from or export to Apache Kafka
 ///
-/// These commands work on files, not on a cluster: run them where the data directory is.
+/// These commands work on files, not on a cluster: run them on the machine that has the data directory.
 #[derive(Debug, Args)]
 pub(crate) struct LogArgs {
     #[command(subcommand)]
@@ -53,9 +53,9 @@ pub(crate) fn run(args: LogArgs) -> ExitCode {
 /// How results are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Format {
-    /// For people.
+    /// Human-readable text.
     Table,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 

@@ -17,10 +17,10 @@ use thiserror::Error;
 use crate::client::{self, Client, ClientError};
 use crate::escape;
 
-/// Where the cluster is.
+/// Options for connecting to the cluster.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ConnectArgs {
-    /// Brokers to start from, HOST:PORT, separated by commas
+    /// Bootstrap servers, as a comma-separated list of HOST:PORT
     #[arg(
         short,
         long,
@@ -32,7 +32,7 @@ pub(crate) struct ConnectArgs {
         global = true
     )]
     pub(crate) bootstrap_server: Vec<String>,
-    /// Kafka's client properties, for a cluster that asks for TLS or a login: security.protocol, ssl.* and sasl.*
+    /// Kafka client properties for TLS or SASL authentication: security.protocol, ssl.* and sasl.*
     #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG", global = true)]
     pub(crate) command_config: Option<PathBuf>,
 }
@@ -64,16 +64,16 @@ fn address(text: &str) -> Result<String, String> {
 /// What is printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// Columns; with lines around them on a terminal.
+    /// A table, with borders on a terminal.
     Table,
     /// One JSON document.
     Json,
 }
 
-/// How to print.
+/// Output options.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct OutputArgs {
-    /// How to print results
+    /// Output format
     #[arg(long, value_enum, default_value = "table", global = true)]
     format: Format,
     /// Short for --format json

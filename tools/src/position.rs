@@ -1,4 +1,4 @@
-//! A place in the partitions of a topic, as `group reset` and `topic trim` take it.
+//! The `--offset` and `--timestamp` options of `group reset` and `topic trim`: a position in each partition.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,15 @@ use crate::consume::start::{self, Bounds, Start};
 use crate::output::{self, CliError};
 use crate::{human, timestamp};
 
-/// Where, in each partition.
+/// A position in each partition.
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Place {
     /// Offset N, N records before the end, beginning, or end
     #[arg(short, long, value_name = "N|-N|beginning|end", allow_hyphen_values = true, value_parser = start::parse_offset)]
     offset: Option<Start>,
-    /// The first record of this time or later: 2026-01-31, 2026-01-31T12:00:00Z, -5m for five minutes ago, ms since 1970
+    /// The first record at or after this time: 2026-01-31, 2026-01-31T12:00:00Z, -5m (five minutes ago), or
+    /// milliseconds since 1970
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = timestamp::parse_unambiguous)]
     timestamp: Option<i64>,
 }

@@ -49,19 +49,20 @@ const LONGEST_TIMEOUT: u64 = i32::MAX as u64 / 1000;
 /// How long a partition is looked for that a line names: it may have been added just now.
 const HEARSAY: Duration = Duration::from_secs(1);
 
-/// Write records, one for each line
+/// Produce records to a topic, one per input line
 ///
-/// A line is a value; with --key-delimiter a key, the delimiter and a value; with --json an object such as
-/// {"key":"k","value":"v","headers":{"h":"1"},"partition":0,"timestamp":1700000000000}, every field optional.
+/// By default a line is the value. With --key-delimiter it is a key, the delimiter and a value. With --json it is an
+/// object such as {"key":"k","value":"v","headers":{"h":"1"},"partition":0,"timestamp":1700000000000}, in which every
+/// field is optional.
 #[derive(Debug, Args)]
 pub(crate) struct ProduceArgs {
     topic: String,
     #[command(flatten)]
     connect: ConnectArgs,
-    /// Read this file in place of standard input
+    /// Read this file instead of standard input
     #[arg(short, long)]
     file: Option<PathBuf>,
-    /// Each line has a key before this text; a tab if no text is given
+    /// Split each line into key and value at this separator; a tab if no value is given
     #[arg(
         short = 'K',
         long,
@@ -72,28 +73,28 @@ pub(crate) struct ProduceArgs {
         conflicts_with = "json"
     )]
     key_delimiter: Option<String>,
-    /// Each line is a JSON object
+    /// Parse each line as a JSON object
     #[arg(long)]
     json: bool,
-    /// Take empty keys and values as null (tombstones)
+    /// Treat empty keys and values as null (tombstones)
     #[arg(short = 'Z', long)]
     empty_is_null: bool,
-    /// How to compress
+    /// Compression codec
     #[arg(short = 'z', long, value_enum, default_value = "none")]
     compression: Compression,
-    /// Wait for no broker (0), the leader (1), or all in-sync replicas (all)
+    /// Required acknowledgments: none (0), the leader (1), or all in-sync replicas (all)
     #[arg(short, long, default_value = "all", value_parser = acks)]
     acks: i16,
-    /// Write everything to this partition
+    /// Produce all records to this partition
     #[arg(short, long)]
     partition: Option<i32>,
     /// Size at which a batch is sent, before compression
     #[arg(long, default_value_t = 256 << 10, value_name = "BYTES")]
     batch_bytes: usize,
-    /// How long a record waits for others to share a batch
+    /// How long to wait for more records before sending a batch (linger.ms)
     #[arg(long, default_value_t = 10, value_name = "MS")]
     linger_ms: u64,
-    /// How long a record is tried
+    /// Delivery timeout of a record, including retries
     #[arg(long, default_value_t = 30, value_name = "SECONDS")]
     timeout: u64,
 }

@@ -24,7 +24,7 @@ const USER: &str = "user";
 const CLIENT_ID: &str = "client-id";
 const IP: &str = "ip";
 
-/// Show and set what clients may use
+/// List, set and remove client quotas
 #[derive(Debug, Args)]
 pub(crate) struct QuotaArgs {
     #[command(flatten)]
@@ -37,33 +37,33 @@ pub(crate) struct QuotaArgs {
 
 #[derive(Debug, Subcommand)]
 enum QuotaCommand {
-    /// List quotas: all, or those that name what is given here
+    /// List all quotas, or those that match the given entities
     List {
         #[command(flatten)]
         whose: Whose,
     },
     /// Set quotas
     ///
-    /// producer_byte_rate and consumer_byte_rate are bytes a second; request_percentage is time of the broker's threads, in percent of
-    /// one; controller_mutation_rate is partitions a second that are created or deleted; connection_creation_rate, of addresses alone,
-    /// is connections a second. Each broker counts for itself.
+    /// producer_byte_rate and consumer_byte_rate are bytes per second; request_percentage is broker thread time, in
+    /// percent of one thread; controller_mutation_rate is partitions created or deleted per second;
+    /// connection_creation_rate (IP addresses only) is connections per second. Each broker enforces quotas separately.
     Set {
         #[command(flatten)]
         whose: Whose,
-        /// Such as producer_byte_rate=10MiB
+        /// Quotas to set, such as producer_byte_rate=10MiB
         #[arg(required = true, value_name = "KEY=VALUE", value_parser = limit)]
         limits: Vec<(String, f64)>,
-        /// Only let the cluster check it
+        /// Only validate the request
         #[arg(long)]
         dry_run: bool,
     },
-    /// Remove quotas: those named, or all that were set for just these names
+    /// Remove the named quotas, or all quotas of exactly this entity
     Remove {
         #[command(flatten)]
         whose: Whose,
         #[arg(value_name = "KEY")]
         keys: Vec<String>,
-        /// Do not ask; without a terminal the command never asks
+        /// Do not ask for confirmation; without a terminal the command never asks
         #[arg(short, long)]
         yes: bool,
         /// Only show what would be removed
@@ -72,25 +72,25 @@ enum QuotaCommand {
     },
 }
 
-/// Whom a quota is for: a user, a client id, a user's client id, or an address.
+/// The quota entity: a user, a client id, both, or an IP address.
 #[derive(Debug, Args)]
 struct Whose {
-    /// A user
+    /// User principal name
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Each user without a quota of his own
+    /// The default for users without their own quota
     #[arg(long, conflicts_with = "user")]
     default_user: bool,
-    /// A client id
+    /// Client id
     #[arg(long, value_name = "ID")]
     client_id: Option<String>,
-    /// Each client id without a quota of its own
+    /// The default for client ids without their own quota
     #[arg(long, conflicts_with = "client_id")]
     default_client_id: bool,
-    /// An address, or a host name
+    /// IP address or host name
     #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["user", "default_user", "client_id", "default_client_id"])]
     ip: Option<String>,
-    /// Each address without a quota of its own
+    /// The default for IP addresses without their own quota
     #[arg(long, conflicts_with_all = ["ip", "user", "default_user", "client_id", "default_client_id"])]
     default_ip: bool,
 }

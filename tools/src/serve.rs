@@ -1,4 +1,4 @@
-//! `jackdaw serve`: arguments to a configuration, a broker, and a clean stop on a signal.
+//! `jackdaw serve`: builds the configuration, starts a broker, and shuts it down cleanly on a signal.
 
 pub(crate) mod log_dedup;
 pub(crate) mod notify;
@@ -19,26 +19,27 @@ use crate::human;
 
 /// Start a broker
 ///
-/// Without any option: one broker on 127.0.0.1:9092, data in ./jackdaw-data. Every setting has Kafka's name; it can be
-/// given in a properties file, as KAFKA_* in the environment (dots become underscores), or with --override, each
-/// standing over the one before.
+/// Without options, starts a single broker on 127.0.0.1:9092 with its data in ./jackdaw-data. Settings have Kafka's
+/// names. They are read from a properties file, from KAFKA_* environment variables (dots become underscores), and from
+/// --override; each source overrides the previous one.
 #[derive(Args, Debug)]
 pub(crate) struct ServeArgs {
-    /// A server.properties file, as Apache Kafka's
+    /// A server.properties file in Apache Kafka's format
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Set one setting; may be repeated
+    /// Override one setting; may be repeated
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = human::setting)]
     overrides: Vec<(String, String)>,
-    /// Where data is kept (log.dirs)
+    /// Data directory (log.dirs)
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Where to listen (listeners); port 0 takes a free one
+    /// Address to listen on (listeners); port 0 selects a free port
     #[arg(long, value_name = "HOST:PORT")]
     listen: Vec<String>,
-    /// A user that a cluster without any is to have, as kafka-storage.sh takes it: SCRAM-SHA-256=[name=admin,password=...]
+    /// Initial SCRAM user for a cluster that has none, in the syntax of kafka-storage.sh:
+    /// SCRAM-SHA-256=[name=admin,password=...]
     ///
-    /// Others on this machine see the arguments of a process, but not its environment.
+    /// Other users of this machine can see the arguments of a process, but not its environment.
     #[arg(long, value_name = "USER", env = "JACKDAW_ADD_SCRAM", hide_env_values = true)]
     add_scram: Vec<String>,
 }

@@ -27,9 +27,9 @@ const SOURCE_TOPIC: i8 = 1;
 const OP_SET: i8 = 0;
 const OP_DELETE: i8 = 1;
 
-/// Create, list, describe, alter, trim and delete topics
+/// Create, list, describe, alter, reassign, trim and delete topics
 ///
-/// Names may be patterns where several topics can be meant: * stands for any text, ? for one letter ('orders-*').
+/// Commands that accept several topics also accept patterns: * matches any text, ? matches one character ('orders-*').
 #[derive(Debug, Args)]
 pub(crate) struct TopicArgs {
     #[command(flatten)]
@@ -46,25 +46,25 @@ enum TopicCommand {
     Create(CreateArgs),
     /// List topics
     List {
-        /// Only these; may be patterns
+        /// Only these topics; may be patterns
         #[arg(value_name = "TOPIC")]
         names: Vec<String>,
-        /// Show Kafka's internal topics, too
+        /// Include internal topics
         #[arg(long)]
         internal: bool,
     },
-    /// Show a topic's partitions, offsets, and settings that are not the default
+    /// Show a topic's partitions, leaders, replicas, ISR, offsets and non-default configs
     Describe {
         #[arg(required = true, value_name = "TOPIC")]
         names: Vec<String>,
     },
-    /// Add partitions, change settings
+    /// Add partitions or change topic configs
     Alter(AlterArgs),
-    /// Move the partitions of a topic to other brokers; change how many copies there are
+    /// Reassign a topic's partitions to other brokers, or change its replication factor
     Reassign(cluster::topic::ReassignArgs),
-    /// Let the preferred leaders lead again
+    /// Run a preferred or unclean leader election
     Elect(cluster::topic::ElectArgs),
-    /// Delete the oldest records
+    /// Delete the records before an offset or a time (advance the log start offset)
     Trim(trim::TrimArgs),
     /// Delete topics and all their records
     Delete(DeleteArgs),
@@ -74,19 +74,19 @@ enum TopicCommand {
 struct CreateArgs {
     #[arg(required = true, value_name = "TOPIC")]
     names: Vec<String>,
-    /// Number of partitions; the broker's num.partitions by default
+    /// Number of partitions [default: the broker's num.partitions]
     #[arg(short, long)]
     partitions: Option<i32>,
-    /// Copies of each partition; the broker's default.replication.factor by default
+    /// Number of replicas of each partition [default: the broker's default.replication.factor]
     #[arg(short, long)]
     replication_factor: Option<i16>,
-    /// A setting of the topic, such as retention.ms=7d; may be repeated
+    /// Topic config, such as retention.ms=7d; may be repeated
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = human::setting)]
     configs: Vec<(String, String)>,
-    /// Succeed if the topic exists already
+    /// Succeed if the topic already exists
     #[arg(long)]
     if_not_exists: bool,
-    /// Only check whether it could be created
+    /// Only validate the request
     #[arg(long)]
     dry_run: bool,
 }
@@ -95,29 +95,29 @@ struct CreateArgs {
 struct AlterArgs {
     #[arg(value_name = "TOPIC")]
     name: String,
-    /// Number of partitions to grow to
+    /// Increase the number of partitions to this total
     #[arg(short, long)]
     partitions: Option<i32>,
-    /// Set a setting, such as retention.ms=7d; may be repeated
+    /// Set a topic config, such as retention.ms=7d; may be repeated
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = human::setting)]
     configs: Vec<(String, String)>,
-    /// Put a setting back to its default; may be repeated
+    /// Reset a topic config to its default; may be repeated
     #[arg(short, long = "delete-config", value_name = "KEY")]
     delete_configs: Vec<String>,
-    /// Only check whether it could be done
+    /// Only validate the request
     #[arg(long)]
     dry_run: bool,
 }
 
 #[derive(Debug, Args)]
 struct DeleteArgs {
-    /// Topics; may be patterns, which never mean Kafka's internal ones
+    /// Topic names or patterns; patterns never match internal topics
     #[arg(required = true, value_name = "TOPIC")]
     names: Vec<String>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be deleted
+    /// Only show what would be deleted
     #[arg(long)]
     dry_run: bool,
     /// Succeed if a topic does not exist

@@ -22,7 +22,7 @@ const KEY_TRANSACTION: i8 = 1;
 /// Where coordinators keep them.
 const TRANSACTION_STATE: &str = "__transaction_state";
 
-/// Show transactions, find those that hang, and end them
+/// List and describe transactions, and find and abort hanging ones
 #[derive(Debug, Args)]
 pub(crate) struct TxnArgs {
     #[command(flatten)]
@@ -35,12 +35,12 @@ pub(crate) struct TxnArgs {
 
 #[derive(Debug, Subcommand)]
 enum TxnCommand {
-    /// List the transactional ids of all brokers
+    /// List the transactional ids in the cluster
     List {
-        /// Only these; may be patterns ('orders-*')
+        /// Only these transactional ids; may be patterns ('orders-*')
         #[arg(value_name = "ID")]
         ids: Vec<String>,
-        /// Only transactions that have been open for longer, such as 5m
+        /// Only transactions that have been open longer than this, such as 5m
         #[arg(long, value_name = "DURATION", value_parser = human::length)]
         longer_than: Option<i64>,
     },
@@ -49,11 +49,11 @@ enum TxnCommand {
         #[arg(required = true, value_name = "ID")]
         ids: Vec<String>,
     },
-    /// Show the producers that a topic remembers
+    /// Show the active producers of a topic's partitions
     Producers(open::ProducersArgs),
-    /// Find open transactions that no coordinator will end: readers of committed records stop before them
+    /// Find hanging transactions, which no coordinator will complete and which block read_committed consumers
     FindHanging(open::FindHangingArgs),
-    /// End a transaction that hangs, as aborted
+    /// Abort a hanging transaction
     Abort(open::AbortArgs),
 }
 

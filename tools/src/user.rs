@@ -24,7 +24,7 @@ use crate::report::Report;
 
 const SALT_BYTES: usize = 32;
 
-/// Show, add and remove users who log in with a password
+/// List, add and remove users for SASL/SCRAM authentication
 #[derive(Debug, Args)]
 pub(crate) struct UserArgs {
     #[command(flatten)]
@@ -37,30 +37,30 @@ pub(crate) struct UserArgs {
 
 #[derive(Debug, Subcommand)]
 enum UserCommand {
-    /// List users and how they may log in
+    /// List SCRAM users and their mechanisms
     List,
-    /// Add a user, or give one another password
+    /// Add a SCRAM user, or change a user's password
     ///
-    /// The password is asked for; without a terminal it is the first line of standard input.
+    /// Prompts for the password; without a terminal, reads it from the first line of standard input.
     Add {
         name: String,
-        /// How the user may log in; both ways, if none is named
+        /// SASL mechanism of the credential [default: both]
         #[arg(long, value_enum, value_name = "MECHANISM")]
         mechanism: Vec<Mechanism>,
-        /// How often the password is hashed: more is slower to guess, and to log in
+        /// Number of hash iterations; more make both password guessing and authentication slower
         #[arg(long, default_value_t = MIN_ITERATIONS, value_parser = clap::value_parser!(i32).range(i64::from(MIN_ITERATIONS)..=i64::from(MAX_ITERATIONS)))]
         iterations: i32,
-        /// Take the first line of this file for the password
+        /// Read the password from the first line of this file
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
     },
     /// Remove a user
     Remove {
         name: String,
-        /// Only this way to log in
+        /// Remove only the credential for this SASL mechanism
         #[arg(long, value_enum, value_name = "MECHANISM")]
         mechanism: Vec<Mechanism>,
-        /// Do not ask; without a terminal the command never asks
+        /// Do not ask for confirmation; without a terminal the command never asks
         #[arg(short, long)]
         yes: bool,
         /// Only show what would be removed

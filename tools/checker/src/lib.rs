@@ -12,7 +12,7 @@
 //! judged, up to 100 for each different record, and about 150 for each operation in the graph of cycles. Measured: a million
 //! operations, which sent and polled a million records, took 417 MiB at the peak. Of the text, one line at a time is held.
 //!
-//! In the order of reading: `entry` (one line), `read` (lines to a history), `history`, `calm` (when nothing was wrong), `versions`
+//! In the order of reading: `entry` (one line), `read` (lines to a history), `history`, `quiet_periods` (times without faults), `versions`
 //! (what stood in the logs), then `anomalies/`, one file for each family, `exercised` (what there was to judge) and `report`.
 
 mod anomalies;

@@ -1,4 +1,4 @@
-//! The time in which nothing was wrong: a consumer that reads nothing then stands still by itself.
+//! Tracks the periods without an active fault. A consumer that reads nothing during them has stalled by itself.
 
 /// How much calm there was until any moment. It begins calm.
 #[derive(Debug, Default)]

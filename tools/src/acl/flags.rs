@@ -1,4 +1,4 @@
-//! The words of `kafka-acls.sh`, and the rules that they mean.
+//! The flags of `kafka-acls.sh`, and their conversion to ACLs and ACL filters.
 
 use std::net::IpAddr;
 
@@ -8,59 +8,59 @@ use jackdaw_security::acl::{
     Acl, CLUSTER, Filter, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
 };
 
-/// What rules are about.
+/// The resources that ACLs apply to.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct Resources {
-    /// Rules about this topic; * is every one; may be repeated
+    /// Topic resource; * matches all topics; may be repeated
     #[arg(long = "topic", value_name = "TOPIC")]
     topics: Vec<String>,
-    /// Rules about this consumer group; may be repeated
+    /// Consumer group resource; may be repeated
     #[arg(long = "group", value_name = "GROUP")]
     groups: Vec<String>,
-    /// Rules about the cluster
+    /// The cluster resource
     #[arg(long)]
     cluster: bool,
-    /// Rules about this transactional id; may be repeated
+    /// Transactional id resource; may be repeated
     #[arg(long = "transactional-id", value_name = "ID")]
     transactional_ids: Vec<String>,
-    /// Rules about this delegation token; may be repeated
+    /// Delegation token resource; may be repeated
     #[arg(long = "delegation-token", value_name = "TOKEN")]
     delegation_tokens: Vec<String>,
-    /// Rules about the tokens of this user; may be repeated
+    /// User resource, which controls access to that user's delegation tokens; may be repeated
     #[arg(long = "user-principal", value_name = "USER:NAME")]
     users: Vec<String>,
-    /// What a name means: `literal` itself, `prefixed` all that begin so; to find rules also `any` (of both types), `match` (all that
-    /// apply to it)
+    /// How resource names match: `literal` or `prefixed`. For list and remove also `any` (both types) and `match` (all
+    /// ACLs that apply to the name)
     #[arg(long, value_name = "TYPE", default_value = "literal", value_parser = pattern)]
     resource_pattern_type: Option<PatternFilter>,
 }
 
-/// Who may do what, or may not.
+/// The principals, hosts and operations that ACLs allow or deny.
 #[derive(Debug, Default, Args)]
 pub(super) struct Entries {
-    /// Who may, such as User:alice; 'User:*' is everybody; may be repeated
+    /// Principal to allow, such as User:alice; 'User:*' matches all users; may be repeated
     #[arg(long = "allow-principal", value_name = "USER:NAME")]
     allowed: Vec<Principal>,
-    /// Who may not, whatever else allows it; may be repeated
+    /// Principal to deny, which overrides any ACL that allows; may be repeated
     #[arg(long = "deny-principal", value_name = "USER:NAME")]
     denied: Vec<Principal>,
-    /// The address from which they may; every one, if none is named
+    /// IP address from which the principals are allowed [default: all hosts]
     #[arg(long = "allow-host", value_name = "ADDRESS", requires = "allowed")]
     allowed_hosts: Vec<String>,
-    /// The address from which they may not; every one, if none is named
+    /// IP address from which the principals are denied [default: all hosts]
     #[arg(long = "deny-host", value_name = "ADDRESS", requires = "denied")]
     denied_hosts: Vec<String>,
-    /// What they may do or not: read, write, create, delete, alter, describe, describe-configs, alter-configs, ...; may be repeated;
-    /// all, if none is named
+    /// Operation to allow or deny: read, write, create, delete, alter, describe, describe-configs, alter-configs, ...;
+    /// may be repeated [default: all]
     #[arg(long = "operation", value_name = "OPERATION", value_parser = operation)]
     operations: Vec<Operation>,
-    /// All that a producer needs: write, describe and create for the topics, write and describe for the transactional ids
+    /// The ACLs for a producer: write, describe and create on the topics, write and describe on the transactional ids
     #[arg(long, conflicts_with_all = ["operations", "denied"])]
     producer: bool,
-    /// With --producer: the right to write idempotently, for brokers before 3.0
+    /// With --producer: also the IdempotentWrite permission, for brokers before 3.0
     #[arg(long, requires = "producer")]
     idempotent: bool,
-    /// All that a consumer needs: read and describe for the topics, read for the groups
+    /// The ACLs for a consumer: read and describe on the topics, read on the groups
     #[arg(long, conflicts_with_all = ["operations", "denied"])]
     consumer: bool,
 }

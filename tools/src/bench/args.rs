@@ -7,37 +7,37 @@ use super::{BenchError, relay};
 use crate::human;
 pub(super) use crate::human::bytes;
 
-/// Where the broker is and which topic is made for the run.
+/// The broker's address and the topic for the run.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Target {
     /// Broker to measure.
     #[arg(long, default_value = "127.0.0.1:9092", value_name = "HOST:PORT")]
     pub(super) bootstrap_server: String,
-    /// Kafka's client properties, for a broker that asks for TLS or a login; its load goes through a relay in this process then.
+    /// Kafka client properties for TLS or SASL authentication; the load then passes through a relay in this process.
     #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG")]
     pub(super) command_config: Option<PathBuf>,
-    /// Topic to create for this run [default: a fresh name].
+    /// Topic to create for this run [default: a generated name].
     #[arg(long)]
     pub(super) topic: Option<String>,
-    /// Partitions of the topic.
+    /// Number of partitions of the topic.
     #[arg(long, default_value_t = 1)]
     pub(super) partitions: i32,
-    /// Brokers that hold each partition.
+    /// Replication factor of the topic.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i16).range(1..), value_name = "BROKERS")]
     pub(super) replication_factor: i16,
-    /// Topic setting, may be repeated.
+    /// Topic config; may be repeated.
     #[arg(long = "config", value_name = "KEY=VALUE", value_parser = human::setting)]
     pub(super) configs: Vec<(String, String)>,
-    /// Ask for acks from the page cache: `write.caching=true`, left out where the broker does not know it.
+    /// Set `write.caching=true` (acknowledge from the page cache), if the broker supports it.
     #[arg(long)]
     pub(super) write_caching: bool,
-    /// Leave the topic in place afterwards.
+    /// Do not delete the topic after the run.
     #[arg(long)]
     pub(super) keep: bool,
-    /// The topic named by --topic is there already, with --partitions; it is neither made, nor filled, nor deleted.
+    /// Use the existing topic given by --topic and --partitions; do not create, fill or delete it.
     #[arg(long, requires = "topic")]
     pub(super) existing: bool,
-    /// The server is one of `bench limit`: no topic is made and nothing is asked beforehand.
+    /// The server is a `bench limit` server: create no topic and send no setup requests.
     #[arg(long, hide = true)]
     pub(super) bare: bool,
 }
@@ -62,13 +62,13 @@ impl Target {
     }
 }
 
-/// What is observed and where the report goes.
+/// The process to measure and the report file.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Observe {
-    /// Process id of the broker: its CPU time, context switches and memory are reported.
+    /// Process id of the broker, to report its CPU time, context switches and memory.
     #[arg(long, value_name = "PID")]
     pub(super) broker_pid: Option<u32>,
-    /// Write the report to FILE as JSON, too.
+    /// Also write the report to FILE as JSON.
     #[arg(long, value_name = "FILE")]
     pub(super) json: Option<PathBuf>,
 }
@@ -76,10 +76,10 @@ pub(super) struct Observe {
 /// Shape of the batches that are produced.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct BatchShape {
-    /// Bytes of each record's value.
+    /// Size of each record's value.
     #[arg(long, default_value = "100", value_parser = bytes, value_name = "BYTES")]
     pub(super) record_size: u64,
-    /// Fill batches up to this size on the wire (before compression); one record a batch if not given.
+    /// Maximum batch size, before compression [default: one record per batch].
     #[arg(long, value_parser = bytes, value_name = "BYTES")]
     pub(super) batch_size: Option<u64>,
     /// Compression: none, gzip, snappy, lz4, zstd.
@@ -87,22 +87,22 @@ pub(super) struct BatchShape {
     pub(super) codec: String,
 }
 
-/// How the load is driven.
+/// How the load is generated.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Drive {
-    /// Connections, spread over the threads.
+    /// Number of connections, distributed over the threads.
     #[arg(long, default_value_t = 1)]
     pub(super) connections: usize,
-    /// Requests in flight on each connection, at most.
+    /// Maximum number of in-flight requests per connection.
     #[arg(long, default_value_t = 1)]
     pub(super) depth: usize,
-    /// Threads of the generator.
+    /// Number of load generator threads.
     #[arg(long, default_value_t = 1)]
     pub(super) threads: usize,
-    /// Requests a second by schedule (open loop) instead of as fast as answers arrive.
+    /// Send this many requests per second (open loop) instead of as fast as responses arrive.
     #[arg(long, value_name = "REQUESTS")]
     pub(super) rate: Option<f64>,
-    /// Requests sent before the measured ones.
+    /// Number of warm-up requests, which are not measured.
     #[arg(long, default_value_t = 0, value_name = "REQUESTS")]
     pub(super) warmup: u64,
 }

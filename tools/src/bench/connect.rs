@@ -28,16 +28,16 @@ pub(crate) struct ConnectArgs {
     /// Broker to measure.
     #[arg(long, default_value = "127.0.0.1:9092", value_name = "HOST:PORT")]
     bootstrap_server: String,
-    /// Kafka's client properties, for a broker that asks for TLS or a login.
+    /// Kafka client properties for TLS or SASL authentication.
     #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
-    /// Connections in all.
+    /// Total number of connections.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     count: u32,
-    /// Connections a second, by schedule (open loop).
+    /// New connections per second (open loop).
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..), value_name = "CONNECTIONS")]
     rate: u32,
-    /// Connections that are open at a time, at most; those that are due meanwhile wait, which counts as their latency.
+    /// Maximum number of open connections; further ones wait, and the wait counts as latency.
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..), value_name = "CONNECTIONS")]
     at_once: u16,
     #[command(flatten)]

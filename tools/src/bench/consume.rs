@@ -25,19 +25,19 @@ pub(crate) struct ConsumeArgs {
     batch: BatchShape,
     #[command(flatten)]
     observe: Observe,
-    /// Records that each Fetch asks for.
+    /// Maximum bytes per Fetch request.
     #[arg(long, default_value = "1MiB", value_parser = bytes, value_name = "BYTES")]
     fetch_size: u64,
-    /// Bytes to read in all; the log is read again from its start as often as needed.
+    /// Total bytes to read; the log is reread from its start as often as needed.
     #[arg(long, value_parser = bytes, value_name = "BYTES")]
     bytes: u64,
-    /// Fill the topic with this much first.
+    /// Produce this many bytes to the topic first.
     #[arg(long, default_value = "256MiB", value_parser = bytes, value_name = "BYTES")]
     fill: u64,
-    /// What is checked of each batch that arrives: its CRC and header, the header only, or nothing.
+    /// How to verify each fetched batch: CRC and header, the header only, or not at all.
     #[arg(long, default_value = "crc", value_parser = ["crc", "headers", "none"])]
     verify: String,
-    /// Version of the Fetch API [default: the newest that both sides know].
+    /// Version of the Fetch API [default: the highest that both sides support].
     #[arg(long, value_name = "VERSION")]
     fetch_version: Option<i16>,
 }

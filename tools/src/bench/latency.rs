@@ -29,19 +29,19 @@ pub(crate) struct LatencyArgs {
     batch: BatchShape,
     #[command(flatten)]
     observe: Observe,
-    /// Records that are timed in each part.
+    /// Number of records to measure in each phase.
     #[arg(long, default_value_t = 20_000)]
     records: u64,
-    /// Records sent before those.
+    /// Number of warm-up records, which are not measured.
     #[arg(long, default_value_t = 2_000)]
     warmup: u64,
-    /// Pause between records; a waiting consumer's request is surely parked after it.
+    /// Pause between records, long enough for the consumer's next Fetch request to reach the broker.
     #[arg(long, default_value_t = 0, value_name = "MICROSECONDS")]
     interval: u64,
-    /// 1 (written) or all.
+    /// Required acknowledgments: 1 (the leader) or all.
     #[arg(long, default_value = "1", value_parser = ["1", "all", "-1"])]
     acks: String,
-    /// Version of the Produce API [default: the newest that both sides know].
+    /// Version of the Produce API [default: the highest that both sides support].
     #[arg(long, value_name = "VERSION")]
     produce_version: Option<i16>,
 }

@@ -39,39 +39,40 @@ pub(crate) struct LimitArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum Limit {
-    /// Serve Kafka frames: read each whole, answer at once. Optionally checksum and store what arrives.
+    /// Run a server that reads each Kafka frame and responds immediately, optionally with a checksum and a write to
+    /// disk.
     Echo(EchoArgs),
-    /// Serve Kafka frames: answer each with a range of a cached file, by `sendfile`.
+    /// Run a server that responds to each Kafka frame with a range of a cached file, using `sendfile`.
     Sendfile(SendfileArgs),
     /// Copy bytes through loopback sockets, one writing and one reading thread per stream.
     Loopback {
-        /// Streams at the same time.
+        /// Number of concurrent streams.
         #[arg(long, default_value_t = 1)]
         streams: usize,
-        /// Bytes of each write.
+        /// Bytes per write.
         #[arg(long, default_value = "1MiB", value_parser = bytes)]
         write_size: u64,
-        /// Bytes in all.
+        /// Total bytes to copy.
         #[arg(long, default_value = "8GiB", value_parser = bytes)]
         bytes: u64,
-        /// Write the report to FILE as JSON, too.
+        /// Also write the report to FILE as JSON.
         #[arg(long, value_name = "FILE")]
         json: Option<PathBuf>,
     },
-    /// Append to a preallocated file, or overwrite a reused one, and sync it, again and again.
+    /// Repeatedly write and sync a file: append to a preallocated file, or overwrite a reused one.
     Fdatasync {
-        /// Directory of the file, on the disk in question.
+        /// Directory for the file, on the disk to measure.
         #[arg(long, default_value = ".")]
         dir: PathBuf,
-        /// Bytes of each write.
+        /// Bytes per write.
         #[arg(long, default_value = "16KiB", value_parser = bytes)]
         write_size: u64,
         #[arg(long, default_value_t = 2_000)]
         count: u64,
-        /// Overwrite a file of this size in a ring, which was written and synced before: a sync has no metadata to write.
+        /// Overwrite an already written and synced file of this size in a ring, so that a sync writes no metadata.
         #[arg(long, value_parser = bytes, value_name = "BYTES")]
         reuse: Option<u64>,
-        /// Write the report to FILE as JSON, too.
+        /// Also write the report to FILE as JSON.
         #[arg(long, value_name = "FILE")]
         json: Option<PathBuf>,
     },
@@ -79,10 +80,10 @@ enum Limit {
 
 #[derive(Debug, Clone, clap::Args)]
 struct EchoArgs {
-    /// Where to listen; the port is printed.
+    /// Address to listen on; the port is printed.
     #[arg(long, default_value = "127.0.0.1:0", value_name = "HOST:PORT")]
     listen: String,
-    /// Bytes of each answer, its length prefix left out.
+    /// Size of each response, excluding its length prefix.
     #[arg(long, default_value = "60", value_parser = bytes)]
     answer_size: u64,
     /// Checksum each frame, as a broker checks a batch.

@@ -25,15 +25,15 @@ pub(crate) struct ProduceArgs {
     observe: Observe,
     #[command(flatten)]
     work: Work,
-    /// 0 (no answer), 1 (written) or all.
+    /// Required acknowledgments: 0 (no response), 1 (the leader) or all.
     #[arg(long, default_value = "1", value_parser = ["0", "1", "all", "-1"])]
     acks: String,
-    /// Version of the Produce API [default: the newest that both sides know].
+    /// Version of the Produce API [default: the highest that both sides support].
     #[arg(long, value_name = "VERSION")]
     produce_version: Option<i16>,
 }
 
-/// How much is sent: one of these.
+/// The amount to send; exactly one of these.
 #[derive(Debug, Clone, clap::Args)]
 #[group(required = true, multiple = false)]
 struct Work {

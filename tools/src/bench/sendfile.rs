@@ -22,19 +22,19 @@ const BATCH_BYTES: usize = 16_300;
 
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct SendfileArgs {
-    /// Where to listen; the port is printed.
+    /// Address to listen on; the port is printed.
     #[arg(long, default_value = "127.0.0.1:0", value_name = "HOST:PORT")]
     listen: String,
-    /// Bytes of each answer, its length prefix left out.
+    /// Size of each response, excluding its length prefix.
     #[arg(long, default_value = "1MiB", value_parser = bytes)]
     answer_size: u64,
-    /// Directory of the file, on the file system in question.
+    /// Directory for the file, on the file system to measure.
     #[arg(long, default_value = ".")]
     dir: PathBuf,
-    /// Bytes of the file; each connection goes through it, and begins again at its end.
+    /// Size of the file; each connection reads it sequentially and wraps around at the end.
     #[arg(long, default_value = "256MiB", value_parser = bytes)]
     file_size: u64,
-    /// Answers in a row that have the same range, as `bench consume` asks for with this --depth.
+    /// Number of consecutive responses with the same range, to match `bench consume` with this --depth.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     repeat: u64,
     /// Worker threads.

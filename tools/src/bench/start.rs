@@ -23,22 +23,22 @@ const STOP_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct StartArgs {
-    /// Address on which the broker will answer.
+    /// Address that the broker will listen on.
     #[arg(long, default_value = "127.0.0.1:9092", value_name = "HOST:PORT")]
     bootstrap_server: String,
-    /// Kafka's client properties, for a broker that asks for TLS or a login.
+    /// Kafka client properties for TLS or SASL authentication.
     #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
-    /// How long it is watched while idle, with one client connected that asks nothing.
+    /// How long to measure the idle broker with one idle client connected.
     #[arg(long, default_value_t = 10, value_name = "SECONDS")]
     idle: u64,
-    /// How long it is watched after that, with nobody connected.
+    /// How long to measure it afterwards with no client connected.
     #[arg(long, default_value_t = 0, value_name = "SECONDS")]
     idle_alone: u64,
-    /// Connections that are opened, used once and left idle, to see what each costs.
+    /// Number of connections to open, use once and leave idle, to measure the cost of each.
     #[arg(long, default_value_t = 0, value_name = "CONNECTIONS")]
     idle_connections: usize,
-    /// Give up when it has not answered by then.
+    /// Fail if the broker has not responded within this time.
     #[arg(long, default_value_t = 60, value_name = "SECONDS")]
     within: u64,
     #[command(flatten)]

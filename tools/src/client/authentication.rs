@@ -1,4 +1,4 @@
-//! A client logs in, before it asks anything else on a connection, and again before that login ends (KIP-368).
+//! SASL authentication of a new connection, and re-authentication before its session expires (KIP-368).
 
 use std::io;
 use std::time::Duration;

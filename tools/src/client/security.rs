@@ -1,4 +1,4 @@
-//! The way into a cluster: over TLS or not, as somebody or nobody.
+//! The security settings of a client connection: TLS and SASL credentials.
 
 use std::io;
 use std::path::Path;

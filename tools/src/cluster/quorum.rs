@@ -22,19 +22,19 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 
 #[derive(Debug, Args)]
 pub(super) struct AddVoterArgs {
-    /// node.id of the node that shall vote
+    /// node.id of the controller to add
     #[arg(value_name = "NODE")]
     id: i32,
-    /// Its controller listener
+    /// Address of its controller listener
     #[arg(value_name = "HOST:PORT", value_parser = host_and_port)]
     address: (String, u16),
-    /// The name of that listener
+    /// Name of its controller listener
     #[arg(long, default_value = "CONTROLLER")]
     listener: String,
-    /// The directory id it must have, as `cluster status` shows it; any, if not given
+    /// Its expected directory id, as shown by `cluster status` [default: any]
     #[arg(long, value_parser = directory_id)]
     directory_id: Option<Uuid>,
-    /// Only say what would be done
+    /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
 }
@@ -44,10 +44,10 @@ pub(super) struct RemoveVoterArgs {
     /// node.id of the voter
     #[arg(value_name = "NODE")]
     id: i32,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be done
+    /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
 }

@@ -48,7 +48,7 @@ pub(super) struct RecoverArgs {
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Continue although the address of a former voter accepts connections, as that of a proxy does
+    /// Continue even if the address of a former voter accepts connections, for example through a proxy
     #[arg(long)]
     force: bool,
 }

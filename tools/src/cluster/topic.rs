@@ -20,13 +20,13 @@ pub(crate) struct ReassignArgs {
     /// Only these partitions; may be repeated
     #[arg(short, long = "partition", value_name = "N")]
     partitions: Vec<i32>,
-    /// The brokers that shall hold each partition, the preferred leader first
+    /// The replica assignment for each partition, with the preferred leader first
     #[arg(long, value_name = "NODE,NODE", value_delimiter = ',')]
     replicas: Vec<i32>,
-    /// Copies of each partition, on brokers that are chosen by their load
+    /// New replication factor; brokers are chosen by their load
     #[arg(short, long, value_parser = clap::value_parser!(u16).range(1..))]
     replication_factor: Option<u16>,
-    /// Give up what is under way
+    /// Cancel the reassignments in progress
     #[arg(long)]
     cancel: bool,
     #[command(flatten)]
@@ -35,19 +35,20 @@ pub(crate) struct ReassignArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ElectArgs {
-    /// Topics; all of them, if none is named
+    /// Topics [default: all]
     #[arg(value_name = "TOPIC")]
     names: Vec<String>,
     /// Only these partitions; may be repeated
     #[arg(short, long = "partition", value_name = "N", requires = "names")]
     partitions: Vec<i32>,
-    /// Elect any replica that is there where there is no leader: records that it does not hold are lost
+    /// Unclean leader election: for partitions without a leader, elect a live replica even if it is not in the ISR.
+    /// Records that it lacks are lost
     #[arg(long)]
     unclean: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be done
+    /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
 }

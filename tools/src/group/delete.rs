@@ -15,10 +15,10 @@ use crate::{escape, pattern};
 pub(super) struct DeleteArgs {
     #[arg(required = true, value_name = "GROUP")]
     names: Vec<String>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be deleted
+    /// Only show what would be deleted
     #[arg(long)]
     dry_run: bool,
 }
@@ -32,10 +32,10 @@ pub(super) struct DeleteOffsetsArgs {
     /// Only these partitions; may be repeated
     #[arg(short, long = "partition", value_name = "N")]
     partitions: Vec<i32>,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be deleted
+    /// Only show what would be deleted
     #[arg(long)]
     dry_run: bool,
 }

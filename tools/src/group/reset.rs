@@ -20,7 +20,7 @@ const NO_GENERATION: i32 = -1;
 pub(super) struct ResetArgs {
     #[arg(value_name = "GROUP")]
     name: String,
-    /// Topics; all that the group has offsets of, if none is named
+    /// Topics [default: all topics for which the group has committed offsets]
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,
     /// Only these partitions; may be repeated
@@ -28,7 +28,7 @@ pub(super) struct ResetArgs {
     partitions: Vec<i32>,
     #[command(flatten)]
     place: Place,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     /// Only show what would change

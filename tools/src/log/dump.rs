@@ -17,40 +17,41 @@ use super::schema;
 use super::{CANNOT, DAMAGED, Format, SOUND};
 use printer::{DumpError, Printer};
 
-/// Show what the files of a log hold
+/// Print the contents of log segments and related files
 ///
-/// Takes segments (.log), their indexes, producer snapshots, checkpoints, partition.metadata, meta.properties, the
-/// journal and snapshot of the metadata quorum, and Apache Kafka's files of these kinds; a directory stands for everything in it. Nothing is locked or changed, so that
-/// the files of a running broker may be shown: a file that is being written at this moment may then look unfinished.
+/// Reads segments (.log), their indexes, producer snapshots, checkpoints, partition.metadata, meta.properties, the
+/// journal and snapshot of the metadata quorum, and the corresponding files of Apache Kafka. For a directory, dumps all
+/// files in it. Nothing is locked or modified, so the broker may be running; a file that it is writing may then appear
+/// incomplete.
 ///
-/// A damaged place is named with its position, and reading goes on behind it.
+/// Corruption is reported with its byte position, and the dump continues after it.
 ///
-/// Exit codes: 0 all was sound; 1 something is damaged; 2 a file could not be read.
+/// Exit codes: 0 all files are intact; 1 corruption was found; 2 a file could not be read.
 #[derive(Debug, Args)]
 pub(crate) struct DumpArgs {
-    /// Files, or directories to show whole
+    /// Files or directories to dump
     #[arg(required = true, value_name = "FILE|DIR")]
     paths: Vec<PathBuf>,
-    /// Show the records of each batch: keys, values, headers; and what the quorum decided
+    /// Also show the records of each batch (keys, values, headers) and the metadata records of the quorum
     #[arg(long, short)]
     records: bool,
-    /// What records are: of an internal topic of Kafka, or nothing special [default with --records: by the topic's name]
+    /// Decode the records as those of a Kafka internal topic [default with --records: chosen by the topic name]
     #[arg(long, value_enum, value_name = "WHAT")]
     decode: Option<Decode>,
-    /// How keys and values are shown (in JSON, bytes that are no text are base64)
+    /// How to show keys and values (JSON output uses base64 for binary data)
     #[arg(long, value_enum, default_value = "text")]
     bytes: Bytes,
-    /// Leave out batches that end below this offset
+    /// Skip batches that end before this offset
     #[arg(long, value_name = "OFFSET", default_value_t = 0)]
     from_offset: i64,
-    /// How to print
+    /// Output format
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Decode {
-    /// Keys and values as they are
+    /// Do not decode keys and values
     None,
     /// __consumer_offsets: committed offsets and groups
     Offsets,
@@ -64,7 +65,7 @@ enum Decode {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Bytes {
-    /// Text, with \xHH for bytes that are none
+    /// Text, with \xHH for other bytes
     Text,
     /// Hex digits
     Hex,

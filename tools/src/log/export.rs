@@ -1,4 +1,4 @@
-//! `jackdaw log export`: partition folders that a stopped Apache Kafka takes in the place of its own.
+//! `jackdaw log export`: writes partition directories for a stopped Apache Kafka broker.
 
 mod directory;
 mod warnings;
@@ -21,54 +21,56 @@ use super::source::{self, FoundPartition, METADATA_LOGS, QUORUM, SourceError};
 use super::{CANNOT, DAMAGED, Format};
 use crate::output;
 
-/// Write partition folders that a stopped Apache Kafka takes in the place of its own
+/// Export topics as partition directories for a stopped Apache Kafka broker
 ///
-/// Into a log directory of Kafka (log.dirs), they go to their places:
+/// To export directly into a Kafka log directory (log.dirs):
 ///
-/// 1. Create the topic in Kafka, with as many partitions, all on the broker of KAFKA_LOG_DIR alone. For three of them on
-///    broker 1: kafka-topics.sh --create --topic NAME --replica-assignment 1,1,1
-/// 2. Stop Kafka's brokers and the Jackdaw broker in order.
+/// 1. Create the topic in Kafka with the same number of partitions, all only on the broker that owns KAFKA_LOG_DIR. For
+///    three partitions on broker 1:
+///    kafka-topics.sh --create --topic NAME --replica-assignment 1,1,1
+/// 2. Shut down the Kafka brokers and the Jackdaw broker cleanly.
 /// 3. jackdaw log export --data-dir DIR --to KAFKA_LOG_DIR --topic NAME --replace
-/// 4. Start Kafka. It deletes the folders that were replaced.
-/// 5. Add replicas, if there shall be more: kafka-reassign-partitions.sh. They copy from this one.
+/// 4. Start Kafka. It deletes the replaced directories.
+/// 5. If you need more replicas, add them with kafka-reassign-partitions.sh. They replicate from this broker.
 ///
-/// The folders then carry the topic's id in Kafka, and the lines of these partitions in Kafka's checkpoint files are
-/// written again. Where other brokers have replicas in sync already, one with an empty log may lead, and what was exported
-/// is deleted: this is told, and asked about. Export into the log directories of all of them then, before any is started.
+/// The exported directories get Kafka's topic id, and the entries for these partitions in Kafka's checkpoint files are
+/// rewritten. If the ISR already includes other brokers, one with an empty log may become leader, which deletes the
+/// exported records. The command warns about this and asks for confirmation. In that case, export into the log
+/// directories of all those brokers before you start any of them.
 ///
-/// Into a new or empty directory, the folders are written beside checkpoint files that hold their lines only. To bring
-/// them into a log directory by hand: stop Kafka, put each folder in the place of the one of its name, set topic_id in
-/// its partition.metadata to that of the folder it replaces (or export with --topic-id), and replace the lines of these
-/// partitions in recovery-point-offset-checkpoint, replication-offset-checkpoint and log-start-offset-checkpoint, with
-/// the count in the second line. Lines of cleaner-offset-checkpoint for these partitions go.
+/// An export into a new or empty directory writes the partition directories and checkpoint files with only their
+/// entries. To install them manually: stop Kafka, replace each partition directory with the exported one, set topic_id
+/// in its partition.metadata to that of the replaced directory (or export with --topic-id), and replace the entries for
+/// these partitions in recovery-point-offset-checkpoint, replication-offset-checkpoint and log-start-offset-checkpoint,
+/// updating the count in the second line. Remove their entries from cleaner-offset-checkpoint.
 ///
-/// Exit codes: 0 exported; 1 damage or a failure, nothing was changed; 2 refused, nothing was begun.
+/// Exit codes: 0 exported; 1 corruption or a failure, nothing was changed; 2 rejected before the export started.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct ExportArgs {
-    /// The data directory of a stopped Jackdaw broker; may be repeated. It is only read
+    /// Data directory of a stopped Jackdaw broker, which is not modified; may be repeated
     #[arg(long, required = true, value_name = "DIR")]
     data_dir: Vec<PathBuf>,
-    /// A new or empty directory, or a log directory of a stopped Apache Kafka
+    /// A new or empty directory, or a log directory of a stopped Apache Kafka broker
     #[arg(long, value_name = "KAFKA_DIR")]
     to: PathBuf,
-    /// Only these topics; * and ? stand for any letters. May be repeated [default: all but internal ones]
+    /// Only these topics; * and ? are wildcards; may be repeated [default: all except internal topics]
     #[arg(long, value_name = "PATTERN", num_args = 1..)]
     topic: Vec<String>,
-    /// The id that the topic has in Kafka: ID for a single topic, or TOPIC=ID; may be repeated [default: Kafka's, where
-    /// it is known there; else kept]
+    /// The topic's id in Kafka: ID for a single topic, or TOPIC=ID; may be repeated [default: Kafka's id if the topic
+    /// exists there, otherwise the current id]
     #[arg(long, value_name = "[TOPIC=]ID")]
     topic_id: Vec<String>,
-    /// Put folders in the place of those that are there, which Kafka then deletes at its start
+    /// Replace existing partition directories; Kafka deletes the old ones at startup
     #[arg(long)]
     replace: bool,
-    /// Say what would be done, and do nothing
+    /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
-    /// How to print
+    /// Output format
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
 }

@@ -25,54 +25,54 @@ use super::{CANNOT, DAMAGED, Format};
 use crate::{escape, output};
 use target::Target;
 
-/// Take topics over from the log directories of a stopped Apache Kafka
+/// Import (migrate) topics from the log directories of a stopped Apache Kafka cluster
 ///
-/// Takes whole log directories as Kafka 2.8 to 4.x leave them: topics with their data, ids and configs, and committed
-/// offsets, which are the data of __consumer_offsets. The metadata comes from __cluster_metadata-0 (@metadata-0 in the
-/// preview of KRaft in 2.8). Directories of a cluster with ZooKeeper hold none: there, topics come from their folders,
-/// with the ids in them or new ones, and with default configs.
+/// Reads log directories of Kafka 2.8 to 4.x and imports topics with their data, ids and configs, and the committed
+/// offsets in __consumer_offsets. The metadata is read from __cluster_metadata-0 (@metadata-0 in the KRaft preview of
+/// 2.8). The log directories of a ZooKeeper cluster contain no metadata: topics are then derived from the partition
+/// directories, keep the ids stored there or get new ones, and have default configs.
 ///
-/// 1. Stop the Kafka brokers in order.
+/// 1. Shut down the Kafka brokers cleanly.
 /// 2. jackdaw log import --from KAFKA_LOG_DIR --data-dir DIR [--dry-run]
 /// 3. jackdaw serve --data-dir DIR
 ///
-/// The source is only read. It is refused while a broker runs on it. All topics are taken or none: the import is undone
-/// if anything fails. Kafka's state of transactions and share groups stays behind, as do ACLs, users and quotas; the
-/// command names what stays. Transactions that are open are ended in the copy: committed where Kafka had decided so,
-/// else aborted; where the sources do not tell, only with --unclean.
+/// The source is not modified, and is rejected while a broker is running on it. The import is atomic: it is rolled back
+/// if anything fails. Transaction state, share group state, ACLs, users and quotas are not imported; the command lists
+/// what it skips. Open transactions are completed in the copy: committed if Kafka had decided to commit, otherwise
+/// aborted. If the sources do not contain the decision, aborting requires --unclean.
 ///
-/// Of several replicas, the leader's is taken, else one that was in sync.
+/// If the sources contain several replicas of a partition, the leader's is used, otherwise one from the ISR.
 ///
-/// Exit codes: 0 imported; 1 damage or a failure, nothing was imported; 2 refused, nothing was begun.
+/// Exit codes: 0 imported; 1 corruption or a failure, nothing was imported; 2 rejected before the import started.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct ImportArgs {
-    /// A log directory of Apache Kafka (log.dirs, metadata.log.dir); may be repeated, also for several brokers
+    /// A Kafka log directory (log.dirs, metadata.log.dir); may be repeated, also for several brokers
     #[arg(long, required = true, value_name = "KAFKA_LOG_DIR")]
     from: Vec<PathBuf>,
-    /// Only these topics; * and ? stand for any letters. May be repeated [default: all]
+    /// Only these topics; * and ? are wildcards; may be repeated [default: all]
     #[arg(long, value_name = "PATTERN", num_args = 1..)]
     topic: Vec<String>,
-    /// Where to put them: a new or empty directory, or that of a stopped Jackdaw broker
+    /// Destination: a new or empty directory, or the data directory of a stopped Jackdaw broker
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
     /// node.id of the broker that will serve a new data directory
     #[arg(long, value_name = "ID", default_value_t = 1)]
     node_id: i32,
-    /// Say what would be done, and do nothing
+    /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
-    /// Take a source that was not stopped in order: its logs are checked, and torn ends cut in the copy. And take replicas
-    /// that had fallen behind, where the sources have no other
+    /// Accept a source that was not shut down cleanly: check its logs and truncate torn writes in the copy. Also accept
+    /// out-of-sync replicas if the sources have no in-sync replica
     #[arg(long)]
     unclean: bool,
-    /// Make partitions that are in none of the sources, empty
+    /// Create empty partitions for those that are missing from all sources
     #[arg(long)]
     create_missing: bool,
-    /// How to print
+    /// Output format
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
 }

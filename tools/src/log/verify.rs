@@ -16,31 +16,31 @@ use super::{CANNOT, DAMAGED, Format, SOUND};
 use crate::output;
 use report::{Report, print};
 
-/// Check a whole data directory, read only
+/// Check a data directory for corruption, without modifying it
 ///
-/// Every batch's checksum, structure and offset order; its records, unpacked and counted; indexes, producer snapshots,
-/// leader epochs, checkpoints and topic ids against the segments; abort markers against the transaction indexes; the frames
-/// of the journal; the journal and snapshot of the metadata quorum; what interrupted work left behind. Nothing is locked
-/// or changed: a broker may be running, but then results are of a moving target. Also for log directories of Apache
-/// Kafka.
+/// Checks the CRC, structure and offset order of every batch, and decompresses and counts its records. Checks indexes,
+/// producer snapshots, leader epochs, checkpoints and topic ids against the segments, and abort markers against the
+/// transaction indexes. Also checks the journal's frames, the journal and snapshot of the metadata quorum, and files
+/// left by interrupted operations. Nothing is locked, so a broker may be running, but the files can then change during
+/// the check. Also works on log directories of Apache Kafka.
 ///
-/// Notes are no damage: gaps between offsets that compaction left, a torn end above the recovery point of a directory
-/// that was not closed in order, which the next start cuts, an index or a snapshot that is missing, which a start makes
-/// again, and files that belong to no log. A gap between segments where compaction has never been is damage.
+/// These findings are notes, not corruption: offset gaps left by compaction; a torn write above the recovery point
+/// after an unclean shutdown, which recovery truncates; a missing index or snapshot, which is rebuilt at startup; and
+/// files that belong to no log. A gap between segments that were never compacted is corruption.
 ///
-/// Exit codes: 0 sound; 1 something is damaged; 2 it could not be looked at.
+/// Exit codes: 0 intact; 1 corruption was found; 2 the directory could not be checked.
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
     /// Data directories (log.dirs), or single partition directories
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// Check batches as a whole, and leave out unpacking and counting their records
+    /// Check only the batches; do not decompress and count their records
     #[arg(long)]
     no_records: bool,
-    /// How many partitions are checked at once [default: one for each core]
+    /// Number of partitions to check concurrently [default: one per core]
     #[arg(long, value_name = "N")]
     threads: Option<std::num::NonZeroUsize>,
-    /// How to print
+    /// Output format
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
 }

@@ -1,5 +1,5 @@
-//! Warnings and errors of the broker's log that say again what was said a moment ago are counted, not written: an error in a loop
-//! would hide everything else, and fill a disk.
+//! Suppresses and counts warnings and errors that repeat a recent log line. Otherwise an error in a loop would hide
+//! all other lines and fill the disk.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -1,6 +1,6 @@
-//! What a service manager is told: that clients may come, and that the broker stops.
+//! Notifies the service manager when the broker is ready and when it shuts down.
 //!
-//! The protocol of `systemd` services of `Type=notify`: a datagram to the socket that `NOTIFY_SOCKET` names.
+//! This is the protocol of `systemd` services of `Type=notify`: a datagram to the socket in `NOTIFY_SOCKET`.
 
 use std::ffi::OsStr;
 use std::io;

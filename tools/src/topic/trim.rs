@@ -20,13 +20,13 @@ pub(super) struct TrimArgs {
     /// Only these partitions; may be repeated
     #[arg(short, long = "partition", value_name = "N")]
     partitions: Vec<i32>,
-    /// Records before this place are deleted
+    /// Records before this position are deleted
     #[command(flatten)]
     place: Place,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be deleted
+    /// Only show what would be deleted
     #[arg(long)]
     dry_run: bool,
 }

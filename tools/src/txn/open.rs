@@ -28,10 +28,10 @@ pub(super) struct ProducersArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct FindHangingArgs {
-    /// Topics to look at; may be patterns; all, with Kafka's internal ones, if none is named
+    /// Topics to check; may be patterns [default: all, including internal topics]
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,
-    /// Transactions whose last record is younger are left alone: the longest that producers may set (transaction.max.timeout.ms)
+    /// Ignore transactions whose last record is newer than this; use the brokers' transaction.max.timeout.ms
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = human::length)]
     older_than: i64,
 }
@@ -42,13 +42,13 @@ pub(super) struct AbortArgs {
     name: String,
     #[arg(value_name = "PARTITION")]
     partition: i32,
-    /// The first offset of the transaction, as `txn find-hanging` shows it
+    /// First offset of the transaction, as shown by `txn find-hanging`
     #[arg(long, value_name = "OFFSET")]
     start_offset: i64,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Only say what would be done
+    /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
 }

@@ -1,4 +1,4 @@
-//! Folders of partitions as Kafka has them, written aside and then put into place.
+//! Writes partition directories in Kafka's layout to a temporary location, then renames them into place.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! What an export cannot know or take along, and whoever goes on in Kafka has to: told before it begins.
+//! Warnings printed before an export, about state that it cannot check or transfer to Kafka.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
