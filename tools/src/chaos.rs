@@ -1,7 +1,7 @@
-//! `jackdaw chaos`: what clients saw while things broke, and whether it was right.
+//! `jackdaw chaos`: fault-injection tests.
 //!
-//! - `run`: breaks a cluster of its own while clients use it.
-//! - `check`: judges a history that was written, by the rules of `jackdaw-checker`.
+//! - `run`: starts a temporary cluster and injects faults while clients use it.
+//! - `check`: checks a recorded history for anomalies, with `jackdaw-checker`.
 
 mod check;
 mod run;
@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 
-/// Kill, cut off and starve brokers, and judge what clients saw
+/// Run fault-injection tests and check client histories for anomalies
 #[derive(Debug, Args)]
 pub(crate) struct ChaosArgs {
     #[command(subcommand)]

@@ -69,7 +69,7 @@ fn what_cannot_be_read_ends_with_2_and_says_where_and_why() {
     assert_eq!(output.status.code(), Some(2), "{output:?}");
     let err = text(&output.stderr);
     assert!(err.starts_with("jackdaw: standard input: line 5, column "), "{err}");
-    assert!(err.contains("unknown variant `pole`") && err.contains("Each line is one JSON object"), "{err}");
+    assert!(err.contains("unknown variant `pole`") && err.contains("Each line must be one JSON object"), "{err}");
     assert!(output.stdout.is_empty());
 
     let output = check(&["no-such-history"], "");
@@ -90,7 +90,7 @@ fn limits_come_from_the_command_line() {
     let late = late.replace("{\"time\":5,", "{\"time\":9000000001,");
     let output = check(&["-"], &late);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
-    assert!(text(&output.stdout).contains("worst lag of a poll 8999 ms"), "{output:?}");
+    assert!(text(&output.stdout).contains("worst poll lag 8999 ms"), "{output:?}");
     assert_eq!(check(&["-", "--max-lag-ms", "9000"], &late).status.code(), Some(0));
     let output = check(&["-", "--max-lag-ms", "5000"], &late);
     assert_eq!(output.status.code(), Some(1), "{output:?}");
@@ -120,8 +120,8 @@ fn a_schedule_is_printed_and_is_the_same_for_the_same_seed() {
 fn what_this_machine_lacks_for_a_fault_is_said() {
     let output = plan(&["--loopback", "--faults", "power-cut,kill-one"]);
     let out = text(&output.stdout);
-    assert!(out.contains("left out: power-cut, because --loopback was given"), "{out}");
-    assert!(out.contains("1 kinds of fault") && out.contains("kill-one"), "{out}");
+    assert!(out.contains("skipped power-cut because --loopback was given"), "{out}");
+    assert!(out.contains("1 fault kinds") && out.contains("kill-one"), "{out}");
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn with_strict_nothing_is_run_where_a_kind_of_fault_cannot_be() {
     let output =
         command.args(["chaos", "run", "--loopback", "--strict", "--faults", "power-cut,kill-one"]).output().unwrap();
     assert_eq!(output.status.code(), Some(2), "{output:?}");
-    assert!(text(&output.stderr).contains("left out: power-cut, because --loopback was given"), "{output:?}");
+    assert!(text(&output.stderr).contains("skipped power-cut because --loopback was given"), "{output:?}");
 }
 
 #[test]

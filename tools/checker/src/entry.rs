@@ -190,7 +190,7 @@ impl<'de> Visitor<'de> for MicroVisitor {
         };
         match seq.next_element::<de::IgnoredAny>()? {
             None => Ok(micro),
-            Some(_) => Err(de::Error::custom(format!("\"{name}\" has more elements than it may"))),
+            Some(_) => Err(de::Error::custom(format!("\"{name}\" has too many elements"))),
         }
     }
 }
@@ -225,7 +225,8 @@ impl<'de> Visitor<'de> for SentVisitor {
     }
 
     fn visit_u64<E: de::Error>(self, value: u64) -> Result<Sent, E> {
-        let value = i64::try_from(value).map_err(|_| E::custom(format!("value {value} does not fit 64 bits")))?;
+        let value = i64::try_from(value)
+            .map_err(|_| E::custom(format!("value {value} does not fit in a signed 64-bit integer")))?;
         Ok(Sent { offset: None, value })
     }
 

@@ -22,29 +22,31 @@ const NEEDS: &[(Missing, Shows)] = &[
     (needs("acknowledged sends", &[Kind::LostWrite, Kind::Unseen, Kind::RealtimeSend]), |_, op| {
         op.is_ok() && !op.sends.is_empty()
     }),
-    (needs("records polled", &[Kind::InconsistentOffsets, Kind::Duplicate, Kind::PhantomRead]), |_, op| {
+    (needs("polled records", &[Kind::InconsistentOffsets, Kind::Duplicate, Kind::PhantomRead]), |_, op| {
         op.is_ok() && !op.reads.is_empty()
     }),
     (needs("failed sends", &[Kind::AbortedRead]), |_, op| op.outcome == Outcome::Fail && !op.sends.is_empty()),
-    (needs("transactions that polled a key to which they sent", &[Kind::PrecommittedRead]), |history, op| {
+    (needs("transactions that send to and poll the same key", &[Kind::PrecommittedRead]), |history, op| {
         let reads = history.reads_of(op);
         let sent = |send: &Send| reads.iter().any(|read| read.key == send.key);
         op.function == Function::Txn && history.sends_of(op).iter().any(sent)
     }),
-    (needs("transactions of groups", &[Kind::GroupDuplicate, Kind::ConsumedTwice]), |_, op| {
+    (needs("transactions that consume in a group", &[Kind::GroupDuplicate, Kind::ConsumedTwice]), |_, op| {
         op.is_ok() && op.function == Function::Txn && op.group.is_some() && !op.reads.is_empty()
     }),
     (needs("consumers with assigned keys", &[Kind::PollSkip, Kind::NonmonotonicPoll]), |_, op| {
         op.is_ok() && op.function == Function::Assign
     }),
-    (needs("groups that polled", &[Kind::GroupSkip]), |_, op| op.is_ok() && op.group.is_some() && !op.reads.is_empty()),
-    (needs("committed offsets that were asked for", &[Kind::CommitRegressed, Kind::CommitUnknown]), |_, op| {
+    (needs("polls by group members", &[Kind::GroupSkip]), |_, op| {
+        op.is_ok() && op.group.is_some() && !op.reads.is_empty()
+    }),
+    (needs("fetches of committed offsets", &[Kind::CommitRegressed, Kind::CommitUnknown]), |_, op| {
         op.is_ok() && !op.rare().committed.is_empty()
     }),
-    (needs("ends of logs below which transactions were open", &[Kind::LsoStall]), |_, op| {
+    (needs("end offsets observed during an open transaction", &[Kind::LsoStall]), |_, op| {
         op.is_ok() && op.rare().ends.iter().any(|(_, ends)| ends.lso < ends.high)
     }),
-    (needs("ends of logs with their leader epochs", &[Kind::WatermarkRegressed]), |_, op| {
+    (needs("end offsets observed with their leader epochs", &[Kind::WatermarkRegressed]), |_, op| {
         op.is_ok() && op.rare().ends.iter().any(|(_, ends)| ends.epoch.is_some())
     }),
 ];
@@ -62,7 +64,7 @@ pub(crate) fn missing(history: &History, can_lag: bool) -> Vec<Missing> {
         missing.push(needs("a final phase", &[Kind::Unseen]));
     }
     if !can_lag {
-        missing.push(needs("polls of which it is known where they stand", &[Kind::RealtimeLag]));
+        missing.push(needs("polls with a known consumer position", &[Kind::RealtimeLag]));
     }
     missing
 }

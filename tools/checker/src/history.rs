@@ -37,8 +37,7 @@ impl Names {
         if let Some(&number) = self.numbers.get(text) {
             return number;
         }
-        let number =
-            u32::try_from(self.texts.len()).expect("each name takes a line of a history of less than 2^32 lines");
+        let number = u32::try_from(self.texts.len()).expect("a history has fewer than 2^32 lines, and so fewer names");
         self.texts.push(text.into());
         self.numbers.insert(text.into(), number);
         number

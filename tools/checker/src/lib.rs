@@ -1,19 +1,18 @@
-//! Judges a history: what clients of a log did and saw while somebody broke things.
+//! Checks a history for anomalies. A history records what the clients of a log did and observed while faults were injected.
 //!
-//! A history is text, one JSON object a line ([`entry::Entry`]; tools/checker/HISTORY.md describes it). [`read`] packs it into a
-//! [`History`], [`check`] judges that and returns a [`Report`]. Nothing here talks to a broker, reads a clock or opens a
-//! file, and nothing is particular to Jackdaw: a history of Apache Kafka is judged as well.
+//! A history is text with one JSON object per line ([`entry::Entry`]; tools/checker/HISTORY.md describes the format). [`read`] packs
+//! it into a [`History`], and [`check`] returns a [`Report`] on that. This crate does not connect to a broker, read a clock or open a
+//! file, and nothing in it is specific to Jackdaw: it also checks histories of Apache Kafka.
 //!
-//! The definitions are those of Jepsen's workload for Kafka (`jepsen.tests.kafka`, written in our own words at each check),
-//! and a few of our own, so marked. An anomaly that is no error there (Kafka promises less than one may think) is reported
-//! here, and does not fail a history: see [`Weight`].
+//! The definitions are those of Jepsen's Kafka workload (`jepsen.tests.kafka`, restated at each check), plus a few that are marked
+//! as ours. Anomalies that Kafka's guarantees allow are reported but do not fail a history: see [`Weight`].
 //!
-//! **Memory**: 80 bytes for each operation, 24 for each record sent and again for each time that it is polled; while it is
-//! judged, up to 100 for each different record, and about 150 for each operation in the graph of cycles. Measured: a million
-//! operations, which sent and polled a million records, took 417 MiB at the peak. Of the text, one line at a time is held.
+//! **Memory**: 80 bytes for each operation, 24 for each record sent and again for each time that it is polled; during the check, up
+//! to 100 for each distinct record and about 150 for each operation in the dependency graph. Measured: a million operations, which
+//! sent and polled a million records, took 417 MiB at the peak. Only one line of the text is held at a time.
 //!
-//! In the order of reading: `entry` (one line), `read` (lines to a history), `history`, `quiet_periods` (times without faults), `versions`
-//! (what stood in the logs), then `anomalies/`, one file for each family, `exercised` (what there was to judge) and `report`.
+//! Reading order: `entry` (one line), `read` (the parser), `history`, `quiet_periods` (the time without faults), `versions` (the
+//! version order of each log), `anomalies` (one file for each family), `exercised` (which checks had input), `report` and `render`.
 
 mod anomalies;
 pub mod entry;

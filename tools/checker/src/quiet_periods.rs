@@ -1,4 +1,4 @@
-//! Tracks the periods without an active fault. A consumer that reads nothing during them has stalled by itself.
+//! The periods without an active fault. Only these count against the limits on consumer lag and on a stalled last stable offset.
 
 /// How much calm there was until any moment. It begins calm.
 #[derive(Debug, Default)]

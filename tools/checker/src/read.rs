@@ -27,31 +27,31 @@ pub struct HistoryError {
 #[derive(Debug, Error)]
 #[allow(missing_docs, reason = "the message of each says it")]
 pub enum Cause {
-    #[error("cannot be read: {0}")]
+    #[error("cannot read the history: {0}")]
     Io(#[from] io::Error),
-    #[error("longer than {LINE_BYTES_MAX} bytes")]
+    #[error("the line is longer than {LINE_BYTES_MAX} bytes")]
     LineTooLong,
-    #[error("not an entry of a history: {0}")]
+    #[error("invalid history entry: {0}")]
     Json(String),
-    #[error("an entry without \"{0}\"")]
+    #[error("the entry has no \"{0}\" field")]
     Missing(&'static str),
-    #[error("time {time} is before {last}, that of the line before")]
+    #[error("time {time} is before {last}, the time of the previous line")]
     TimeGoesBack { time: i64, last: i64 },
-    #[error("process {process} begins an operation, but the one it began on line {begun} has not ended")]
+    #[error("process {process} invokes an operation, but its operation from line {begun} has not completed")]
     StillOpen { process: u32, begun: u32 },
-    #[error("process {process} ends an operation, but has begun none")]
+    #[error("process {process} completes an operation that it did not invoke")]
     NotOpen { process: u32 },
-    #[error("process {process} ends {ended:?}, but began {begun:?} on line {line}")]
+    #[error("process {process} completes {ended:?}, but invoked {begun:?} on line {line}")]
     OtherFunction { process: u32, ended: Function, begun: Function, line: u32 },
     #[error("offset {0} is negative")]
     NegativeOffset(i64),
-    #[error("value {value} is sent to {key} a second time; first on line {first}")]
+    #[error("value {value} is sent to {key} a second time; the first send is on line {first}")]
     SentTwice { key: String, value: i64, first: u32 },
-    #[error("\"{0}\" without a group")]
+    #[error("\"{0}\" requires a group")]
     NoGroup(&'static str),
-    #[error("holds more than 2^32 lines, sends or reads")]
+    #[error("the history has more than 2^32 lines, sends or reads")]
     TooMany,
-    #[error("no operation at all")]
+    #[error("the history has no operations")]
     Empty,
 }
 
@@ -60,22 +60,24 @@ impl Cause {
     fn fix(&self) -> &'static str {
         match self {
             Cause::Io(_) => "Check that the file can be read and is UTF-8 text",
-            Cause::LineTooLong => "Give a file with one JSON object a line",
+            Cause::LineTooLong => "Use a file with one JSON object per line",
             Cause::Json(_) => {
-                "Each line is one JSON object as tools/checker/HISTORY.md describes; if only the last line is cut off, its writer was killed: remove it"
+                "Each line must be one JSON object as described in tools/checker/HISTORY.md; if the writer was killed and the last line is truncated, remove that line"
             }
             Cause::Missing(_) => "Operations need time, process, type and f; marks need time and mark",
             Cause::TimeGoesBack { .. } => "Write lines in the order of one monotonic clock, in nanoseconds",
-            Cause::StillOpen { .. } => "End every operation with ok, fail or info before its process begins another",
+            Cause::StillOpen { .. } => {
+                "Complete every operation with ok, fail or info before its process invokes another"
+            }
             Cause::NotOpen { .. } => "Write an invoke line before the operation begins",
-            Cause::OtherFunction { .. } => "Give an operation the same f on both of its lines",
-            Cause::NegativeOffset(_) => "Leave out an offset that is not known (null)",
+            Cause::OtherFunction { .. } => "Use the same f on both lines of an operation",
+            Cause::NegativeOffset(_) => "Use null for an unknown offset",
             Cause::SentTwice { .. } => {
-                "Give every send to a key a value of its own: without, nobody can tell who wrote what was read"
+                "Use a unique value for every send to a key, so that each read can be matched to its send"
             }
             Cause::NoGroup(_) => "Add \"group\" to the entry",
-            Cause::TooMany => "Check shorter runs one by one",
-            Cause::Empty => "Check that this is the history of a run, and that the run wrote one",
+            Cause::TooMany => "Split the test into shorter runs",
+            Cause::Empty => "Check that this is the right file and that the run recorded operations",
         }
     }
 }

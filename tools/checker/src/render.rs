@@ -29,7 +29,7 @@ pub(crate) fn operations(history: &History, ops: &[OpId], key: Option<Key>) -> V
 fn operation(history: &History, op: &Op, key: Option<Key>) -> String {
     let mut text = format!("line {}", op.invoked.line);
     let outcome = match (op.outcome, op.completed) {
-        (_, None) => "never ended",
+        (_, None) => "never completed",
         (Outcome::Ok, _) => "ok",
         (Outcome::Fail, _) => "failed",
         (Outcome::Info, _) => "unknown",
@@ -100,5 +100,5 @@ pub(crate) fn seconds(nanos: i64) -> String {
 }
 
 fn put(text: &mut String, arguments: std::fmt::Arguments<'_>) {
-    text.write_fmt(arguments).expect("a string takes all that is written to it");
+    text.write_fmt(arguments).expect("writing to a String cannot fail");
 }

@@ -46,71 +46,71 @@ pub enum Weight {
 
 kinds! {
     /// One offset of a key holds two or more values.
-    InconsistentOffsets "inconsistent-offsets" Error "one offset holds several values",
+    InconsistentOffsets "inconsistent-offsets" Error "one offset has several values",
     /// One value stands at two or more offsets of a key.
-    Duplicate "duplicate" Error "one value stands at several offsets",
+    Duplicate "duplicate" Error "one value is stored at several offsets",
     /// G1a: an operation that took effect polled a value whose writer failed.
-    AbortedRead "aborted-read" Error "G1a: polled what its writer had aborted",
+    AbortedRead "aborted-read" Error "G1a: a consumer read an aborted record",
     /// A transaction polled a value that it sent itself.
-    PrecommittedRead "precommitted-read" Error "polled what it sent itself and had not committed",
+    PrecommittedRead "precommitted-read" Error "a transaction read its own uncommitted record",
     /// Ours: an operation that took effect polled a value that nobody sent.
-    PhantomRead "phantom-read" Error "polled a value that nobody sent",
+    PhantomRead "phantom-read" Error "a consumer read a value that no producer sent",
     /// A value stands before one that was read, its writer must have committed, and nobody read it.
-    LostWrite "lost-write" Error "a committed record before one that was read was not read",
+    LostWrite "lost-write" Error "a committed record is missing, although a later record was read",
     /// An acknowledged send that nobody read in the final phase, whoever read it before.
-    Unseen "unseen" Error "acknowledged and not read in the final phase",
+    Unseen "unseen" Error "an acknowledged record was not read in the final phase",
     /// The same without a final phase: the end was just not read yet.
-    UnseenYet "unseen-yet" Allowed "acknowledged and not read; the history has no final phase",
+    UnseenYet "unseen-yet" Allowed "an acknowledged record was not read; the history has no final phase",
     /// A consumer passed over records between two polls of an assigned key.
-    PollSkip "poll-skip" Error "a consumer passed over records between operations",
+    PollSkip "poll-skip" Error "a consumer skipped records between operations",
     /// A consumer went back between two polls of an assigned key.
-    NonmonotonicPoll "nonmonotonic-poll" Error "a consumer went back between operations",
+    NonmonotonicPoll "nonmonotonic-poll" Error "a consumer moved backwards between operations",
     /// A poll skip of a subscribed consumer: a rebalance may have moved it.
-    SubscribedPollSkip "poll-skip-subscribed" Allowed "the same in a group, where a rebalance may come between",
+    SubscribedPollSkip "poll-skip-subscribed" Allowed "a group member skipped records, possibly after a rebalance",
     /// A nonmonotonic poll of a subscribed consumer.
-    SubscribedNonmonotonicPoll "nonmonotonic-poll-subscribed" Allowed "the same in a group, where a rebalance may come between",
+    SubscribedNonmonotonicPoll "nonmonotonic-poll-subscribed" Allowed "a group member moved backwards, possibly after a rebalance",
     /// A poll skip inside of one operation.
-    InternalPollSkip "int-poll-skip" Error "a consumer passed over records within one operation",
+    InternalPollSkip "int-poll-skip" Error "a consumer skipped records within one operation",
     /// A nonmonotonic poll inside of one operation.
-    InternalNonmonotonicPoll "int-nonmonotonic-poll" Error "a consumer went back within one operation",
+    InternalNonmonotonicPoll "int-nonmonotonic-poll" Error "a consumer moved backwards within one operation",
     /// A process's sends to a key go backwards in its log.
-    NonmonotonicSend "nonmonotonic-send" Error "a process's later send stands before its earlier one",
+    NonmonotonicSend "nonmonotonic-send" Error "a process's later send has a lower offset than its earlier one",
     /// Ours: a send was acknowledged at an offset below one that had been acknowledged before it began.
-    RealtimeSend "realtime-send" Error "acknowledged below an offset that was acknowledged before it was sent",
+    RealtimeSend "realtime-send" Error "a send got a lower offset than a send acknowledged before it started",
     /// An operation's sends to a key go backwards in its log.
-    InternalNonmonotonicSend "int-nonmonotonic-send" Error "an operation's later send stands before its earlier one",
+    InternalNonmonotonicSend "int-nonmonotonic-send" Error "an operation's later send has a lower offset than its earlier one",
     /// Records of others stand between an operation's sends: producers interleave.
-    InternalSendSkip "int-send-skip" Allowed "records of others stand between those of one operation",
+    InternalSendSkip "int-send-skip" Allowed "other producers' records are interleaved with those of one operation",
     /// A cycle of writes over writes: Kafka's transactions are not isolated in what they write.
-    G0 "G0" Allowed "a cycle of writes: producers interleave over several keys",
+    G0 "G0" Allowed "a write cycle: producers interleave across several keys",
     /// G0 with the order of processes.
-    G0Process "G0-process" Allowed "the same, with the order within a process",
+    G0Process "G0-process" Allowed "a write cycle that includes process order",
     /// G0 with the order of time.
-    G0Realtime "G0-realtime" Allowed "the same, with the order of time",
+    G0Realtime "G0-realtime" Allowed "a write cycle that includes real-time order",
     /// Circular information flow: a cycle of reads of what others wrote.
-    G1c "G1c" Error "circular information flow: each read what the next one wrote",
+    G1c "G1c" Error "circular information flow: operations read each other's writes",
     /// G1c with the order of processes.
-    G1cProcess "G1c-process" Error "the same, with the order within a process",
+    G1cProcess "G1c-process" Error "circular information flow that includes process order",
     /// G1c with the order of time.
-    G1cRealtime "G1c-realtime" Error "the same, with the order of time",
+    G1cRealtime "G1c-realtime" Error "circular information flow that includes real-time order",
     /// A cycle of reads and the order of writes, which transactions do not isolate.
-    G1cWrites "G1c-ww" Allowed "a cycle of reads and the order of offsets, which transactions do not isolate",
+    G1cWrites "G1c-ww" Allowed "a cycle of reads and write order, which transactions do not isolate",
     /// A value was polled more than once by one process while it was subscribed.
-    ConsumedTwice "consumed-twice" Allowed "one process of a group polled a record more than once",
+    ConsumedTwice "consumed-twice" Allowed "a group member polled a record more than once",
     /// A poll came back without a record acknowledged longer ago than the limit given.
     RealtimeLag "realtime-lag" Error "a poll missed a record acknowledged longer ago than the limit",
     /// Ours: a group's committed offset is one that a later commit had replaced.
-    CommitRegressed "commit-regressed" Error "a committed offset went back with no commit that says so",
+    CommitRegressed "commit-regressed" Error "a committed offset moved backwards without a commit",
     /// Ours: a group's committed offset is one that nobody committed.
-    CommitUnknown "commit-unknown" Error "a committed offset that nobody committed",
+    CommitUnknown "commit-unknown" Error "the broker returned an offset that no client committed",
     /// Ours: two committed transactions of a group consumed the same record.
-    GroupDuplicate "group-duplicate" Error "two committed transactions of a group consumed one record",
+    GroupDuplicate "group-duplicate" Error "two committed transactions of a group consumed the same record",
     /// Ours: a group went on behind a record that none of its members consumed.
-    GroupSkip "group-skip" Error "a group went on behind a record that it did not consume",
+    GroupSkip "group-skip" Error "a group advanced past a record that it did not consume",
     /// Ours: the last stable offset stood still below the high watermark for longer than the limit.
-    LsoStall "lso-stall" Error "the last stable offset stood still below the high watermark",
+    LsoStall "lso-stall" Error "the last stable offset stalled below the high watermark",
     /// Ours: start, last stable offset or high watermark went back on one broker within one leader epoch.
-    WatermarkRegressed "watermark-regressed" Error "an end or start of a log went back within a leader epoch",
+    WatermarkRegressed "watermark-regressed" Error "a start offset, LSO or high watermark decreased within a leader epoch",
 }
 
 impl Serialize for Kind {

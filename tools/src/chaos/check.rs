@@ -1,4 +1,4 @@
-//! `jackdaw chaos check`: the verdict over a history.
+//! `jackdaw chaos check`: checks a history and prints the report.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -10,26 +10,26 @@ use jackdaw_checker::{Finding, Kind, Limits, Report, Summary, Weight};
 
 use crate::output::{self, CliError, OutputArgs};
 
-/// Judge a history: every anomaly of Jepsen's Kafka workload, and a few more
+/// Check a client history for the anomalies of Jepsen's Kafka workload, and a few more
 ///
-/// A history is a file with one JSON object a line: what each process was about to do, and what came of it.
-/// tools/checker/HISTORY.md describes it. Each anomaly is printed with the operations that show it, then a table of all.
-/// What Kafka's promises allow is in the table too, and does not fail the history.
+/// A history is a file with one JSON object per line: the invocation and the result of each client operation.
+/// tools/checker/HISTORY.md describes the format. Each anomaly is printed with the operations that show it, followed by a summary
+/// table. Anomalies that Kafka's guarantees allow are listed too, but do not fail the check.
 ///
-/// Exit codes: 0 no anomaly; 1 at least one; 2 the history cannot be read.
+/// Exit codes: 0 no anomalies; 1 anomalies found; 2 the history cannot be read.
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// The history; - for standard input
+    /// History file, or - for standard input
     #[arg(value_name = "HISTORY")]
     history: PathBuf,
-    /// How many anomalies of a kind are shown; all are counted
+    /// Maximum number of anomalies to print for each kind; all are counted
     #[arg(long, value_name = "N", default_value_t = Limits::default().shown_max)]
     limit: usize,
-    /// Fail if a poll missed records that had been acknowledged for longer than this [default: only tell the worst]
+    /// Fail if a poll missed records that had been acknowledged for longer than this [default: only report the worst lag]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(0..=i64::MAX / NANOS_PER_MILLI))]
     max_lag_ms: Option<i64>,
-    /// Fail if a last stable offset stood still below the high watermark for longer than this: the transaction timeout
-    /// of the producers, and what the coordinator needs to notice [default: 75000]
+    /// Fail if a last stable offset stalled below the high watermark for longer than this. Allow for the producers' transaction
+    /// timeout plus the time that the coordinator needs to detect it [default: 75000]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(0..=i64::MAX / NANOS_PER_MILLI))]
     max_lso_wait_ms: Option<i64>,
     #[command(flatten)]
@@ -75,7 +75,8 @@ fn judge(args: &CheckArgs) -> Result<Report, String> {
     let input: Box<dyn BufRead> = if args.history == Path::new("-") {
         Box::new(io::stdin().lock())
     } else {
-        let file = File::open(&args.history).map_err(|error| format!("{error}. Name the file that the run wrote"))?;
+        let file = File::open(&args.history)
+            .map_err(|error| format!("{error}. Specify the history file of a run, such as chaos/history.jsonl"))?;
         Box::new(BufReader::with_capacity(1 << 20, file))
     };
     let history = jackdaw_checker::read(input).map_err(|error| error.to_string())?;
@@ -95,12 +96,12 @@ pub(super) fn print(name: &str, report: &Report) -> Result<(), CliError> {
     summary(name, report).iter().try_for_each(|line| output::line(&output::visible(line)))?;
     for missing in &report.not_exercised {
         let kinds: Vec<&str> = missing.kinds.iter().map(|kind| kind.name()).collect();
-        output::line(&format!("not exercised: no {}, so that {} could not be found", missing.what, kinds.join(", ")))?;
+        output::line(&format!("not exercised: {} cannot be detected without {}", kinds.join(", "), missing.what))?;
     }
     let unjudged = if report.summary.has_final_phase {
         ""
     } else {
-        " No final phase was marked: acknowledged records that nobody read are told, and not judged."
+        " The history has no final phase: acknowledged records that were not read are reported but do not fail the check."
     };
     let verdict = if report.valid { "no anomalies." } else { "ANOMALIES." };
     output::line(&format!("{verdict}{unjudged}"))
@@ -143,8 +144,8 @@ fn summary(name: &str, report: &Report) -> [String; 2] {
         some(faults),
     );
     let records = format!(
-        "{acknowledged_sends} records acknowledged, {polled} polled; worst lag of a poll {}, longest \
-         wait of a last stable offset {}",
+        "{acknowledged_sends} records acknowledged, {polled} polled; worst poll lag {}, longest \
+         last stable offset stall {}",
         measured(Kind::RealtimeLag, report.summary.worst_realtime_lag_ms),
         measured(Kind::LsoStall, report.summary.longest_lso_wait_ms),
     );

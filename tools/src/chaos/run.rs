@@ -1,11 +1,13 @@
-//! `jackdaw chaos run`: a cluster of its own, clients that write down what they see, and whatever can go wrong.
+//! `jackdaw chaos run`: starts a temporary cluster, injects faults under load, and checks what the clients observed.
 //!
-//! In the order of reading: `fault` (what can be done, and the seeded schedule), `draw` (what the seed chooses beside them), `course`
-//! (their order), `nemesis` (does and undoes them), `victim` (to whom), `proof` (whether they bit), `story` (faults of several steps:
-//! `minimum`, `replace`, `scarce`, `install`, `throttled`, `successor`), `net`, `switch` and `proxy` (the network), `volume` (the disks),
-//! `node` (the processes); `load`, `workload`, `producer`, `consumer`, `member`, `rdkafka`, and in transactions `transactor`, `writer`,
-//! `copier` (the clients) with `observer`, which write `history`; `latest` and `places` (topics beside those: `side`); and at the end
-//! `ending` (once more without power), `replicas` (the bytes), `timeline` and `plot` (what it cost), `verdict` (all of it).
+//! Reading order:
+//!
+//! 1. `session`: one run, from startup to the verdict.
+//! 2. `random_config`: the cluster size, settings and load that the seed selects.
+//! 3. `environment`: the broker processes, their network and their disks.
+//! 4. `workloads`: the clients, and the history that they record.
+//! 5. `faults`: the schedule, and how each fault is injected, verified and healed. `admin` sends the admin requests for this.
+//! 6. `report`: the replica comparison, the availability timeline and the verdict.
 
 mod admin;
 mod environment;
@@ -27,71 +29,72 @@ use environment::{namespaces, setup};
 use faults::schedule::Kind;
 use random_config::{Drawn, Fixed};
 
-/// Break a cluster of one's own in every way, and see whether it keeps its word
+/// Start a temporary cluster, inject faults under load, and check for data loss and anomalies
 ///
-/// Starts 3 or 5 brokers in network namespaces of their own, each on a disk of its own, lets clients write and read, and
-/// injects one fault after another: killed and frozen processes, cut and bad networks, jumping clocks, power cuts, full and slow
-/// disks, moves and elections. Then it heals everything, reads everything, judges what the clients saw (as `jackdaw chaos
+/// Starts 3 or 5 brokers, each with its own network namespace and disk, runs producers and consumers, and injects a series of
+/// faults: killed and paused processes, network partitions, packet loss and delay, clock jumps, power cuts, full and slow disks,
+/// reassignments and leader elections. It then heals all faults, reads all records, checks the client history (as `jackdaw chaos
 /// check` does), and compares the replicas' logs byte by byte.
 ///
-/// The seed chooses the faults, the size of the cluster, its settings and the load; all of it is printed, and a flag fixes each.
+/// The seed selects the faults, the cluster size, the settings and the load. The selected values are printed, and each has a flag
+/// that overrides it.
 ///
-/// Everything it needs is its own, and gone when it ends: it reaches no other address and no other process. Where namespaces
-/// are not allowed it runs on loopback, with proxies between the nodes; what a kind of fault needs and this machine lacks is left
-/// out, and said; with --strict, nothing is run then.
+/// The run is isolated: it contacts no other address or process, and its processes, namespaces and disks are removed when it ends.
+/// If namespaces are not permitted, it runs on loopback with proxies between the nodes. Fault kinds that this machine does not
+/// support are skipped and reported; with --strict, the run does not start.
 ///
-/// Exit codes: 0 all is well; 1 it is not; 2 it could not be run.
+/// Exit codes: 0 passed; 1 failed; 2 the test could not be run.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RunArgs {
-    /// Where the history, the logs, the timeline and the report go; made if it is not there
+    /// Directory for the history, broker logs, timeline and report; created if missing
     #[arg(long, value_name = "DIR", default_value = "chaos")]
     out: PathBuf,
-    /// Seconds of faults
+    /// How long to inject faults
     #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     duration: u64,
-    /// Choose the schedule and all other lots [default: another one each time]
+    /// Seed for the fault schedule and all other random choices [default: random]
     #[arg(long)]
     seed: Option<u64>,
-    /// Only these kinds of fault
+    /// Inject only these fault kinds
     #[arg(long, value_enum, value_delimiter = ',', value_name = "KIND")]
     faults: Vec<Kind>,
-    /// Not these kinds
+    /// Exclude these fault kinds
     #[arg(long, value_enum, value_delimiter = ',', value_name = "KIND")]
     without: Vec<Kind>,
-    /// Of a hundred faults that can, so many begin before the one before them is healed
+    /// Percentage of eligible faults that start before the previous fault is healed
     #[arg(long, value_name = "PERCENT", default_value_t = 50, value_parser = clap::value_parser!(u8).range(0..=100))]
     overlap: u8,
-    /// Fail if this machine lacks what a kind of fault needs, or librdkafka, in place of leaving it out
+    /// Fail instead of skipping if a fault kind or librdkafka is unavailable on this machine
     #[arg(long)]
     strict: bool,
-    /// Print the schedule and do nothing
+    /// Print the fault schedule without running it
     #[arg(long)]
     dry_run: bool,
-    /// The broker to test [default: this very program]
+    /// Broker binary to test [default: this binary]
     #[arg(long, value_name = "PROGRAM")]
     broker: Option<PathBuf>,
-    /// Test Apache Kafka instead, with this script (benches/peers/kafka)
+    /// Test Apache Kafka instead, started by this script (benches/peers/kafka)
     #[arg(long, value_name = "SCRIPT", conflicts_with = "broker")]
     kafka: Option<PathBuf>,
-    /// A broker setting, for every node
+    /// Broker setting for every node (repeatable)
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setup::keeps_all)]
     settings: Vec<String>,
-    /// A setting of the topic
+    /// Config of the main test topic (repeatable)
     #[arg(long = "topic-config", value_name = "KEY=VALUE", value_parser = setup::keeps_all)]
     topic_configs: Vec<String>,
-    /// Acknowledgements that the producers ask for: all, or 1, which promises less
+    /// Producer acks: all, or 1, which can lose acknowledged records
     #[arg(long, default_value = "all", value_parser = ["all", "1"])]
     acks: String,
-    /// Sends a second, of all producers together
+    /// Total sends per second across all producers
     #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     rate: u32,
-    /// Every partition must be back so soon after a fault is healed
+    /// Fail if a partition takes longer than this to recover after a fault is healed
     #[arg(long, value_name = "SECONDS", default_value_t = 10)]
     back_within: u64,
     /// Size of each node's disk
     #[arg(long, value_name = "MIB", default_value_t = 512, value_parser = clap::value_parser!(u64).range(128..=65_536))]
     disk: u64,
-    /// Make no namespaces and no disks: processes on loopback, with proxies between them
+    /// Run the nodes on loopback with proxies between them, without namespaces or separate disks
     #[arg(long)]
     loopback: bool,
     #[command(flatten)]
@@ -112,7 +115,7 @@ pub(super) enum RunError {
     Broken(String),
     #[error(transparent)]
     Client(#[from] ClientError),
-    #[error("interrupted; everything that was started is gone")]
+    #[error("interrupted; all processes of the run were stopped")]
     Interrupted,
 }
 
@@ -140,7 +143,9 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         return finish(setup::print_schedule(args, &means).map(|()| true));
     }
     if means.namespaces && !namespaces::is_inside() {
-        let ended = block_on(async { namespaces::enter().await.map_err(|error| RunError::system("unshare", error)) });
+        let ended = block_on(async {
+            namespaces::enter().await.map_err(|error| RunError::system("cannot run unshare", error))
+        });
         return ended.map_or_else(|error| finish(Err(error)), ExitCode::from);
     }
     finish(block_on(interruptible(args, &means)))
@@ -171,7 +176,7 @@ async fn interruptible(args: &RunArgs, means: &setup::Means) -> Result<bool, Run
         // Signals first: much is done before the run waits for anything.
         biased;
         told = told_to_end() => {
-            told.map_err(|error| RunError::system("signals", error))?;
+            told.map_err(|error| RunError::system("cannot install the signal handlers", error))?;
             Err(RunError::Interrupted)
         }
         () = namespaces::outside_ends(), if namespaces::is_inside() => Err(RunError::Interrupted),

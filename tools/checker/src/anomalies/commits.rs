@@ -136,6 +136,6 @@ fn describe(
     let saw = read.offset.map_or("nothing".to_owned(), |offset| offset.to_string());
     let stood = latest.map_or("nothing".to_owned(), |latest| latest.offset.to_string());
     let (group, key) = (history.group(group), history.key(key));
-    let what = format!("group {group} had {stood} committed for {key}, and {saw} was read");
+    let what = format!("group {group} committed {stood} for {key}, but an offset fetch returned {saw}");
     (what, shown.into_iter().chain(latest.map(|latest| latest.op)).chain([read.op]).collect())
 }

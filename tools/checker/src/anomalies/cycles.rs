@@ -239,9 +239,9 @@ fn describe(history: &History, cycle: &Cycle) -> (String, Vec<OpId>) {
         let (next, _) = cycle[(at + 1) % cycle.len()];
         let how = match edge {
             Edge::WriteWrite(key) => format!("wrote {} before", history.key(*key)),
-            Edge::WriteRead(key) => format!("wrote what of {} was read by", history.key(*key)),
+            Edge::WriteRead(key) => format!("wrote a record of {} that was read by", history.key(*key)),
             Edge::Process => "was followed in its process by".to_owned(),
-            Edge::Realtime => "ended before the beginning of".to_owned(),
+            Edge::Realtime => "completed before the start of".to_owned(),
         };
         what.push_str(&format!(" {how} line {}{}", line(next), if at + 1 < cycle.len() { "," } else { "" }));
     }

@@ -54,8 +54,9 @@ fn stalls(history: &History, key: Key, seen: &[Seen], limit: i64, findings: &mut
             findings.add(Kind::LsoStall, Some(key), || {
                 let (key, lso, high) = (history.key(key), last.ends.lso, last.ends.high);
                 let wait = seconds(wait);
-                let what =
-                    format!("the last stable offset of {key} stood at {lso} for {wait}; the high watermark is {high}");
+                let what = format!(
+                    "the last stable offset of {key} stalled at {lso} for {wait}; the high watermark is {high}"
+                );
                 (what, vec![first.op, last.op])
             });
         }
@@ -92,7 +93,7 @@ fn regressions(history: &History, key: Key, seen: &[Seen], findings: &mut Findin
                 let (Some((highest, op)), Some(now)) = (highest, bound(&one.ends)) else { continue };
                 if now < highest {
                     findings.add(Kind::WatermarkRegressed, Some(key), || {
-                        let what = format!("the {name} of {} went from {highest} back to {now}", history.key(key));
+                        let what = format!("the {name} of {} decreased from {highest} to {now}", history.key(key));
                         (what, vec![op, one.op])
                     });
                 }

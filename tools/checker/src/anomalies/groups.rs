@@ -106,7 +106,7 @@ fn skips(
                 let (value, offset) = (slots[0].value, slots[0].offset.get());
                 let (group, key) = (history.group(group), history.key(key));
                 let what = format!(
-                    "group {group} went on behind value {value} at offset {offset} of {key}, which none of its members consumed"
+                    "group {group} advanced past value {value} at offset {offset} of {key}, which none of its members consumed"
                 );
                 let writer = of_key.fact(value).and_then(Fact::writer);
                 (what, writer.into_iter().chain([pair[0].op, pair[1].op]).collect())

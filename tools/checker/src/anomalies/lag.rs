@@ -60,7 +60,7 @@ pub(crate) fn check(
                         let what = || {
                             let (process, key) = (op.process, history.key(key));
                             format!(
-                                "a poll of process {process} misses a record of {key} acknowledged {} before it",
+                                "a poll of process {process} missed a record of {key} that was acknowledged {} earlier",
                                 seconds(lag)
                             )
                         };

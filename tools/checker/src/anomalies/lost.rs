@@ -42,13 +42,13 @@ fn describe(
     let mut ops = vec![writer];
     let how = if fact.ok_read {
         ops.extend(history.readers(key, value).first());
-        "was polled before the final phase and not in it: it is gone"
+        "was polled before the final phase but is missing in it"
     } else {
-        "was acknowledged and never polled"
+        "was acknowledged but never polled"
     };
     let mut what = format!("value {value} at {at} of {key_name} {how}");
     if let Some(beyond) = passed.map(|bound| of_key.at(bound)[0]) {
-        what.push_str(&format!("; value {} at offset {} is there", beyond.value, beyond.offset.get()));
+        what.push_str(&format!("; value {} at offset {} was read", beyond.value, beyond.offset.get()));
         ops.extend(history.readers(key, beyond.value).into_iter().find(|reader| history.is_final(history.op(*reader))));
     }
     (what, ops)

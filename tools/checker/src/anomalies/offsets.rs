@@ -54,5 +54,5 @@ fn duplicate(
         ops.extend(readers.iter().find(sees));
     }
     let key = history.key(key);
-    (format!("value {} stands at offset {first} of {key} and again at offset {last}", fact.value), ops)
+    (format!("value {} is stored at offset {first} of {key} and again at offset {last}", fact.value), ops)
 }

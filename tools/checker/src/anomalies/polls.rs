@@ -90,7 +90,7 @@ fn skip(
     let passed = of_key.at(last + 1)[0];
     let (count, value, offset) = (index - last - 1, passed.value, passed.offset.get());
     let what = format!(
-        "a consumer of {key} went from offset {from} to {to} and passed over {count} records, the first of them value {value} at offset {offset}"
+        "a consumer of {key} moved from offset {from} to {to} and skipped {count} records, starting with value {value} at offset {offset}"
     );
     let mut ops = ops.to_vec();
     ops.extend(of_key.fact(value).and_then(crate::versions::Fact::writer));
@@ -99,5 +99,5 @@ fn skip(
 
 fn back(history: &History, versions: &Versions, read: &Read, last: u32, ops: &[OpId]) -> (String, Vec<OpId>) {
     let (key, from) = (history.key(read.key), versions.key(read.key).at(last)[0].offset.get());
-    (format!("a consumer of {key} went from offset {from} back to {}", read.offset.get()), ops.to_vec())
+    (format!("a consumer of {key} moved backwards from offset {from} to {}", read.offset.get()), ops.to_vec())
 }

@@ -37,7 +37,7 @@ fn add(history: &History, findings: &mut Findings<'_>, kind: Kind, read: &Read, 
             Kind::PrecommittedRead => {
                 format!("value {value} at offset {offset} of {key} was polled by the operation that sent it")
             }
-            _ => format!("value {value} at offset {offset} of {key} was polled, but nobody sent it"),
+            _ => format!("value {value} at offset {offset} of {key} was polled, but no producer sent it"),
         };
         (what, ops.to_vec())
     });

@@ -43,7 +43,7 @@ fn realtime(history: &History, findings: &mut Findings<'_>) {
             let Some(&(known, earlier)) = highest.get(&key).filter(|(known, _)| offset <= *known) else { continue };
             findings.add(Kind::RealtimeSend, Some(key), || {
                 let (now, known, key) = (offset.get(), known.get(), history.key(key));
-                let what = format!("a send to {key} was acknowledged at offset {now}, after one at offset {known}");
+                let what = format!("a send to {key} was acknowledged at offset {now}, after an earlier send was acknowledged at offset {known}");
                 (what, vec![earlier, id])
             });
         }
@@ -73,7 +73,7 @@ fn check_operation(
         } else if within && index > before + 1 {
             findings.add(Kind::InternalSendSkip, Some(send.key), || {
                 let (count, key) = (index - before - 1, history.key(send.key));
-                (format!("{count} records stand between two sends of one operation to {key}"), vec![id])
+                (format!("{count} other records are stored between two sends of one operation to {key}"), vec![id])
             });
         }
     }

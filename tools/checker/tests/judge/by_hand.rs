@@ -136,7 +136,7 @@ fn what_was_read_before_the_final_phase_and_not_in_it_is_lost() {
     script.poll(2, json!({"a": [[0, 10], [1, 11]]})).final_phase().poll(3, json!({"a": [[0, 10]]}));
     script.assert_finds(&[Kind::Unseen]);
     let shown = &script.report().findings[0].shown[0];
-    assert!(shown.what.contains("it is gone"), "{shown:?}");
+    assert!(shown.what.contains("but is missing in it"), "{shown:?}");
     // A record without an acknowledgement counts as soon as somebody has read it.
     let mut script = two_sends();
     script.op(3, Function::Send, EntryType::Info, json!([["send", "a", 12]]));

@@ -107,7 +107,7 @@ fn a_cycle_over_the_order_of_time_is_one() {
     let script = from_the_future(2, 3);
     script.assert_finds(&[Kind::G1cRealtime]);
     assert_eq!(script.report().findings[0].shown[0].shown_by.len(), 3);
-    assert!(script.report().findings[0].shown[0].what.contains("ended before the beginning of"));
+    assert!(script.report().findings[0].shown[0].what.contains("completed before the start of"));
 }
 
 #[test]

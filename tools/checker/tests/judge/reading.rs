@@ -19,7 +19,7 @@ fn refuses(text: &str, line: u32, column: usize, words: &str) {
 
 #[test]
 fn text_that_is_no_json_is_refused_at_its_place() {
-    refuses(&format!("{BEGIN}\n{{\"time\":2,\"process\":1,,"), 2, 23, "not an entry");
+    refuses(&format!("{BEGIN}\n{{\"time\":2,\"process\":1,,"), 2, 23, "invalid history entry");
     refuses("jepsen\n", 1, 1, "expected value");
     refuses(&format!("{BEGIN}\n{}", &BEGIN[..20]), 2, 20, "EOF");
     refuses("[]", 1, 2, "expected struct Entry");
@@ -30,26 +30,26 @@ fn unknown_words_are_refused_by_name() {
     refuses(&BEGIN.replace("[[\"send\"", "[[\"snd\""), 1, 63, "unknown variant `snd`, expected one of `send`, `poll`");
     refuses(&BEGIN.replace("\"f\":\"send\"", "\"f\":\"sen\""), 1, 47, "unknown variant `sen`");
     refuses(&BEGIN.replace("time", "tme"), 1, 6, "unknown field `tme`");
-    refuses(&BEGIN.replace("\"a\",1]", "\"a\",1,2]"), 1, 72, "more elements");
+    refuses(&BEGIN.replace("\"a\",1]", "\"a\",1,2]"), 1, 72, "too many elements");
     refuses(&BEGIN.replace("\"a\",1]", "\"a\"]"), 1, 68, "the value of the send");
 }
 
 #[test]
 fn an_operation_without_a_part_is_refused() {
-    refuses(r#"{"time":1}"#, 1, 1, "without \"process\"");
-    refuses(r#"{"time":1,"process":1,"type":"ok"}"#, 1, 1, "without \"f\"");
-    refuses(r#"{"time":1,"process":1,"f":"send"}"#, 1, 1, "without \"type\"");
+    refuses(r#"{"time":1}"#, 1, 1, "has no \"process\"");
+    refuses(r#"{"time":1,"process":1,"type":"ok"}"#, 1, 1, "has no \"f\"");
+    refuses(r#"{"time":1,"process":1,"f":"send"}"#, 1, 1, "has no \"type\"");
     refuses(r#"{"process":1}"#, 1, 13, "missing field `time`");
 }
 
 #[test]
 fn operations_that_do_not_pair_are_refused() {
     let second = BEGIN.replace("\"time\":1", "\"time\":2");
-    refuses(&format!("{BEGIN}\n{second}"), 2, 1, "the one it began on line 1 has not ended");
+    refuses(&format!("{BEGIN}\n{second}"), 2, 1, "its operation from line 1 has not completed");
     let end = second.replace("invoke", "ok");
-    refuses(&format!("\n{end}"), 2, 1, "has begun none");
+    refuses(&format!("\n{end}"), 2, 1, "that it did not invoke");
     let other = end.replace("\"f\":\"send\"", "\"f\":\"poll\"");
-    refuses(&format!("{BEGIN}\n{other}"), 2, 1, "ends Poll, but began Send on line 1");
+    refuses(&format!("{BEGIN}\n{other}"), 2, 1, "completes Poll, but invoked Send on line 1");
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn time_does_not_go_back() {
 #[test]
 fn a_value_sent_twice_is_refused_where_it_is_sent_again() {
     let again = BEGIN.replace("\"process\":1", "\"process\":2");
-    refuses(&format!("{BEGIN}\n\n{again}"), 3, 1, "value 1 is sent to a a second time; first on line 1");
+    refuses(&format!("{BEGIN}\n\n{again}"), 3, 1, "value 1 is sent to a a second time; the first send is on line 1");
 }
 
 #[test]
@@ -77,14 +77,14 @@ fn a_commit_needs_a_group() {
         r#"{"time":1,"process":1,"type":"invoke","f":"poll","ops":[["commit",{"a":1}]]}"#,
         1,
         1,
-        "\"commit\" without a group",
+        "\"commit\" requires a group",
     );
 }
 
 #[test]
 fn nothing_is_no_history() {
-    refuses("", 1, 1, "no operation at all");
-    refuses("\n\n{\"time\":1,\"mark\":\"final\"}\n", 3, 1, "no operation at all");
+    refuses("", 1, 1, "the history has no operations");
+    refuses("\n\n{\"time\":1,\"mark\":\"final\"}\n", 3, 1, "the history has no operations");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What the harness asks the cluster, and has it do: who leads, who is in sync, elections, moves, voters.
+//! The harness's admin client: leaders, ISRs, elections, reassignments and quorum voters.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -301,10 +301,10 @@ async fn ask_quorum(client: &mut ChaosClient) -> Result<(i32, Vec<Voter>), Clien
         TopicData::default().with_topic_name(topic_name(METADATA)).with_partitions(vec![PartitionData::default()]);
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
     let answer = client.get().await?.any().await?.send(&request).await?;
-    ClientError::check("the quorum", answer.error_code, None)?;
+    ClientError::check("describe quorum", answer.error_code, None)?;
     let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
     let partition = partition.ok_or_else(|| ClientError::NoLeader { what: METADATA.to_owned() })?;
-    ClientError::check("the quorum", partition.error_code, None)?;
+    ClientError::check("describe quorum", partition.error_code, None)?;
     let voters = partition.current_voters.iter();
     let voters = voters.map(|voter| Voter { id: voter.replica_id.0, directory: voter.replica_directory_id });
     Ok((partition.leader_id.0, voters.collect()))

@@ -1,4 +1,8 @@
-//! What the cluster runs on: processes, network namespaces or proxies, and disks.
+//! The environment of the cluster: processes, network and disks.
+//!
+//! - `setup` detects what the machine supports and creates the environment; `node` runs the broker processes.
+//! - `links` holds the state of each network link. `namespaces`, `switch` and `packet` apply it to packets, and `proxy` on loopback.
+//! - `volume` is a node's disk; `system` runs external commands.
 
 pub(super) mod links;
 pub(super) mod namespaces;

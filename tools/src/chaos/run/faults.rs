@@ -1,4 +1,10 @@
 //! The faults: their seeded schedule, how each is injected and healed, and the check that it took effect.
+//!
+//! - `schedule` lists the kinds and orders them, `sequence` runs the schedule, and `nemesis` injects and heals one fault.
+//! - `victim` selects the target nodes; `effect_check` verifies the effect; `cluster_changes` has the requests that faults send.
+//! - `multi_step` has the helpers of the longer faults: `min_isr`, `reassignment`, `recreated_topic`, `replacement`,
+//!   `resource_exhaustion`, `snapshot_install`, `throttled_reassignment` and `unmounted`.
+//! - `final_phase` follows the last fault.
 
 pub(super) mod cluster_changes;
 pub(super) mod effect_check;

@@ -1,4 +1,4 @@
-//! What the seed draws beside the faults: the cluster, its settings and the load. Each lot has a flag that fixes it.
+//! The cluster size, settings and load that the seed selects. Each value has a flag that overrides it.
 
 use clap::{Args, ValueEnum};
 use jackdaw_protocol::records::Codec;
@@ -47,10 +47,10 @@ impl Compression {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Assignor {
-    /// In each rebalance, every member gives up all that it has
+    /// Eager rebalancing: every member revokes all its partitions
     #[default]
     Range,
-    /// Members go on reading what stays theirs; a partition moves in two rebalances
+    /// Cooperative rebalancing: members keep consuming the partitions that they retain; a move takes two rebalances
     CooperativeSticky,
 }
 
@@ -63,51 +63,51 @@ impl Assignor {
 
 /// Lots that are fixed on the command line.
 #[derive(Debug, Clone, Default, Args)]
-#[command(next_help_heading = "Drawn by the seed, unless given")]
+#[command(next_help_heading = "Cluster and load (selected by the seed unless specified)")]
 pub(super) struct Fixed {
-    /// Brokers, each a controller too: 3 or 5
+    /// Number of nodes, each both broker and controller: 3 or 5
     #[arg(long, value_parser = node_count)]
     nodes: Option<usize>,
-    /// Partitions under load
+    /// Number of partitions of the main test topic
     #[arg(long, value_parser = clap::value_parser!(i32).range(1..=1000))]
     partitions: Option<i32>,
-    /// min.insync.replicas of the topic: 1 or 2. With 1, no disk is wiped or replaced
+    /// min.insync.replicas of the test topic: 1 or 2. With 1, no disk is wiped or replaced
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..=2))]
     min_isr: Option<i32>,
-    /// How producers compress
+    /// Compression codec of the producers
     #[arg(long, value_enum, value_name = "CODEC")]
     codec: Option<Compression>,
     /// Size of the largest records; most are small
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(100..=900_000))]
     record_size: Option<u32>,
-    /// Different keys of the records; 0 for none
+    /// Number of distinct record keys; 0 for records without keys
     #[arg(long, value_name = "N")]
     keys: Option<u32>,
-    /// Batches that librdkafka has under way to one broker
+    /// max.in.flight.requests.per.connection of the librdkafka producer
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=5))]
     in_flight: Option<u32>,
-    /// Members of our own group
+    /// Number of members in the built-in consumer group
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=16))]
     members: Option<u32>,
-    /// segment.bytes of the topic
+    /// segment.bytes of the test topic
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(i32).range(1_048_576..))]
     segment_size: Option<i32>,
-    /// broker.session.timeout.ms; a follower may lag for half as long again
+    /// broker.session.timeout.ms; replica.lag.time.max.ms is set to 1.5 times this
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1_000..=60_000))]
     session: Option<u32>,
-    /// Our own transactional producers; with 0, nobody uses transactions
+    /// Number of built-in transactional producers; 0 disables all transactions
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=16))]
     transactional: Option<u32>,
-    /// Members of the group that copies in transactions what these write; 0 for no such group
+    /// Number of members in the group that copies transactional records exactly once; 0 disables the group
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=16))]
     copiers: Option<u32>,
-    /// retention.bytes of a topic of its own, whose oldest records are deleted all the time
+    /// retention.bytes of a separate topic whose oldest records are continuously deleted
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(10_000..=10_000_000))]
     retention: Option<u32>,
-    /// Of a hundred records to a topic of its own, so many ask for acks=1 or acks=0; the others must be there
+    /// Percentage of records sent with acks=1 or acks=0 to a separate topic; its acks=all records must not be lost
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     weak_acks: Option<u32>,
-    /// How the group of librdkafka rebalances
+    /// Partition assignor of the librdkafka consumer group
     #[arg(long, value_enum, value_name = "NAME")]
     assignor: Option<Assignor>,
 }
@@ -116,7 +116,7 @@ fn node_count(text: &str) -> Result<usize, String> {
     match text {
         "3" => Ok(3),
         "5" => Ok(5),
-        _ => Err("3 or 5".to_owned()),
+        _ => Err("must be 3 or 5".to_owned()),
     }
 }
 

@@ -1,4 +1,6 @@
-//! The result of a run: the comparison of replicas, the availability timeline and the verdict.
+//! The result of a run.
+//!
+//! `replicas` compares the replicas' logs, `timeline` and `plot` show availability, `loss` marks data loss, and `verdict` combines them.
 
 pub(super) mod loss;
 pub(super) mod plot;

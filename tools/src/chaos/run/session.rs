@@ -1,4 +1,4 @@
-//! One run from its first start to its verdict.
+//! One run, from cluster startup to the verdict.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -44,7 +44,7 @@ const FINAL_READS: Duration = Duration::from_secs(120);
 /// Of our own producers, each with one key.
 const PRODUCERS_MAX: u32 = 48;
 const CONSUMERS: u32 = 3;
-const NO_PYTHON: &str = "left out: librdkafka, because no Python has confluent-kafka";
+const NO_PYTHON: &str = "skipped librdkafka because no Python installation has confluent-kafka";
 
 /// Runs it; whether all is well.
 pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError> {
@@ -53,7 +53,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     let python = rdkafka::python();
     let left_out: Vec<String> = left_out.into_iter().chain(python.is_none().then(|| NO_PYTHON.to_owned())).collect();
     if kinds.is_empty() || args.strict && !left_out.is_empty() {
-        let why = if args.strict { "--strict was given" } else { "no kind of fault is left" };
+        let why = if args.strict { "--strict does not allow skipping" } else { "no fault kinds remain" };
         return Err(RunError::Broken(format!("{why}: {}", left_out.join("; "))));
     }
     std::fs::create_dir_all(&args.out).map_err(|error| RunError::system(&args.out.display().to_string(), error))?;
@@ -61,14 +61,9 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     let bar = progress(args.duration);
     say(
         &bar,
-        &format!(
-            "seed {seed}, {} kinds of fault, {} nodes; all of it in {}",
-            kinds.len(),
-            args.drawn.nodes,
-            out.display()
-        ),
+        &format!("seed {seed}, {} fault kinds, {} nodes; output in {}", kinds.len(), args.drawn.nodes, out.display()),
     );
-    say(&bar, &format!("drawn: {}", args.drawn.flags()));
+    say(&bar, &format!("configuration: {}", args.drawn.flags()));
     left_out.iter().for_each(|line| say(&bar, line));
     let made = setup::make(args, means, &out, seed, &kinds)?;
     let bootstrap: Vec<String> = (1..=args.drawn.nodes).map(|id| made.plan.address(id)).collect();
@@ -102,7 +97,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     let schedule = Schedule::new(seed, &kinds, args.drawn.nodes, args.overlap);
     let faults = Course::new(&mut nemesis, &recorder, &bar).run(schedule, args.duration).await?;
     let mut ended = Ended { faults, kinds, left_out, ..Ended::default() };
-    bar.set_message("healing, and reading everything");
+    bar.set_message("healing faults and reading all records");
     nemesis.heal()?;
     workload.stop_producers(LAST_OPERATIONS).await;
     let (latest, places) = (latest.stop().await, places.stop().await);
@@ -178,7 +173,7 @@ pub(super) async fn settle(
         if let (Ok(_), Some((recorder, healed))) = (&step, load)
             && let Some(key) = recorder.silent_since(healed, producers)
         {
-            step = Err(format!("partition {key} acknowledges nothing"));
+            step = Err(format!("partition {key} has not acknowledged a send since the fault was healed"));
             tokio::time::sleep(LOOK).await;
         }
         nemesis.look(name, may_die);
@@ -231,15 +226,15 @@ async fn finish(
     let mut reader = consumer::Consumer::new(&load.bootstrap, u64::MAX, load.all_keys().cloned().collect());
     let ends: Vec<i64> = load.all_keys().map(|key| ends.get(&key.name).copied().unwrap_or(0)).collect();
     let (read, unread) = consumer::read_all(&process, &mut reader, &ends, FINAL_READS).await;
-    ended.complaints.extend(unread.into_iter().map(|key| format!("the final read did not end: {key}")));
+    ended.complaints.extend(unread.into_iter().map(|key| format!("the final read did not finish: {key}")));
     if !load.copies.is_empty() {
         ended.complaints.append(&mut copier::judge(load, &read));
     }
     recorder.finish()?;
-    bar.set_message("stopping, and comparing replicas");
+    bar.set_message("stopping nodes and comparing replicas");
     // All at once: the last of them has no quorum to leave.
     for node in &mut nemesis.nodes {
-        node.look("the end", false);
+        node.look("the final phase", false);
         node.signal(Signal::TERM)?;
     }
     for node in &mut nemesis.nodes {

@@ -1,4 +1,9 @@
 //! The clients that produce and consume during the faults, and the history that they record.
+//!
+//! - `load` describes the load, `clients` starts and stops the clients, `client` is their connection, and `history` records them.
+//! - Plain clients: `producer`, `consumer`, `group_member`, `observer` and `rdkafka`.
+//! - Transactional clients: `transactional_writer` and `copier`, both built on `transactional_producer`.
+//! - `side_topics` are checked without the history: `compacted_topic` and `offset_checks`.
 
 pub(super) mod client;
 pub(super) mod clients;

@@ -1,4 +1,4 @@
-//! What becomes of what one host sends to another: the switch of the namespaces asks here, and so do the proxies of loopback.
+//! The state of each directed network link. Both the packet switch and the loopback proxies apply it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

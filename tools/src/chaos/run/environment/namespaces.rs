@@ -1,7 +1,7 @@
-//! Namespaces: one for the whole run, and one for each node, joined by the [`Switch`].
+//! Linux namespaces: one set for the whole run, and a network namespace for each node, connected by the [`Switch`].
 //!
-//! The run begins itself again under `unshare`: with process ids, mounts and a network of its own. So it can reach nothing else, and
-//! whatever it started, mounted or set up is gone with its first process, however that ends.
+//! The run re-executes itself under `unshare`, with its own process ids, mounts and network. It therefore cannot reach anything
+//! outside, and its processes, mounts and devices are removed when its first process exits for any reason.
 
 use std::ffi::OsString;
 use std::io::{self, Read};
@@ -33,7 +33,7 @@ pub(crate) fn is_inside() -> bool {
 /// Whether the run may have namespaces and TUN devices; the reason if not.
 pub(crate) fn are_allowed() -> Result<(), String> {
     if !Path::new("/dev/net/tun").exists() {
-        return Err("there is no /dev/net/tun".to_owned());
+        return Err("/dev/net/tun does not exist".to_owned());
     }
     for program in ["unshare", "nsenter", "ip"] {
         let found = Command::new(program).arg("-V").stdout(Stdio::null()).stderr(Stdio::null()).status();
@@ -114,7 +114,7 @@ impl Drop for Namespace {
 /// Makes a network of so many nodes: their namespaces in the order of their ids.
 pub(crate) fn build(nodes: usize, seed: u64, links: &Links) -> Result<Vec<Namespace>, RunError> {
     let switch =
-        Switch::open(nodes, links.clone()).map_err(|error| RunError::system("cannot make a TUN device", error))?;
+        Switch::open(nodes, links.clone()).map_err(|error| RunError::system("cannot create a TUN device", error))?;
     ip(Command::new("ip"), &["link", "set", "lo", "up"])?;
     bring_up(|| Command::new("ip"), 0, &format!("10.77.0.{HARNESS}/24"))?;
     let mut namespaces = Vec::new();
@@ -151,7 +151,7 @@ fn namespace() -> Result<Namespace, RunError> {
     let deadline = Instant::now() + Duration::from_secs(10);
     while std::fs::read_link(namespace.path()).ok().is_none_or(|link| link == own) {
         if Instant::now() > deadline {
-            return Err(RunError::Broken("unshare --net made no namespace within 10 s".to_owned()));
+            return Err(RunError::Broken("unshare --net did not create a namespace within 10 s".to_owned()));
         }
         std::thread::sleep(Duration::from_millis(2));
     }

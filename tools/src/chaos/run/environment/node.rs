@@ -1,4 +1,4 @@
-//! The broker processes: how they are configured, started, signalled, and where their files are.
+//! The broker processes: their configuration, startup, signals and files.
 
 use std::fs::{self, File};
 use std::os::unix::process::ExitStatusExt;
@@ -173,7 +173,7 @@ impl Node {
 
     /// The disk that is replaced where there are several: the metadata are on the first.
     pub(crate) fn last_disk(&self) -> Result<&Volume, RunError> {
-        self.volumes.last().ok_or_else(|| RunError::Broken(format!("node {} has no disk of its own", self.id)))
+        self.volumes.last().ok_or_else(|| RunError::Broken(format!("node {} has no separate disk", self.id)))
     }
 
     /// How many partitions are on that disk.
@@ -215,8 +215,9 @@ impl Node {
         // The hard limit is that of this process, from which it has it.
         let maximum = getrlimit(Resource::Nofile).maximum;
         let current = more.map_or(maximum, |more| Some(open + more));
-        prlimit(Some(pid), Resource::Nofile, Rlimit { current, maximum })
-            .map_err(|error| RunError::system(&format!("limits of node {}", self.id), error.into()))?;
+        prlimit(Some(pid), Resource::Nofile, Rlimit { current, maximum }).map_err(|error| {
+            RunError::system(&format!("cannot set the resource limits of node {}", self.id), error.into())
+        })?;
         Ok(current.unwrap_or(u64::MAX))
     }
 
@@ -279,7 +280,7 @@ impl Node {
         let new = clock.with_extension("new");
         fs::write(&new, format!("{seconds:+}"))
             .and_then(|()| fs::rename(&new, &clock))
-            .map_err(|error| RunError::system("the fake clock", error))
+            .map_err(|error| RunError::system("cannot write the libfaketime clock file", error))
     }
 
     pub(crate) fn signal(&self, signal: Signal) -> Result<(), RunError> {
@@ -325,7 +326,7 @@ impl Node {
         self.child = None;
         if !allowed {
             let how = status.signal().map_or_else(|| format!("{status}"), |signal| format!("signal {signal}"));
-            self.deaths.push(format!("node {} ended by itself ({how}) during {now}", self.id));
+            self.deaths.push(format!("node {} exited unexpectedly ({how}) during {now}", self.id));
         }
         true
     }

@@ -1,4 +1,4 @@
-//! IPv4 packets as the switch sees them: where from, where to, and the resets that end their connections.
+//! IPv4 packets for the switch: reads their source and destination, and builds the TCP resets that close their connections.
 
 /// An IPv4 header without options, and a TCP header without them.
 const IP_HEADER: usize = 20;

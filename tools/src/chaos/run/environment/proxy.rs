@@ -1,7 +1,7 @@
-//! The network of a cluster on loopback: nodes and clients reach a node through a proxy only.
+//! The network of a cluster on loopback: nodes and clients reach a node only through its proxy.
 //!
-//! All come from 127.0.0.1: who has connected is found by the socket's inode, among the open files of the nodes. What a proxy cannot
-//! do to TCP it does not pretend to: a lost packet is one that comes a retransmission later, and there is no disorder.
+//! All connections come from 127.0.0.1, so the proxy identifies the source by finding the socket's inode among the nodes' open files.
+//! A proxy cannot change TCP packets: it simulates packet loss as a retransmission delay, and does not reorder packets.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! What this machine allows, and the cluster that is made of it.
+//! Detects which faults this machine supports, and creates the network, disks and nodes of the cluster.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -28,8 +28,10 @@ pub(crate) fn keeps_all(setting: &str) -> Result<String, String> {
     let keeps =
         |unit_ms: i64| value.parse::<i64>().is_ok_and(|time| time < 0 || time.saturating_mul(unit_ms) >= OLD_MS);
     let (is_kept, instead) = match key.trim_start_matches("log.") {
-        "cleanup.policy" => (!value.contains("compact"), "leave it out: each run has a compacted topic of its own"),
-        "retention.bytes" => (value == "-1", "set it to -1: each run has a topic of its own for that (--retention)"),
+        "cleanup.policy" => (!value.contains("compact"), "remove it: every run tests compaction on a separate topic"),
+        "retention.bytes" => {
+            (value == "-1", "set it to -1: every run tests retention on a separate topic (--retention)")
+        }
         "retention.ms" => (keeps(1), "set it to -1, or to 172800000 (two days) or more"),
         "retention.minutes" => (keeps(HOUR_MS / 60), "set it to -1, or to 2880 (two days) or more"),
         "retention.hours" => (keeps(HOUR_MS), "set it to -1, or to 48 or more"),
@@ -38,7 +40,7 @@ pub(crate) fn keeps_all(setting: &str) -> Result<String, String> {
     if is_kept {
         return Ok(setting.to_owned());
     }
-    Err(format!("brokers may delete records by it, which would pass for lost; {instead}"))
+    Err(format!("this setting lets brokers delete records, which would be reported as data loss; {instead}"))
 }
 
 /// What can be had here.
@@ -72,7 +74,10 @@ impl Means {
             }
         }
         if faketime.is_none() {
-            lacking.push((Need::Clock, "libfaketime is not installed, or Java runs, which hangs under it".to_owned()));
+            lacking.push((
+                Need::Clock,
+                "libfaketime is not installed, or --kafka was given (the JVM can hang under libfaketime)".to_owned(),
+            ));
         }
         let dynamic_quorum = args.kafka.is_none();
         if !dynamic_quorum {
@@ -100,7 +105,7 @@ impl Means {
         let (possible, not): (Vec<Kind>, Vec<Kind>) = wanted.partition(|kind| self.has(kind.need()));
         let sentence = |kind: Kind| {
             let why = self.lacking.iter().find(|(need, _)| *need == kind.need()).map(|(_, why)| why.as_str());
-            format!("left out: {}, because {}", kind.name(), why.unwrap_or("this machine lacks what it needs"))
+            format!("skipped {} because {}", kind.name(), why.unwrap_or("this machine does not support it"))
         };
         (possible, not.into_iter().map(sentence).collect())
     }
@@ -122,15 +127,15 @@ pub(crate) fn print_schedule(args: &RunArgs, means: &Means) -> Result<(), RunErr
     let (kinds, left_out) = means.kinds(args);
     let seed = seed(args);
     let say = |text: &str| output::line(text).map_err(|error| RunError::Broken(error.to_string()));
-    say(&format!("seed {seed}, {} kinds of fault, each once in a round:", kinds.len()))?;
-    say(&format!("drawn: {}", args.drawn.flags()))?;
+    say(&format!("seed {seed}, {} fault kinds, each once per round:", kinds.len()))?;
+    say(&format!("configuration: {}", args.drawn.flags()))?;
     let mut at = 0;
     for fault in Schedule::new(seed, &kinds, args.drawn.nodes, args.overlap) {
         if at > args.duration * 1000 {
             break;
         }
         let name = fault.kind.name();
-        let goes_on = if fault.overlaps { ", and into the next" } else { "" };
+        let goes_on = if fault.overlaps { ", overlaps the next fault" } else { "" };
         say(&format!(
             "after {:>6.1} s  {name:<20} node {}, {} ms{goes_on}",
             at as f64 / 1000.0,
@@ -155,7 +160,8 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
         (Some(script), _) => Target::Kafka(absolute(script)?),
         (None, Some(program)) => Target::Jackdaw(absolute(program)?),
         (None, None) => {
-            let own = std::env::current_exe().map_err(|error| RunError::system("this program", error))?;
+            let own = std::env::current_exe()
+                .map_err(|error| RunError::system("cannot find the path of this binary", error))?;
             Target::Jackdaw(own)
         }
     };

@@ -1,8 +1,7 @@
-//! The network between the nodes: every packet from one namespace to another comes through here.
+//! The network between the nodes: a user-space switch that forwards every packet between namespaces.
 //!
-//! Each node, and the harness itself as host 0, has a TUN device whose other end this process holds. A thread per device reads
-//! packets and hands them on, as the [`Links`] say. Nothing else in the kernel is needed, neither
-//! netem nor a firewall, and every fault has its direction.
+//! Each node, and the harness as host 0, has a TUN device whose other end this process holds. One thread per device reads packets and
+//! forwards them according to the [`Links`]. This needs neither netem nor a firewall, and each fault can apply to one direction.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

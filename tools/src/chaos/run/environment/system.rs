@@ -1,4 +1,4 @@
-//! Programs of the system that the harness needs for a moment.
+//! Runs short-lived system commands for the harness.
 
 use std::process::{Command, Stdio};
 

@@ -1,6 +1,7 @@
-//! The file system of a node, in a file behind a loop device: it can lose its power, fill up, and stand still.
+//! A node's file system on a loop device, which can lose power, fill up or stall.
 //!
-//! The file lies in a tmpfs of the run's own mount namespace: with the run's last process, mounts, loop device and file are gone.
+//! The image file is stored on a tmpfs in the run's mount namespace, so the mounts, the loop device and the file are removed when the
+//! run's last process exits.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -32,7 +33,7 @@ pub(crate) fn are_allowed() -> Result<(), String> {
             return Err(format!("{program} is not installed"));
         }
     }
-    if Path::new("/dev/loop-control").exists() { Ok(()) } else { Err("there is no /dev/loop-control".to_owned()) }
+    if Path::new("/dev/loop-control").exists() { Ok(()) } else { Err("/dev/loop-control does not exist".to_owned()) }
 }
 
 /// Mounts the tmpfs in which images lie.

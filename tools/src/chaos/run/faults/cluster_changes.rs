@@ -1,4 +1,4 @@
-//! What faults ask the cluster to change: settings, topics, registrations; and the records that they send themselves.
+//! The requests that faults send: changes of configs, topics and broker registrations, and their own produce and fetch requests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -102,7 +102,7 @@ impl Admin {
         let made = attempt(async {
             let answer = client.get().await?.any().await?.send(&request).await?;
             let mut topics = answer.topics.iter();
-            topics.try_for_each(|one| ClientError::check("a topic", one.error_code, one.error_message.as_deref()))
+            topics.try_for_each(|one| ClientError::check("topic", one.error_code, one.error_message.as_deref()))
         });
         let made = made.await;
         match made.as_ref().err().map(ClientError::code) {
@@ -209,7 +209,7 @@ pub(crate) async fn send_once(
     let answer = connection.start(&request, [bytes.clone()]).await?.wait(ATTEMPT).await?;
     let one = answer.responses.iter().flat_map(|topic| &topic.partition_responses).next();
     let one = one.ok_or_else(|| ClientError::NoLeader { what: topic.to_owned() })?;
-    ClientError::check("a record", one.error_code, one.error_message.as_deref())?;
+    ClientError::check("produce", one.error_code, one.error_message.as_deref())?;
     Ok(Appended { offset: one.base_offset, at_ms: one.log_append_time_ms, log_start: one.log_start_offset })
 }
 
@@ -240,7 +240,7 @@ pub(crate) async fn read_numbers(
             for record in decoded.iter() {
                 let record = record.map_err(|error| garbled(error.to_string()))?;
                 let number = |bytes: Option<&[u8]>| std::str::from_utf8(bytes?).ok()?.split(' ').next()?.parse().ok();
-                let value = number(record.value).ok_or_else(|| garbled("a record that nobody sent".to_owned()))?;
+                let value = number(record.value).ok_or_else(|| garbled("a record that no producer sent".to_owned()))?;
                 let (offset, key) = (decoded.offset(&record), number(record.key));
                 if offset >= from {
                     found.push(Numbered { offset, key, value });

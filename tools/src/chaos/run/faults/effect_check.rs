@@ -1,4 +1,4 @@
-//! Whether a fault did what it is for: the cluster before it is compared with the cluster before the heal.
+//! Checks that a fault took effect, by comparing the cluster state before the fault with the state just before it is healed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -57,7 +57,7 @@ impl Nemesis {
             // It has told if the disk was kept.
             Kind::Wipe => return done.bit.is_none().then(|| Ok(String::new())),
             Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets => {
-                let said = format!("{packets} packets");
+                let said = format!("{packets} packets affected");
                 return Some(if packets > 0 { Ok(said) } else { Err(said) });
             }
             Kind::ClockJump => return Some(self.has_jumped().await),
@@ -78,14 +78,14 @@ impl Nemesis {
         }
         let moved = before.controller > 0 && controller != before.controller;
         let (is_shown, missing) = match kind {
-            Kind::KillController | Kind::IsolateController => (moved, "the controller stayed"),
+            Kind::KillController | Kind::IsolateController => (moved, "the active controller did not change"),
             // Who coordinates leads the partition where that is written down.
             Kind::KillLeader | Kind::StopLeader | Kind::IsolateLeader | Kind::KillCoordinator => {
                 (most.replaced > 0, "no leader was replaced")
             }
             Kind::Elections => (most.led_anew > 0, "no leader changed"),
-            Kind::Ring | Kind::Bridge => (moved || packets > 0, "nothing was cut"),
-            _ => (moved || most.replaced + most.dropped > 0, "nobody did without it"),
+            Kind::Ring | Kind::Bridge => (moved || packets > 0, "no packets were dropped"),
+            _ => (moved || most.replaced + most.dropped > 0, "no leader, ISR or controller changed"),
         };
         if !is_shown {
             return Some(Err(missing.to_owned()));
@@ -95,16 +95,16 @@ impl Nemesis {
             said.push(format!("{} leaders replaced", most.replaced));
         }
         if most.dropped > 0 {
-            said.push(format!("out of sync in {}", most.dropped));
+            said.push(format!("removed from {} ISRs", most.dropped));
         }
         if kind == Kind::Elections {
-            said.push(format!("{} partitions with another leader", most.led_anew));
+            said.push(format!("{} partitions changed leader", most.led_anew));
         }
         if moved {
-            said.push("another controller".to_owned());
+            said.push("new active controller".to_owned());
         }
         if said.is_empty() {
-            said.push(format!("{packets} packets"));
+            said.push(format!("{packets} packets affected"));
         }
         Some(Ok(said.join(", ")))
     }
@@ -146,8 +146,8 @@ fn handed_over(before: &Topics, now: &Topics) -> Result<String, String> {
         }
     }
     match led_anew.iter().find(|(_, count)| **count == 0) {
-        Some((node, _)) => Err(format!("node {node} led all the time")),
-        None if led_anew.is_empty() => Err("nobody said who led".to_owned()),
+        Some((node, _)) => Err(format!("node {node} never gave up leadership")),
+        None if led_anew.is_empty() => Err("no node reported the partition leaders".to_owned()),
         None => Ok(format!("{} partitions in a new leader epoch", led_anew.values().sum::<usize>())),
     }
 }

@@ -1,5 +1,5 @@
-//! What follows the last fault: all nodes lose their power once more, when nothing is acknowledged any more, and every group has to
-//! come to the end of all that it reads. Where one of them wrote copies of it, the same comes again.
+//! The steps after the last fault. Once the producers have stopped, all nodes lose power, and every group must then consume to the
+//! end of its partitions. If a group wrote copies meanwhile, both steps are repeated.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -32,7 +32,7 @@ pub(crate) async fn lose_power(
     let has_disks = nemesis.nodes.iter().all(|node| !node.volumes.is_empty());
     let kind = if has_disks && !is_spared { Kind::PowerCutAll } else { Kind::KillAll };
     let name = kind.name();
-    nemesis.look("the end", &[]);
+    nemesis.look("the final phase", &[]);
     let began = recorder.mark(Mark::Fault, &format!("{name}, {when}"));
     let done = nemesis.inject(&Fault { kind, node: 1, lasts_ms: 0, rest_ms: 0, overlaps: false }, None).await?;
     nemesis.heal()?;
@@ -76,8 +76,10 @@ pub(crate) async fn catch_up(ends: &[(String, i64)], load: &Load, recorder: &Rec
             }
             if Instant::now() > deadline {
                 let seconds = CATCH_UP.as_secs();
-                complaints
-                    .push(format!("group {group} stands still {seconds} s after the last heal: {}", behind.join(", ")));
+                complaints.push(format!(
+                    "group {group} is stalled {seconds} s after the last fault was healed: {}",
+                    behind.join(", ")
+                ));
                 break;
             }
             tokio::time::sleep(PAUSE).await;
@@ -109,7 +111,7 @@ pub(crate) async fn transactions_end(nemesis: &mut Nemesis, keys: &[Key]) -> Res
             let stable = nemesis.admin.ends(topic, READ_COMMITTED, CATCH_UP).await?;
             let hangs = |(index, end): (i32, i64)| {
                 let stable = stable.get(&index).copied().unwrap_or(0);
-                (stable < end).then(|| format!("a transaction hangs: {name}-{index} is stable up to {stable} of {end}"))
+                (stable < end).then(|| format!("hanging transaction: the last stable offset of {name}-{index} is {stable} and its high watermark is {end}"))
             };
             open.extend(all.into_iter().filter_map(hangs));
         }

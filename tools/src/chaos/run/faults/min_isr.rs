@@ -1,4 +1,4 @@
-//! `min.insync.replicas` changes under load: what one replica has acknowledged alone must outlive it.
+//! Lowers `min.insync.replicas` under load. Records that a single replica acknowledged must survive its crash.
 
 use std::time::{Duration, Instant};
 
@@ -27,12 +27,14 @@ impl Nemesis {
                 break now - end;
             }
             if Instant::now() > deadline {
-                return Err(Missed(format!("{} acknowledged nothing with a minimum of 1", pair.key.name)));
+                return Err(Missed(format!("{} acknowledged no records with min.insync.replicas=1", pair.key.name)));
             }
             tokio::time::sleep(LOOK).await;
         };
         let (key, leader) = (&pair.key.name, pair.leader);
         let who = self.who_follows(&pair, lasts.min(Duration::from_secs(4))).await?;
-        Ok(format!("node {leader} alone acknowledged {alone} records of {key}, and died: {who}"))
+        Ok(format!(
+            "node {leader} acknowledged {alone} records of {key} as the only in-sync replica and was killed; {who}"
+        ))
     }
 }

@@ -1,4 +1,4 @@
-//! Faults that are a story of several steps: what they share, and what is undone after them.
+//! Helpers for faults with several steps, and the cleanup that reverts their changes.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -58,7 +58,10 @@ impl Nemesis {
                 Some(partition) if is_so(partition) => return Ok(partition.clone()),
                 _ if Instant::now() > deadline => {
                     let now = found.map_or_else(|| "unknown".to_owned(), |partition| format!("{partition:?}"));
-                    return Err(Missed(format!("{} did not become {what}: {now}", key.name)));
+                    return Err(Missed(format!(
+                        "timed out waiting for {} to have {what}; its state is {now}",
+                        key.name
+                    )));
                 }
                 _ => tokio::time::sleep(LOOK).await,
             }
@@ -69,7 +72,7 @@ impl Nemesis {
     pub(crate) async fn pair(&mut self) -> Result<Pair, Missed> {
         let key = self.keys[self.random.random_range(0..self.keys.len())].clone();
         let controller = self.controller(1).await;
-        let before = self.until(&key, "whole", |found| found.in_sync.len() == found.replicas.len()).await?;
+        let before = self.until(&key, "a full ISR", |found| found.in_sync.len() == found.replicas.len()).await?;
         let mut two: Vec<usize> = (1..=self.nodes.len()).filter(|id| *id != controller).collect();
         two.shuffle(&mut self.random);
         let ids: Vec<i32> = two.iter().take(2).filter_map(|id| i32::try_from(*id).ok()).collect();
@@ -79,7 +82,7 @@ impl Nemesis {
             let both = |list: &[i32]| list.len() == 2 && ids.iter().all(|id| list.contains(id));
             both(&found.replicas) && both(&found.in_sync) && ids.contains(&found.leader)
         };
-        let found = self.until(&key, "one of two replicas", is_pair).await?;
+        let found = self.until(&key, "exactly two replicas, both in the ISR", is_pair).await?;
         let is_leader = |id: &usize| i32::try_from(*id) == Ok(found.leader);
         let (leader, follower) = if is_leader(&two[0]) { (two[0], two[1]) } else { (two[1], two[0]) };
         Ok(Pair { key, leader, follower })
@@ -89,7 +92,7 @@ impl Nemesis {
     pub(crate) async fn leave_alone(&mut self, pair: &Pair) -> Result<(), Missed> {
         self.kill(&[pair.follower])?;
         let leader = i32::try_from(pair.leader)?;
-        self.until(&pair.key, "its leader's alone", |found| found.in_sync == [leader]).await?;
+        self.until(&pair.key, "only its leader in the ISR", |found| found.in_sync == [leader]).await?;
         Ok(())
     }
 
@@ -98,10 +101,14 @@ impl Nemesis {
         self.kill(&[pair.leader])?;
         self.start(pair.follower)?;
         let leader = i32::try_from(pair.leader)?;
-        self.until(&pair.key, "without its leader", |found| found.leader != leader).await?;
+        self.until(&pair.key, "a different leader or none", |found| found.leader != leader).await?;
         tokio::time::sleep(lasts).await;
-        let found = self.until(&pair.key, "known", |_| true).await?;
-        Ok(if found.leader < 0 { "nobody led".to_owned() } else { format!("node {} led", found.leader) })
+        let found = self.until(&pair.key, "metadata", |_| true).await?;
+        Ok(if found.leader < 0 {
+            "the partition then had no leader".to_owned()
+        } else {
+            format!("node {} was then the leader", found.leader)
+        })
     }
 
     /// Undoes what stories have changed; what cannot be undone is a complaint.
@@ -116,7 +123,8 @@ impl Nemesis {
                 Undo::Topics(names) => self.admin.delete(names, STEP).await,
             };
             if let Err(error) = done {
-                self.complaints.push(format!("not undone within {} s: {undo:?}: {error}", STEP.as_secs()));
+                self.complaints
+                    .push(format!("could not revert a change within {} s: {undo:?}: {error}", STEP.as_secs()));
             }
         }
     }

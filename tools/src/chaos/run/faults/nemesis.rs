@@ -1,4 +1,4 @@
-//! Does what the schedule says, and undoes it.
+//! Injects and heals the scheduled faults.
 
 use std::time::{Duration, Instant};
 
@@ -126,7 +126,7 @@ impl Nemesis {
         let may_die = cuts_power || matches!(self.plan.target, Target::Kafka(_));
         let mut done = Done { nodes, may_die, bit: None, note: String::new() };
         if victim.is_none() {
-            done.tell(Err(Missed("nobody said who coordinates".to_owned())));
+            done.tell(Err(Missed("no node reported the coordinator".to_owned())));
         }
         match fault.kind {
             Kind::Mute | Kind::Deafen | Kind::Ring | Kind::Bridge | Kind::IsolateLeader | Kind::IsolateController => {
@@ -183,7 +183,7 @@ impl Nemesis {
             Kind::KillInstalling => done.tell(self.kill_installing(fault.node, lasts).await),
             Kind::EmptyMajority => {
                 let waited = self.start_empty(&done.nodes, lasts).await?;
-                let note = format!("{waited} of {} empty voters waited", done.nodes.len());
+                let note = format!("{waited} of {} empty voters waited for the quorum", done.nodes.len());
                 done.tell(if waited > 0 { Ok(note) } else { Err(Missed(note)) });
             }
             Kind::FullDisk => done.tell(self.want_room(fault.node, lasts).await),
@@ -389,7 +389,7 @@ impl Nemesis {
         self.take_out_or_complain(id).await?;
         tokio::time::sleep(Duration::from_secs(2)).await;
         self.bring_in().await;
-        Ok(format!("voter {id} left, and came back"))
+        Ok(format!("voter {id} was removed and added again"))
     }
 
     /// Takes a node out of the quorum, as one does before its disk is replaced.
@@ -410,7 +410,7 @@ impl Nemesis {
                 Err(error) => Some(error),
             };
             if Instant::now() > deadline {
-                let error = error.map_or_else(|| "it still votes".to_owned(), |error| error.to_string());
+                let error = error.map_or_else(|| "it is still a voter".to_owned(), |error| error.to_string());
                 return Err(Missed(format!("voter {id} was not removed within {} s: {error}", VOTERS.as_secs())));
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -444,7 +444,7 @@ impl Nemesis {
                 Err(error) => Some(error),
             };
             if Instant::now() > deadline {
-                let error = error.map_or_else(|| "it does not vote".to_owned(), |error| error.to_string());
+                let error = error.map_or_else(|| "it is not a voter".to_owned(), |error| error.to_string());
                 self.complaints.push(format!("a voter was not added again within {} s: {error}", VOTERS.as_secs()));
                 return;
             }
@@ -474,7 +474,7 @@ impl Nemesis {
         };
         let incomplete = (1..).zip(&views).find_map(|(node, view)| {
             let why = incomplete(view, self.nodes.len())?;
-            Some(format!("node {node} says: {why}"))
+            Some(format!("node {node} reports: {why}"))
         });
         if incomplete.is_some() {
             return incomplete;
@@ -491,7 +491,7 @@ impl Nemesis {
 
 fn incomplete(view: &View, nodes: usize) -> Option<String> {
     if view.brokers.len() < nodes {
-        return Some(format!("only brokers {:?} are there", view.brokers));
+        return Some(format!("only brokers {:?} are available", view.brokers));
     }
     view.topics.iter().find_map(|(name, topic)| {
         topic.partitions.iter().find_map(|(index, partition)| {
@@ -499,7 +499,7 @@ fn incomplete(view: &View, nodes: usize) -> Option<String> {
             if partition.leader < 0 {
                 Some(format!("{name}-{index} has no leader"))
             } else if is.len() < all.len() {
-                Some(format!("{name}-{index} has only {is:?} of {all:?} in sync"))
+                Some(format!("{name}-{index} is under-replicated: ISR {is:?}, replicas {all:?}"))
             } else {
                 None
             }

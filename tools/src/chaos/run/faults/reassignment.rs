@@ -1,4 +1,4 @@
-//! Replicas that move under load, and leaders that change.
+//! Partition reassignments and leader elections under load.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -60,8 +60,8 @@ impl Nemesis {
 }
 
 fn told(moved: usize, failed: Option<String>) -> Result<String, Missed> {
-    let failed = failed.map(|error| format!("; last refusal: {error}")).unwrap_or_default();
-    let said = format!("{moved} moves{failed}");
+    let failed = failed.map(|error| format!("; last error: {error}")).unwrap_or_default();
+    let said = format!("{moved} reassignments{failed}");
     if moved > 0 { Ok(said) } else { Err(Missed(said)) }
 }
 

@@ -1,4 +1,4 @@
-//! A topic that is deleted and made again under its name while a group reads it: nothing of the old one may reach the new one.
+//! Deletes and recreates a topic while a group consumes it. No state of the old topic may carry over to the new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -57,9 +57,9 @@ impl Nemesis {
         }
         let topics = done?;
         if topics < 2 {
-            Err(Missed("no topic had a successor".to_owned()))
+            Err(Missed("the topic was never recreated".to_owned()))
         } else {
-            Ok(format!("{topics} topics of one name"))
+            Ok(format!("the topic was created {topics} times"))
         }
     }
 
@@ -82,7 +82,7 @@ impl Nemesis {
                 if Instant::now() > late {
                     let (unseen, all) = (shared.unseen(&sent).len(), sent.len());
                     let why = format!(
-                        "group {GROUP} never read {unseen} of {all} records of topic number {topics} named {TOPIC}"
+                        "group {GROUP} never read {unseen} of {all} records of topic {TOPIC} (incarnation {topics})"
                     );
                     self.complaints.push(why.clone());
                     return Err(Missed(why));

@@ -1,4 +1,4 @@
-//! Brokers and disks that are replaced by empty ones.
+//! Replaces a broker or a disk with an empty one.
 
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,9 @@ impl Nemesis {
         self.until_there(follower).await?;
         let who = self.who_follows(&pair, lasts.min(Duration::from_secs(4))).await?;
         let key = &pair.key.name;
-        Ok(format!("broker {follower} was replaced by an empty one, then {leader}, which alone had {key}, died: {who}"))
+        Ok(format!(
+            "broker {follower} was replaced by an empty broker, then broker {leader}, with the only complete replica of {key}, was killed; {who}"
+        ))
     }
 
     /// One disk of several fails while the broker runs, and is replaced by an empty one.
@@ -38,7 +40,7 @@ impl Nemesis {
         if held == 0 {
             return Err(Missed(format!("the disk of node {node} held no partition")));
         }
-        let noticed = if noticed { "" } else { ", and was not missed" };
+        let noticed = if noticed { "" } else { "; the broker did not log the failure" };
         Ok(format!("the disk held {held} partitions{noticed}"))
     }
 
@@ -47,7 +49,7 @@ impl Nemesis {
         let deadline = Instant::now() + STEP;
         while !self.admin.brokers().await.unwrap_or_default().iter().any(|id| usize::try_from(*id) == Ok(node)) {
             if Instant::now() > deadline {
-                return Err(Missed(format!("broker {node} did not come back within {} s", STEP.as_secs())));
+                return Err(Missed(format!("broker {node} did not register again within {} s", STEP.as_secs())));
             }
             tokio::time::sleep(LOOK).await;
         }

@@ -1,4 +1,4 @@
-//! Disks without room and processes without descriptors; and whether every node is of use again afterwards.
+//! Full disks and exhausted file descriptors, and the check that every node can create partitions again afterwards.
 
 use std::time::{Duration, Instant};
 
@@ -25,9 +25,9 @@ impl Nemesis {
         self.want_more(node, lasts).await;
         let met = self.node(node).said_since(before, NO_ROOM);
         if met {
-            Ok("what it wanted to write did not fit".to_owned())
+            Ok("the node ran out of disk space".to_owned())
         } else {
-            Err(Missed("all that it wrote did fit".to_owned()))
+            Err(Missed("the node did not run out of disk space".to_owned()))
         }
     }
 
@@ -38,9 +38,9 @@ impl Nemesis {
         self.want_more(node, lasts).await;
         let met = self.node(node).said_since(before, NO_FILES);
         if met {
-            Ok(format!("{limit} descriptors were too few"))
+            Ok(format!("the node reached its limit of {limit} file descriptors"))
         } else {
-            Err(Missed(format!("{limit} descriptors were enough")))
+            Err(Missed(format!("the node did not reach its limit of {limit} file descriptors")))
         }
     }
 
@@ -68,7 +68,7 @@ impl Nemesis {
         let mut wrong = Vec::new();
         for node in 1..=self.nodes.len() {
             if let Err(why) = self.is_of_use(node).await {
-                wrong.push(format!("node {node} cannot make a topic although all is healed: {why}"));
+                wrong.push(format!("node {node} cannot create a topic after all faults were healed: {why}"));
             }
         }
         // Whoever asks for all topics next must not be told of these.

@@ -1,4 +1,4 @@
-//! Kinds of fault, and the seeded schedule of a run.
+//! The fault kinds, and the seeded schedule of a run.
 
 use std::time::Duration;
 
@@ -12,79 +12,79 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Kind {
-    /// kill -9 of one node, any one
+    /// Kill a random node (SIGKILL)
     KillOne,
-    /// kill -9 of the leader of a partition under load
+    /// Kill the leader of a partition under load
     KillLeader,
-    /// kill -9 of the active controller
+    /// Kill the active controller
     KillController,
-    /// kill -9 of a group's coordinator
+    /// Kill a group or transaction coordinator
     KillCoordinator,
-    /// kill -9 of a majority at once
+    /// Kill a majority of the nodes at once
     KillMajority,
-    /// kill -9 of all nodes at once
+    /// Kill all nodes at once
     KillAll,
-    /// SIGTERM of the leader of a partition, and a start
+    /// Shut down a partition leader with SIGTERM, then restart it
     StopLeader,
-    /// Each node in turn is stopped cleanly and started again
+    /// Shut down and restart each node in turn
     RollingRestart,
-    /// SIGSTOP of one node, later SIGCONT
+    /// Pause one node with SIGSTOP, then resume it
     Pause,
-    /// SIGSTOP and SIGCONT in short turns
+    /// Pause and resume one node repeatedly
     Stutter,
-    /// One node hears the others, and they do not hear it
+    /// Drop all packets from one node to the other nodes
     Mute,
-    /// The others hear one node, and it does not hear them
+    /// Drop all packets from the other nodes to one node
     Deafen,
-    /// Each node hears its neighbour on one side only; of five, each sees both neighbours, and no other
+    /// Partition the network into a ring: of 3 nodes, each receives from one neighbour; of 5, each reaches only its two neighbours
     Ring,
-    /// Two sides that see one node, and not each other
+    /// Partition the network into two sides that both reach one node
     Bridge,
-    /// The leader of a partition sees clients, and no other node
+    /// Isolate a partition leader from the other nodes, but not from clients
     IsolateLeader,
-    /// The active controller sees clients, and no other node
+    /// Isolate the active controller from the other nodes, but not from clients
     IsolateController,
-    /// A share of all packets is lost
+    /// Drop a fraction of all packets
     Loss,
-    /// All packets between nodes are late
+    /// Delay all packets between nodes
     Delay,
-    /// Packets come twice, and out of order
+    /// Duplicate and reorder packets
     Disorder,
-    /// Connections are reset all the time
+    /// Reset connections repeatedly
     Resets,
-    /// Wall clocks jump, each its own way
+    /// Shift each node's wall clock by a different amount
     ClockJump,
-    /// The power of one node fails: what it had not synced is gone
+    /// Cut the power of one node, which loses its unsynced writes
     PowerCut,
-    /// The power of all nodes fails at once
+    /// Cut the power of all nodes at once
     PowerCutAll,
-    /// The disk of one node is full, and has room again
+    /// Fill the disk of one node, then free the space
     FullDisk,
-    /// The disk of one node stands still again and again
+    /// Stall the disk of one node repeatedly
     SlowDisk,
-    /// One node may open hardly any file or connection more, and has to
+    /// Exhaust the file descriptors of one node
     FewFiles,
-    /// One node loses its data, and comes back empty
+    /// Delete all data of one node and restart it
     Wipe,
-    /// One disk of several fails, and is replaced by an empty one
+    /// Fail one of a node's disks and replace it with an empty one
     ReplaceDisk,
-    /// A broker is unregistered and replaced by an empty one; then the only replica that has everything dies
+    /// Unregister a broker and replace it with an empty one, then kill the only complete replica
     ReplaceBroker,
-    /// Replicas move between nodes under load
+    /// Reassign partitions under load
     Reassign,
-    /// Leaders are elected again all the time
+    /// Trigger leader elections repeatedly
     Elections,
-    /// A voter leaves the metadata quorum, and comes back
+    /// Remove a voter from the metadata quorum and add it again
     Membership,
-    /// kill -9 of a node while it installs a snapshot of the metadata
+    /// Kill a node while it installs a metadata snapshot
     KillInstalling,
-    /// min.insync.replicas becomes 1; who then acknowledges alone dies, and an older replica comes back first
+    /// Lower min.insync.replicas to 1, kill the only in-sync replica, and restart a stale replica first
     MinIsr,
-    /// A throttled move of a partition, of which one end dies on the way
+    /// Kill the source or the target of a throttled reassignment
     MoveThrottled,
-    /// A topic is deleted and made again, again and again, while a group reads it
+    /// Delete and recreate a topic repeatedly while a group consumes it
     MakeAgain,
-    /// A majority of the voters restarts with empty directories, and gets its disks back later
+    /// Restart a majority of the voters with empty directories, then restore their data
     EmptyMajority,
 }
 

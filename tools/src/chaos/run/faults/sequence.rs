@@ -1,4 +1,4 @@
-//! The course of a run's faults: one after another, and sometimes the next before the last is healed.
+//! Runs the scheduled faults in order. Some start before the previous one is healed.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -90,7 +90,7 @@ impl<'a> Course<'a> {
         if let Some(proof) = self.nemesis.prove(fault.kind, &before, &done).await {
             done.tell_more(proof);
         }
-        let missed = if done.bit == Some(false) { "did not bite: " } else { "" };
+        let missed = if done.bit == Some(false) { "no effect: " } else { "" };
         self.happened.push(Happened {
             kind: name.clone(),
             nodes: done.nodes.clone(),
@@ -175,7 +175,7 @@ impl<'a> Course<'a> {
 }
 
 fn tell(bar: &ProgressBar, one: &Happened) {
-    let back = one.back_after_ms.map_or_else(|| "NOT BACK".to_owned(), |ms| format!("back after {ms} ms"));
+    let back = one.back_after_ms.map_or_else(|| "NOT RECOVERED".to_owned(), |ms| format!("recovered after {ms} ms"));
     let at = one.began_ms as f64 / 1000.0;
     let note = if one.note.is_empty() { String::new() } else { format!(" ({})", one.note) };
     let lasted = one.healed_ms - one.began_ms;

@@ -1,4 +1,4 @@
-//! A voter that is killed while it installs a snapshot of the metadata.
+//! Kills a voter while it installs a metadata snapshot.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -44,7 +44,7 @@ impl Nemesis {
             tokio::time::sleep(LOOK * self.random.random_range(0..10)).await;
         }
         self.kill(&[node])?;
-        let said = format!("killed at {met} of {tried} snapshots");
+        let said = format!("killed during a snapshot installation in {met} of {tried} attempts");
         if met > 0 { Ok(said) } else { Err(Missed(said)) }
     }
 }

@@ -1,4 +1,4 @@
-//! A majority of the voters restarts with empty directories, as when their disks are not mounted.
+//! Restarts a majority of the voters with empty directories, as if their disks were not mounted.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Whom a fault is for, and whose disk the cluster can do without.
+//! Selects the target nodes of a fault, and decides whether a disk can be wiped without losing the last copy of any data.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -105,7 +105,7 @@ impl Nemesis {
             Some(_) => self.take_out(node).await,
             None => self.take_out_or_complain(node).await,
         };
-        taken.map_err(|Missed(why)| Missed(format!("node {node} kept its disk: {why}")))?;
+        taken.map_err(|Missed(why)| Missed(format!("the disk of node {node} was not wiped: {why}")))?;
         let beside = beside.unwrap_or_default();
         let out: Vec<usize> = beside.iter().copied().chain([node]).collect();
         let deadline = Instant::now() + STEP;
@@ -116,7 +116,9 @@ impl Nemesis {
                 break;
             }
             if Instant::now() > deadline {
-                return Err(Missed(format!("node {node} kept its disk: no other node in order has everything")));
+                return Err(Missed(format!(
+                    "the disk of node {node} was not wiped: no other healthy node has all of its data"
+                )));
             }
             tokio::time::sleep(LOOK).await;
         }

@@ -26,7 +26,7 @@ pub(crate) fn is_read_error(error: &ClientError) -> bool {
 
 /// The complaint that a topic cannot be read at the end of a run.
 pub(crate) fn unreadable(topic: &str, error: &ClientError) -> String {
-    let complaint = format!("{topic} cannot be read: {error}");
+    let complaint = format!("cannot read {topic}: {error}");
     if is_read_error(error) { mark(complaint) } else { complaint }
 }
 

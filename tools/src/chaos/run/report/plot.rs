@@ -1,4 +1,4 @@
-//! The timeline as a picture.
+//! Draws the availability timeline as an SVG chart.
 
 use std::path::Path;
 
@@ -45,17 +45,17 @@ fn all(timeline: &Timeline, area: &Area<'_>, width: u32) -> Result<(), Failed> {
     let a_second = 1000.0 / timeline.bucket_ms as f64;
     let shown = [
         Shown {
-            title: "sends acknowledged a second",
+            title: "acknowledged sends per second",
             color: BLUE,
             value: &|bucket| f64::from(bucket.acknowledged) * a_second,
         },
         Shown {
-            title: "slowest send acknowledged then, in seconds",
+            title: "maximum latency of acknowledged sends, in seconds",
             color: RED,
             value: &|bucket| bucket.slowest_ms as f64 / 1000.0,
         },
         Shown {
-            title: "partitions with a send under way for more than a second",
+            title: "partitions with a send in flight for more than a second",
             color: BLACK,
             value: &|bucket| f64::from(bucket.stalled),
         },
@@ -82,7 +82,7 @@ fn names(timeline: &Timeline, area: &Area<'_>, width: u32) -> Result<(), Failed>
     let Timeline { target, nodes, seed, .. } = timeline;
     let title = format!("{target}, {nodes} nodes, seed {seed}");
     area.draw(&Text::new(title, (LEFT as i32, MARGIN as i32), ("sans-serif", 20)))?;
-    let legend = "gray: a fault; orange: healed, and not all back; red: never back";
+    let legend = "gray: fault active; orange: recovering; red: never recovered";
     area.draw(&Text::new(legend, (LEFT as i32 + 300, MARGIN as i32 + 4), ("sans-serif", 13).into_font().color(&GRAY)))?;
     let scale = f64::from(width - LEFT - 2 * MARGIN) / end(timeline);
     let mut free = 0.0_f64;

@@ -1,5 +1,5 @@
-//! The logs of all replicas, byte by byte, below the high watermark: all of them whole, where nothing may be deleted. Of a
-//! compacted topic, the last value of each key.
+//! Compares the logs of all replicas byte by byte, below the high watermark. Logs without retention must be complete. For a
+//! compacted topic, only the latest value of each key is compared.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -60,8 +60,10 @@ impl Comparison {
         if !may_delete {
             for (node, log) in &logs {
                 if let Some(first) = log.first().filter(|first| first.base > 0) {
-                    self.differences
-                        .push(format!("{name} on node {node} begins at {}, though nothing may be deleted", first.base));
+                    self.differences.push(format!(
+                        "{name} on node {node} starts at offset {}, although no records may be deleted",
+                        first.base
+                    ));
                 }
             }
         }
@@ -73,9 +75,8 @@ impl Comparison {
         for (node, log) in &logs {
             let reaches = log.last().map_or(start, |entry| entry.last + 1);
             if reaches < end {
-                self.differences.push(format!(
-                    "{name} on node {node} ends at {reaches}, but {end} records are below the high watermark"
-                ));
+                self.differences
+                    .push(format!("{name} on node {node} ends at offset {reaches}, below the high watermark {end}"));
             }
         }
         let mut logs = logs.iter();
@@ -104,7 +105,7 @@ impl Comparison {
             };
             let (other, expected) = first.get_or_insert_with(|| (*node, found.clone()));
             if found != *expected {
-                self.differences.push(format!("{name} has other last values on node {node} than on node {other}"));
+                self.differences.push(format!("{name} has different latest values on node {node} and node {other}"));
             }
         }
     }
@@ -145,7 +146,7 @@ fn read(dir: &Path, end: i64) -> Result<Vec<Entry>, String> {
                 return Ok(log);
             }
             if size > rest.len() {
-                return Err(format!("{}: the batch at offset {base} is cut", file.display()));
+                return Err(format!("{}: the batch at offset {base} is truncated", file.display()));
             }
             let bytes = rest.split_to(size);
             Batch::from_log(bytes.clone()).map_err(|error| format!("{}, offset {base}: {error}", file.display()))?;

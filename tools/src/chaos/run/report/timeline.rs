@@ -1,4 +1,4 @@
-//! How available the cluster was: acknowledgements over time, and what each fault cost.
+//! The availability of the cluster: acknowledgements over time, and the outage that each fault caused.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ pub(crate) struct Happened {
 impl Happened {
     /// One that could not be done, for this reason.
     pub(crate) fn not_done(kind: String, at_ms: u64, why: String) -> Happened {
-        let note = format!("not done: {why}");
+        let note = format!("not injected: {why}");
         let nodes = Vec::new();
         Happened {
             kind,
@@ -52,7 +52,7 @@ impl Happened {
         self.bit = Some(self.clients_noticed);
         if !self.clients_noticed {
             let separator = if self.note.is_empty() { "" } else { "; " };
-            self.note = format!("did not bite: no client noticed{separator}{}", self.note);
+            self.note = format!("no effect: no client was affected{separator}{}", self.note);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a run has shown: the checker's verdict, the bytes of the replicas, how soon the cluster was back.
+//! The verdict of a run, from the checker's report, the replica comparison and the recovery times.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -100,7 +100,7 @@ pub(crate) fn judge(
     complaints.extend((1..=args.drawn.nodes).filter_map(|node| panics(&out.join(format!("node-{node}.log")), node)));
     let checker = check(&out.join("history.jsonl"))?;
     if checker.summary.acknowledged_sends == 0 {
-        complaints.push("no record was acknowledged: nothing was shown".to_owned());
+        complaints.push("no record was acknowledged, so the run tested nothing".to_owned());
     }
     let mut kinds: Vec<&str> = timeline.faults.iter().map(|fault| fault.kind.as_str()).collect();
     kinds.sort_unstable();
@@ -138,7 +138,7 @@ fn panics(log: &Path, node: usize) -> Option<String> {
     let place = text(lines.find(is_panic)?);
     let why = lines.next().map(text).unwrap_or_default();
     let more = lines.filter(is_panic).count();
-    let more = if more > 0 { format!("; and {more} times more") } else { String::new() };
+    let more = if more > 0 { format!("; further panics: {more}") } else { String::new() };
     Some(format!("node {node} panicked: {place} {why}{more}"))
 }
 
@@ -146,7 +146,7 @@ fn panics(log: &Path, node: usize) -> Option<String> {
 fn not_exercised(wanted: &[Kind], left_out: Vec<String>, faults: &[Happened]) -> Vec<String> {
     let came = |kind: &str| faults.iter().any(|fault| fault.kind == kind && fault.bit != Some(false));
     let missing: Vec<String> = wanted.iter().map(|kind| kind.name()).filter(|name| !came(name)).collect();
-    let short = format!("never came, or did not bite: {}", missing.join(", "));
+    let short = format!("faults that were not injected or had no effect: {}", missing.join(", "));
     let was_killed = faults.last().is_none_or(|last| last.kind != Kind::PowerCutAll.name());
     let killed = "no power cut after the last acknowledgement: the nodes were killed instead".to_owned();
     left_out.into_iter().chain((!missing.is_empty()).then_some(short)).chain(was_killed.then_some(killed)).collect()
@@ -169,10 +169,11 @@ fn late(fault: &Happened, within: u64) -> Option<String> {
     let Happened { kind, began_ms, note, .. } = fault;
     let at = *began_ms as f64 / 1000.0;
     match fault.back_after_ms {
-        None => Some(format!("{kind} at {at:.1} s: not everything came back: {note}")),
-        Some(ms) if ms > within * 1000 => {
-            Some(format!("{kind} at {at:.1} s: back {:.1} s after the heal, later than {within} s", ms as f64 / 1000.0))
-        }
+        None => Some(format!("{kind} at {at:.1} s: the cluster did not fully recover: {note}")),
+        Some(ms) if ms > within * 1000 => Some(format!(
+            "{kind} at {at:.1} s: recovery took {:.1} s after the fault was healed; --back-within is {within} s",
+            ms as f64 / 1000.0
+        )),
         Some(_) => None,
     }
 }
@@ -189,7 +190,7 @@ fn check(history: &Path) -> Result<Report, RunError> {
         ..Limits::default()
     };
     let report = history.and_then(|history| jackdaw_checker::check(&history, &limits));
-    report.map_err(|error| RunError::Broken(format!("the history cannot be judged: {error}")))
+    report.map_err(|error| RunError::Broken(format!("cannot check the history: {error}")))
 }
 
 fn print(verdict: &Verdict, timeline: &Timeline, out: &Path) -> Result<(), output::CliError> {
@@ -215,9 +216,9 @@ fn print(verdict: &Verdict, timeline: &Timeline, out: &Path) -> Result<(), outpu
     checker.findings.iter_mut().filter(|kind| kind.weight == Weight::Allowed).for_each(|kind| kind.shown.clear());
     crate::chaos::check::print(&out.join("history.jsonl").to_string_lossy(), &checker)?;
     let Comparison { partitions, replicas, bytes, differences } = &verdict.replicas;
-    let same = if differences.is_empty() { "all the same" } else { "DIFFERENT" };
+    let same = if differences.is_empty() { "identical" } else { "DIFFERENT" };
     output::line(&format!(
-        "{replicas} replicas of {partitions} partitions below their high watermarks, {bytes} bytes beside the first of each: {same}."
+        "Compared {replicas} replicas of {partitions} partitions below their high watermarks ({bytes} bytes, excluding the first replica of each): {same}."
     ))?;
     verdict.replicas.differences.iter().try_for_each(|line| output::line(&format!("    {line}")))?;
     verdict.not_exercised.iter().try_for_each(|line| output::line(&format!("not exercised: {line}")))?;
@@ -227,7 +228,7 @@ fn print(verdict: &Verdict, timeline: &Timeline, out: &Path) -> Result<(), outpu
     }
     output::line(&closing(verdict, timeline))?;
     output::line(&format!("Again: --seed {} {}", verdict.seed, verdict.drawn.flags()))?;
-    output::line(&format!("The timeline is {}", out.join("timeline.svg").display()))
+    output::line(&format!("Timeline: {}", out.join("timeline.svg").display()))
 }
 
 /// The run in one sentence.
@@ -239,10 +240,10 @@ fn closing(verdict: &Verdict, timeline: &Timeline) -> String {
         (checker.summary.operations, checker.summary.acknowledged_sends, checker.summary.polled);
     let slowest = timeline.faults.iter().max_by_key(|fault| fault.back_after_ms.unwrap_or(u64::MAX));
     let slowest = slowest.map_or_else(String::new, |fault| match fault.back_after_ms {
-        Some(ms) => format!(", back {ms} ms after a heal at the latest ({})", fault.kind),
-        None => format!(", not back after {}", fault.kind),
+        Some(ms) => format!(", slowest recovery {ms} ms ({})", fault.kind),
+        None => format!(", no recovery after {}", fault.kind),
     });
-    let judged = if verdict.well { "all is well" } else { "NOT WELL" };
+    let judged = if verdict.well { "passed" } else { "FAILED" };
     format!(
         "{faults} faults of {kinds} kinds on {target}, seed {seed}: {operations} operations, {sent} records acknowledged, {polled} \
          polled, {anomalies} anomalies, {} replicas compared, {} differences{slowest}: {judged}.",

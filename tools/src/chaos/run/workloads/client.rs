@@ -1,4 +1,4 @@
-//! A client that gives up soon, and begins again with whoever answers.
+//! A client with short timeouts, which reconnects to any available broker after a failure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Who writes to the cluster and reads from it while things break.
+//! Starts and stops all producers and consumers of a run.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -113,12 +113,12 @@ async fn end(clients: &mut JoinSet<()>, patience: Duration, recorder: &Recorder)
     let all = async {
         while let Some(ended) = clients.join_next().await {
             if let Err(error) = ended {
-                recorder.complain(&format!("a client of the run failed: {error}"));
+                recorder.complain(&format!("a workload client failed: {error}"));
             }
         }
     };
     if tokio::time::timeout(patience, all).await.is_err() {
-        recorder.complain(&format!("{} clients did not end within {} s", clients.len(), patience.as_secs()));
+        recorder.complain(&format!("{} clients did not stop within {} s", clients.len(), patience.as_secs()));
         clients.shutdown().await;
     }
 }

@@ -1,4 +1,4 @@
-//! A compacted topic under load: whatever the cleaners do, the last value of each key survives.
+//! A compacted topic under load. The latest value of each key must survive compaction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ async fn write(mut client: ChaosClient, seed: u64, stop: Arc<AtomicBool>) -> Ack
 /// Reads what is left; each key whose last value is not there.
 pub(crate) async fn judge(bootstrap: &[String], acknowledged: Option<Acknowledged>) -> Vec<String> {
     let Some(acknowledged) = acknowledged else {
-        return vec!["the writer of the compacted topic failed".to_owned()];
+        return vec!["the producer of the compacted topic failed".to_owned()];
     };
     match side_topics::read(bootstrap, TOPIC).await {
         Ok(left) => missing(&acknowledged, &left.records),
@@ -73,7 +73,7 @@ fn missing(acknowledged: &Acknowledged, found: &[Numbered]) -> Vec<String> {
     };
     let lost = acknowledged.iter().filter(|(key, (offset, value))| !survives(**key, *offset, *value));
     lost.map(|(key, (offset, value))| {
-        format!("compaction lost the last value of key {key}: {value}, acknowledged at offset {offset} of {TOPIC}-0")
+        format!("compaction lost the latest value of key {key}: {value}, acknowledged at offset {offset} of {TOPIC}-0")
     })
     .map(loss::mark)
     .collect()

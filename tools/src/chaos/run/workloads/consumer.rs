@@ -1,4 +1,4 @@
-//! Our own consumers: each reads its keys by assignment, commits under a group of its own, and now and then begins again there.
+//! The built-in consumers. Each reads manually assigned partitions, commits to its own group, and sometimes resumes from that commit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -356,7 +356,10 @@ fn values(
             let record = record.map_err(|error| garbled(error.to_string()))?;
             let offset = decoded.offset(&record);
             if offset >= from {
-                found.push((offset, number(&record.value).ok_or_else(|| garbled("a record that nobody sent".into()))?));
+                found.push((
+                    offset,
+                    number(&record.value).ok_or_else(|| garbled("a record that no producer sent".into()))?,
+                ));
             }
         }
     }
@@ -383,7 +386,7 @@ pub(crate) async fn read_all(
     loop {
         let left: Vec<String> = (consumer.names().into_iter().zip(&consumer.positions).zip(ends))
             .filter(|((_, at), end)| at < end)
-            .map(|((name, at), end)| format!("{name}: read to {at} of {end}"))
+            .map(|((name, at), end)| format!("{name}: read up to offset {at} of {end}"))
             .collect();
         if left.is_empty() || Instant::now() > deadline {
             return (all, left);

@@ -1,5 +1,5 @@
-//! Read, process, write: a group whose members copy each record that they read, and commit copies and offsets as one transaction.
-//! Whatever breaks, each record is copied once.
+//! A consume-transform-produce group. Its members copy each record, and commit the copies and the offsets in one transaction.
+//! Each record must be copied exactly once, regardless of faults.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -173,7 +173,7 @@ pub(crate) fn judge(load: &Load, read: &Read) -> Vec<String> {
     wrong.sort_by_key(|complaint| !loss::is_marked(complaint));
     let more = wrong.len().saturating_sub(TOLD_MAX);
     wrong.truncate(TOLD_MAX);
-    wrong.extend((more > 0).then(|| format!("and {more} records more were not copied once")));
+    wrong.extend((more > 0).then(|| format!("{more} more records were not copied exactly once")));
     wrong
 }
 

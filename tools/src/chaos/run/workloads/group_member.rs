@@ -1,7 +1,7 @@
-//! Our own group: members that join, go on where the group had committed, commit in their generation, leave or vanish.
+//! The built-in consumer group. Members join, resume from the committed offsets, commit in their generation, and leave or crash.
 //!
-//! What a member begins with was read from the coordinator and is in the history, as is every commit: the checker finds an
-//! offset that went back, and a record that the group went past without reading it.
+//! The history records every commit and the offsets that each member fetched from the coordinator. The checker can therefore detect a
+//! committed offset that moved backwards, and a record that the group skipped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

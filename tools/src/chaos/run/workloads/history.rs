@@ -1,4 +1,4 @@
-//! The history and what the timeline is made of, as the clients write them.
+//! Records the clients' operations, the samples for the timeline, and unexpected errors.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -157,8 +157,8 @@ impl Recorder {
         let mut writer = lock(&self.writer);
         let flushed = writer.file.flush();
         match writer.error.take() {
-            Some(error) => Err(RunError::Broken(format!("the history could not be written: {error}"))),
-            None => flushed.map_err(|error| RunError::system("the history", error)),
+            Some(error) => Err(RunError::Broken(format!("cannot write the history: {error}"))),
+            None => flushed.map_err(|error| RunError::system("cannot write the history", error)),
         }
     }
 

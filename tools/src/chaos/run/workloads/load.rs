@@ -1,4 +1,4 @@
-//! What is asked of the cluster while things break: partitions, and how they are written and read.
+//! The parameters of the load: the partitions, and how clients produce to and consume from them.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -1,5 +1,5 @@
-//! Who looks on: asks each leader for the ends of its logs, so that one that goes back, or stands still below an open transaction, is
-//! found.
+//! Polls each leader for its end offsets, so that the checker can detect an offset that decreases, or a last stable offset that
+//! stalls on an open transaction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

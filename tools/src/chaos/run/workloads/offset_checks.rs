@@ -1,6 +1,7 @@
-//! Two topics in which every record has a place of its own: one that keeps only so many bytes, and one whose writer asks for all kinds
-//! of acknowledgement. What acks=all has promised is at its offset until it is deleted, and nothing is missing between two records.
-//! In a history, what is promised by less could not be told from that.
+//! Two topics that are checked offset by offset: one with size-based retention, and one whose producer mixes acks=0, 1 and all.
+//!
+//! A record acknowledged with acks=all must stay at its offset until retention deletes it, and the log must have no gaps. These topics
+//! are not in the history, which cannot distinguish weaker acknowledgements from acks=all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -98,7 +99,8 @@ impl Told {
             return;
         }
         if let Some(before) = self.start.filter(|before| log_start < *before) {
-            self.wrong.push(format!("it began at offset {before}, and then at {log_start}, with the same leader"));
+            self.wrong
+                .push(format!("the log start offset decreased from {before} to {log_start} under the same leader"));
         }
         self.start = Some(log_start);
         if acks == 1 {
@@ -127,16 +129,16 @@ pub(crate) async fn judge(
 ) {
     for (topic, told, retention) in [(RECENT, recent, Some(load.drawn.retention)), (MIXED, mixed, None)] {
         let Some(told) = told else {
-            complaints.push(format!("the writer of {topic} failed"));
+            complaints.push(format!("the producer of {topic} failed"));
             continue;
         };
         match side_topics::read(&load.bootstrap, topic).await {
             Ok(left) => {
                 if retention.is_some() && left.start == 0 {
-                    not_exercised.push("retention, which deleted nothing in this time".to_owned());
+                    not_exercised.push("retention deleted no records during the run".to_owned());
                 }
                 let wrong = wrong(told, &left, retention).into_iter();
-                complaints.extend(wrong.map(|why| loss::mark(format!("{topic}-0 is not what was promised: {why}"))));
+                complaints.extend(wrong.map(|why| loss::mark(format!("{topic}-0 failed verification: {why}"))));
             }
             Err(error) => complaints.push(loss::unreadable(topic, &error)),
         }
@@ -149,27 +151,27 @@ fn wrong(told: Told, left: &Left, retention: Option<u32>) -> Vec<String> {
     let Left { start, end, records } = left;
     let count = records.len();
     if !records.iter().map(|record| record.offset).eq(*start..*end) {
-        wrong.push(format!("there are {count} records from offset {start} to {end}"));
+        wrong.push(format!("found {count} records from offset {start} to {end}"));
     }
     // Half of it is enough: what the others never got counted too, as long as it was there.
     let is_short = |bytes: u32| *start > 0 && count * size < bytes as usize / 2;
     if let Some(bytes) = retention.filter(|bytes| is_short(*bytes)) {
-        wrong.push(format!("retention left {count} records, which are less than {bytes} bytes"));
+        wrong.push(format!("retention left {count} records, less than retention.bytes of {bytes}"));
     }
     let there: BTreeMap<i64, i64> = records.iter().map(|record| (record.offset, record.value)).collect();
     let since = if retention.is_some() { *start } else { 0 };
     let mut gone = promised.range(since..).filter(|(offset, value)| there.get(*offset) != Some(*value));
     if let Some((offset, value)) = gone.next() {
         let more = gone.count();
-        wrong.push(format!("record {value}, acknowledged at offset {offset}, is gone, and {more} more"));
+        wrong.push(format!("record {value}, acknowledged at offset {offset}, is missing, as are {more} more"));
     }
     let mut values: Vec<i64> = records.iter().map(|record| record.value).collect();
     values.sort_unstable();
     if let Some(pair) = values.windows(2).find(|pair| pair[0] == pair[1]) {
-        wrong.push(format!("record {} is there twice", pair[0]));
+        wrong.push(format!("record {} is duplicated", pair[0]));
     }
     if let Some(value) = values.last().filter(|value| **value >= sent) {
-        wrong.push(format!("record {value} is there, which nobody sent"));
+        wrong.push(format!("record {value} was read but never sent"));
     }
     wrong
 }

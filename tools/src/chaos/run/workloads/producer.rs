@@ -1,4 +1,4 @@
-//! Our own producers: idempotent, one batch at a time each, tried again until its time is up.
+//! The built-in idempotent producers. Each has one batch in flight, and retries it until its delivery timeout.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-"""One client of librdkafka for `jackdaw chaos run`: lines of a history on standard output, answers on standard input."""
+"""A librdkafka client for `jackdaw chaos run`. It writes history lines to stdout and reads the harness's responses from stdin."""
 
 import json
 import logging
@@ -34,7 +34,7 @@ def end(kind, function, ops=None, **more):
 
 
 def complain(what):
-    """What no fault excuses."""
+    """Reports an error that no fault can explain."""
     print("complain " + " ".join(str(what).split()), flush=True)
 
 

@@ -1,7 +1,8 @@
-//! librdkafka beside our own clients: a helper process of confluent-kafka for Python, which asks before each operation.
+//! Runs librdkafka clients concurrently with the built-in ones, each in a Python helper process that uses confluent-kafka.
 //!
-//! It writes a line before an operation and waits for an answer, so that the line is in the history before anything is sent; and a
-//! line after it. Times are the harness's own. A line that begins with `complain` is what librdkafka met that no fault excuses.
+//! The helper writes a line before each operation and waits for a response, so the invocation is in the history before anything is
+//! sent. It writes another line on completion. The harness assigns the timestamps. A line that starts with `complain` reports an error
+//! that no fault can explain.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -101,7 +102,7 @@ impl Helper {
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
-            .map_err(|error| RunError::system("librdkafka's helper", error))?;
+            .map_err(|error| RunError::system("cannot start the librdkafka helper", error))?;
         let group = (role == Role::Member).then(|| GROUP.to_owned());
         if role == Role::Member {
             recorder.group(GROUP, &load.keys);
@@ -115,10 +116,10 @@ impl Helper {
             .spawn(move || {
                 let was_told = listen(&mut child, number, group.as_deref(), &recorder, &stop);
                 if let Some(why) = finish(child, was_told).filter(|_| !was_stuck.load(Ordering::Relaxed)) {
-                    recorder.complain(&format!("process {number}, librdkafka's {name}, {why}"));
+                    recorder.complain(&format!("process {number}, librdkafka {name}: {why}"));
                 }
             })
-            .map_err(|error| RunError::system("a thread", error))?;
+            .map_err(|error| RunError::system("cannot start a thread", error))?;
         Ok(Helper { listener, process, is_stuck, role })
     }
 
@@ -130,7 +131,7 @@ impl Helper {
         }
         if !self.listener.is_finished() {
             self.is_stuck.store(true, Ordering::Relaxed);
-            output::complain(&"librdkafka answered nothing more, and was ended");
+            output::complain(&"killed the librdkafka helper because it stopped responding");
             // It may have ended just now.
             let _ = self.process.map(|process| kill_process(process, Signal::KILL));
         }
@@ -174,14 +175,14 @@ fn finish(mut child: Child, was_told: bool) -> Option<String> {
     loop {
         match child.try_wait() {
             Ok(Some(status)) if status.success() && was_told => return None,
-            Ok(Some(status)) => return Some(format!("ended by itself ({status})")),
+            Ok(Some(status)) => return Some(format!("exited unexpectedly ({status})")),
             Ok(None) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(10)),
             _ => break,
         }
     }
     let _ = child.kill();
     let _ = child.wait();
-    Some(format!("did not end within {} s", END.as_secs()))
+    Some(format!("did not exit within {} s", END.as_secs()))
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Topics beside those under load, of which something is deleted or less is promised: each has one partition, one writer, and a rule
-//! of its own, by which all of it is judged in the end.
+//! Shared code for topics that delete records or use weaker acks. Each has one partition, one producer, and its own check at the end
+//! of the run.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

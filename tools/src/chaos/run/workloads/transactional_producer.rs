@@ -1,5 +1,5 @@
-//! A transactional producer of our own. It speaks the protocol of KIP-890: a write adds its partition to the transaction, and the
-//! epoch rises with every end. (librdkafka speaks the one before.)
+//! The built-in transactional producer. It uses the protocol of KIP-890: a produce request adds its partition to the transaction,
+//! and the epoch increases whenever a transaction ends. (librdkafka uses the earlier protocol.)
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -111,7 +111,7 @@ impl Transactor {
         values: &[i64],
         until: Instant,
     ) -> Result<Option<i64>, String> {
-        let (id, epoch) = self.identity.ok_or("it has no producer id")?;
+        let (id, epoch) = self.identity.ok_or("the producer has no producer id")?;
         let sequence = self.sequences.entry(key.name.clone()).or_default();
         let mut builder = BatchBuilder::new(Codec::None).producer(id, epoch, *sequence).transactional(true);
         let now = jiff::Timestamp::now().as_millisecond();
@@ -195,7 +195,9 @@ impl Transactor {
 
     /// Commits or aborts. Whoever does not know what came of it has the id no more, and takes it over again.
     pub(crate) async fn end(&mut self, commit: bool) -> Ended {
-        let Some((id, epoch)) = self.identity else { return Ended::Refused("it has no producer id".to_owned()) };
+        let Some((id, epoch)) = self.identity else {
+            return Ended::Refused("the producer has no producer id".to_owned());
+        };
         let request = EndTxnRequest::default()
             .with_transactional_id(text(&self.id).into())
             .with_producer_id(id.into())

@@ -1,5 +1,5 @@
-//! Transactional writers: each transaction writes to several partitions, and commits, aborts, takes too long, or is left alone by a
-//! producer that is killed, whom the next one of the same id fences.
+//! The transactional workload. Each transaction writes to several partitions and then commits, aborts, times out, or is abandoned
+//! by a killed producer, which the next producer with the same transactional id fences.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,7 +56,7 @@ pub(crate) async fn end(transactor: &mut Transactor, fate: Fate) -> (EntryType, 
         }
         Fate::Vanish => {
             transactor.vanish();
-            return (EntryType::Fail, "its producer was killed".to_owned());
+            return (EntryType::Fail, "the producer was killed".to_owned());
         }
         Fate::Late => tokio::time::sleep(TIMEOUT + Duration::from_secs(1)).await,
         Fate::Commit | Fate::InDoubt(_) => {}
@@ -64,7 +64,7 @@ pub(crate) async fn end(transactor: &mut Transactor, fate: Fate) -> (EntryType, 
     let ended = match fate {
         Fate::InDoubt(heard) => tokio::time::timeout(heard, transactor.end(true)).await.unwrap_or_else(|_| {
             transactor.vanish();
-            Ended::Unknown("its producer was killed while it committed".to_owned())
+            Ended::Unknown("the producer was killed during the commit".to_owned())
         }),
         _ => transactor.end(true).await,
     };

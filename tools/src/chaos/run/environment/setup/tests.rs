@@ -9,6 +9,6 @@ fn a_setting_that_deletes_records_of_a_run_is_refused() {
     for deletes in
         ["retention.ms=60000", "log.retention.hours=1", "retention.bytes=1", "log.cleanup.policy=compact,delete"]
     {
-        assert!(keeps_all(deletes).is_err_and(|why| why.contains("would pass for lost")), "{deletes}");
+        assert!(keeps_all(deletes).is_err_and(|why| why.contains("would be reported as data loss")), "{deletes}");
     }
 }

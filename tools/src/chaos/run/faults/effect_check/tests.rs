@@ -33,7 +33,7 @@ fn a_rolling_restart_bit_if_every_leader_has_given_something_up() {
     };
     let before = led([0, 0]);
     assert_eq!(handed_over(&before, &led([2, 1])), Ok("2 partitions in a new leader epoch".to_owned()));
-    assert_eq!(handed_over(&before, &led([2, 0])), Err("node 2 led all the time".to_owned()));
+    assert_eq!(handed_over(&before, &led([2, 0])), Err("node 2 never gave up leadership".to_owned()));
     assert!(handed_over(&before, &Topics::new()).is_err());
     assert!(handed_over(&Topics::new(), &before).is_err());
 }

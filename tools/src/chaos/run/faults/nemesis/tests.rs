@@ -49,6 +49,6 @@ fn who_has_ended_by_itself_does_not_pass_for_one_that_was_killed_or_stopped() {
         waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT).unwrap();
         end(&mut nemesis).unwrap();
         let deaths = &nemesis.nodes[0].deaths;
-        assert!(deaths.len() == 1 && deaths[0].contains("ended by itself (exit status: 1)"), "{deaths:?}");
+        assert!(deaths.len() == 1 && deaths[0].contains("exited unexpectedly (exit status: 1)"), "{deaths:?}");
     }
 }

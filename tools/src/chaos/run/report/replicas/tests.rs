@@ -50,7 +50,7 @@ fn a_byte_below_the_high_watermark_must_not_differ_and_one_above_may() {
 fn a_replica_without_its_beginning_is_found_where_nothing_may_be_deleted() {
     let (a, b) = (batch(0, "a"), batch(1, "b"));
     let found = compared(2, &[&[&[a, b.clone()]], &[&[b]]]);
-    assert!(found.len() == 1 && found[0].contains("node 2 begins at 1"), "{found:?}");
+    assert!(found.len() == 1 && found[0].contains("node 2 starts at offset 1"), "{found:?}");
 }
 
 #[test]
@@ -75,12 +75,12 @@ fn replicas_may_be_compacted_differently_and_keep_the_same_last_values() {
     };
     assert_eq!(found(&[a, b.clone()]), Vec::<String>::new());
     let lost = found(&[old, b]);
-    assert!(lost.len() == 1 && lost[0].contains("other last values on node 2"), "{lost:?}");
+    assert!(lost.len() == 1 && lost[0].contains("different latest values on node 2"), "{lost:?}");
 }
 
 #[test]
 fn a_replica_that_ends_below_the_high_watermark_is_found() {
     let (a, b) = (batch(0, "a"), batch(1, "b"));
     let found = compared(2, &[&[&[a.clone(), b]], &[&[a]]]);
-    assert!(found.len() == 1 && found[0].contains("node 2 ends at 1"), "{found:?}");
+    assert!(found.len() == 1 && found[0].contains("node 2 ends at offset 1"), "{found:?}");
 }

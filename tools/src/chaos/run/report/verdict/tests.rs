@@ -14,6 +14,6 @@ fn a_panic_in_the_log_of_a_broker_is_told_with_its_place_and_reason() {
     assert_eq!(told(&format!("INFO serving\n{panic}it is torn\n")), Some(first.to_owned()));
     assert_eq!(
         told(&format!("{panic}it is torn\nINFO on\n{panic}again\n")),
-        Some(format!("{first}; and 1 times more"))
+        Some(format!("{first}; further panics: 1"))
     );
 }

@@ -33,23 +33,23 @@ fn records_that_acks_all_has_promised_are_in_their_places_and_others_may_be_else
     assert_eq!(found(&[0, 1, 2, 3, 5, 4, 6, 7, 8, 9], None), Vec::<String>::new());
     assert_eq!(
         found(&[0, 1, 3, 2, 4, 5, 6, 7, 8, 9], None),
-        ["record 2, acknowledged at offset 2, is gone, and 1 more"]
+        ["record 2, acknowledged at offset 2, is missing, as are 1 more"]
     );
-    assert_eq!(found(&[0, 1, 2, 3, 3, 5, 6, 7, 8, 9], None), ["record 3 is there twice"]);
-    assert_eq!(found(&[0, 1, 2, 3, 4, 10, 6, 7, 8, 9], None), ["record 10 is there, which nobody sent"]);
+    assert_eq!(found(&[0, 1, 2, 3, 3, 5, 6, 7, 8, 9], None), ["record 3 is duplicated"]);
+    assert_eq!(found(&[0, 1, 2, 3, 4, 10, 6, 7, 8, 9], None), ["record 10 was read but never sent"]);
 }
 
 #[test]
 fn retention_deletes_from_the_beginning_and_leaves_enough() {
     let rest = [5, 6, 7, 8, 9];
     assert_eq!(found(&rest, Some(500)), Vec::<String>::new());
-    assert_eq!(found(&rest, Some(2_000)), ["retention left 5 records, which are less than 2000 bytes"]);
-    assert_eq!(found(&rest, None), ["record 0, acknowledged at offset 0, is gone, and 3 more"]);
+    assert_eq!(found(&rest, Some(2_000)), ["retention left 5 records, less than retention.bytes of 2000"]);
+    assert_eq!(found(&rest, None), ["record 0, acknowledged at offset 0, is missing, as are 3 more"]);
     let records = [7, 9].map(|offset| Numbered { offset, key: None, value: offset }).to_vec();
     let gap = wrong(told(), &Left { start: 7, end: 10, records }, Some(100));
     assert_eq!(
         gap,
-        ["there are 2 records from offset 7 to 10", "record 8, acknowledged at offset 8, is gone, and 0 more"]
+        ["found 2 records from offset 7 to 10", "record 8, acknowledged at offset 8, is missing, as are 0 more"]
     );
 }
 
@@ -63,7 +63,7 @@ fn under_one_leader_a_log_never_begins_earlier_again() {
     assert_eq!(said(&[appended(10, 5), appended(11, 8), appended(12, 8)]), Vec::<String>::new());
     assert_eq!(said(&[appended(10, 5), None, appended(12, 3)]), Vec::<String>::new(), "another one may lead");
     let back = said(&[appended(10, 5), appended(11, 3)]);
-    assert_eq!(back, ["it began at offset 5, and then at 3, with the same leader"]);
+    assert_eq!(back, ["the log start offset decreased from 5 to 3 under the same leader"]);
     assert_eq!(
         said(&[appended(10, 0), None, appended(9, 0)]),
         ["a record was acknowledged at offset 9, after one at 10"]

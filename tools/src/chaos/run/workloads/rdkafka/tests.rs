@@ -14,8 +14,8 @@ fn complaints(script: &str, stop: bool) -> Vec<String> {
 #[test]
 fn a_helper_that_ends_without_being_told_to_is_complained_of() {
     assert_eq!(complaints("echo values 1; read answer; test $answer = stop", true), Vec::<String>::new());
-    assert_eq!(complaints("echo values 1; read answer; exit 0", false), ["ended by itself (exit status: 0)"]);
-    assert_eq!(complaints("echo values 1; read answer; exit 3", true), ["ended by itself (exit status: 3)"]);
+    assert_eq!(complaints("echo values 1; read answer; exit 0", false), ["exited unexpectedly (exit status: 0)"]);
+    assert_eq!(complaints("echo values 1; read answer; exit 3", true), ["exited unexpectedly (exit status: 3)"]);
 }
 
 #[test]
