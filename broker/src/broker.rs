@@ -12,7 +12,6 @@ use bytes::Bytes;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::fetch::session::Sessions;
-use jackdaw_broker_core::limits;
 use jackdaw_broker_core::quota::Quotas;
 use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, JoinSet};
@@ -116,20 +115,12 @@ impl Broker {
         self.cluster.is_alone() && self.topics.image().brokers.keys().all(|id| *id == node)
     }
 
-    /// Waits between two looks at what requests and other nodes do: longer while there are none. Whether no client was heard
-    /// meanwhile.
-    pub(crate) async fn pause(&self, usual: Duration) -> bool {
-        // All who wait look around at the same moment, so that an idle machine wakes once.
-        let quiet = limits::QUIET_CHECK.as_millis();
-        let left = quiet - self.clock.monotonic().as_millis() % quiet;
-        let left = Duration::from_millis(u64::try_from(left).unwrap_or(0));
-        // A task that tries again sooner is in trouble.
-        let may_rest = usual >= limits::CONNECTION_CHECK && self.is_alone();
-        if may_rest {
-            return self.connections.rest(usual, left).await;
-        }
-        tokio::time::sleep(usual).await;
-        false
+    /// Sleeps between two runs of a periodic task, for at most `period`. A period of whole seconds ends on a whole second of the
+    /// monotonic clock, so that the tasks of an idle broker share one wakeup.
+    pub(crate) async fn pause(&self, period: Duration) {
+        let past_second = Duration::new(0, self.clock.monotonic().subsec_nanos());
+        let is_aligned = period.subsec_nanos() == 0;
+        tokio::time::sleep(if is_aligned { period.saturating_sub(past_second) } else { period }).await;
     }
 
     /// This broker's `node.id`.

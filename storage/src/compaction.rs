@@ -3,12 +3,10 @@
 //! `plan`: pure; what is dirty, what may not be cleaned yet, which segments are rewritten together. `map`: the last
 //! offset of each key of the dirty part, in bounded memory. `superseded`: a bit for each record that the map saw
 //! overwritten. `transactions`: which batches were aborted, and which markers nobody needs any more. `filter`: one batch
-//! in, what stays of it out. `rewrite`: segments in, one segment out. `sink`: its file, which two threads (`helper`)
-//! write and sync meanwhile.
+//! in, what stays of it out. `rewrite`: segments in, one segment out. `sink`: its data file.
 //! The log's side (which thread, which lock, the swap) is in `log/compact.rs` and `log/replace.rs`.
 
 pub(crate) mod filter;
-mod helper;
 pub(crate) mod map;
 pub(crate) mod plan;
 pub(crate) mod rewrite;

@@ -34,7 +34,6 @@ use file_system::System;
 pub use file_system::{FileSystem, OpenMode};
 pub use kernel::map_budget;
 pub(crate) use lock::DirLock;
-pub use map::let_go_of_program;
 pub(crate) use map::{Map, Resident};
 pub use sendfile::send_from_file;
 pub(crate) use space::unless_full;

@@ -46,6 +46,7 @@
 mod checkpoint;
 mod closed;
 mod compaction;
+mod compat;
 mod config;
 mod dir;
 #[expect(clippy::disallowed_methods, reason = "this module is the one door to the file system")]
@@ -67,12 +68,14 @@ mod times;
 mod walk;
 
 pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
+#[doc(hidden)]
+pub use compat::*;
 pub use config::{LogConfig, LogDirOptions, TimestampType};
 pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,
 };
-pub use disk::{FileSystem, OpenMode, Operation, is_directory, let_go_of_program, map_budget, send_from_file};
+pub use disk::{FileSystem, OpenMode, Operation, is_directory, map_budget, send_from_file};
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};

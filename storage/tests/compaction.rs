@@ -3,12 +3,12 @@
 mod beside;
 mod cleaned;
 mod crash;
-mod helpers;
 mod indexes;
 mod lookups;
 mod random;
 mod removal;
 mod rules;
+mod sink;
 mod superseded;
 mod transactions;
 

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use crate::compat::limits::*;
+
 /// Requests of one connection that may be in work or wait for their turn to be answered; beyond it the connection is not
 /// read, so a client that pipelines without reading answers is held back by TCP.
 pub const IN_FLIGHT_PER_CONNECTION: usize = 256;
@@ -141,9 +144,6 @@ pub const TRIAL: Duration = Duration::from_secs(2);
 
 /// How often idle and stalled connections are looked for.
 pub const CONNECTION_CHECK: Duration = Duration::from_secs(1);
-
-/// How often a broker that is alone and serves nobody looks around: an idle machine may sleep.
-pub const QUIET_CHECK: Duration = Duration::from_secs(5);
 
 /// Files and maps that nobody used from one such round to the next are closed.
 pub const IDLE_FILES: Duration = Duration::from_secs(60);

@@ -1,7 +1,9 @@
 //! Names that programs of earlier releases use.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use crate::net::Registry;
 use crate::partition::{IsrRequest, Partition, RoleTask, View};
 
 /// [`RoleTask`].
@@ -41,5 +43,29 @@ impl Partition {
     /// [`Partition::update_replicas`].
     pub fn look_at_replicas(self: &Arc<Self>) {
         self.update_replicas();
+    }
+}
+
+impl Registry {
+    /// Waits until a connection is open, for at most `at_most`. Returns whether the registry stayed empty.
+    #[doc(hidden)]
+    pub async fn stay_empty(&self, at_most: Duration) -> bool {
+        let connected = async {
+            while self.count() == 0 {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(at_most, connected).await.is_err()
+    }
+
+    /// Waits for `usual`, or for `at_most` if no connection is open in that time. Returns whether the registry stayed empty.
+    #[doc(hidden)]
+    pub async fn rest(&self, usual: Duration, at_most: Duration) -> bool {
+        let due = tokio::time::sleep(usual);
+        let stayed_empty = self.stay_empty(at_most).await;
+        if !stayed_empty {
+            due.await;
+        }
+        stayed_empty
     }
 }

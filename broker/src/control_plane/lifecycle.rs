@@ -158,12 +158,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         let interval = Duration::from_millis(broker.config().broker_heartbeat_interval_ms);
         let said = heartbeat(&broker, broker.lifecycle.is_stopping());
-        let mut is_settled = false;
         let wait = match beat(&broker, &said).await {
             Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
                 None => {
                     trouble.over();
-                    is_settled = !answer.is_fenced && !names_partitions(&said);
                     // One that waits to be let in asks again soon.
                     if answer.is_fenced { PAUSE } else { interval }
                 }
@@ -187,23 +185,13 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 PAUSE
             }
         };
-        while rest(&broker, wait.min(interval)).await && is_settled {
-            // A broker that rests is its own controller, and is not missed there: it need not tell itself the same again.
-            if heartbeat(&broker, broker.lifecycle.is_stopping()) != said {
-                break;
-            }
-        }
+        wait_for_next_heartbeat(&broker, wait.min(interval)).await;
     }
 }
 
-/// Whether it names partitions that are in trouble here: the controller sees to them as often as it is told.
-fn names_partitions(heartbeat: &BrokerHeartbeatRequest) -> bool {
-    [OFFLINE_TAG, FULL_TAG].iter().any(|tag| heartbeat.unknown_tagged_fields.contains_key(tag))
-}
-
 /// Waits for the next heartbeat: less, if there is news, or the connection to the controller closes, or another one
-/// decides. Whether the broker was alone meanwhile, and nothing happened.
-async fn rest(broker: &Broker, wait: Duration) -> bool {
+/// decides.
+async fn wait_for_next_heartbeat(broker: &Broker, wait: Duration) {
     let mut leadership = broker.cluster.leadership();
     leadership.mark_unchanged();
     let changed = async {
@@ -218,11 +206,11 @@ async fn rest(broker: &Broker, wait: Duration) -> bool {
         }
     };
     tokio::select! {
-        has_rested = broker.pause(wait) => has_rested,
-        () = broker.lifecycle.news.notified() => false,
-        () = broker.topics.view().new_full_partition() => false,
-        () = changed => false,
-        () = closed => false,
+        () = broker.pause(wait) => {}
+        () = broker.lifecycle.news.notified() => {}
+        () = broker.topics.view().new_full_partition() => {}
+        () = changed => {}
+        () = closed => {}
     }
 }
 

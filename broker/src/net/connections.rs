@@ -10,17 +10,11 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
-use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::limits;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 
 /// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
 pub(crate) const HELD_UP: u64 = u64::MAX;
-
-/// A connection is silent after so many milliseconds without a byte. By the coarse clock, one that has just spoken may have done so a
-/// whole round of the watch ago.
-const SILENT_MS: u64 = limits::CONNECTION_CHECK.as_millis() as u64 * 3 / 2;
 
 /// What a connection's task and the watch share. Times are the coarse clock's milliseconds; 0 means "not now".
 #[derive(Default)]
@@ -70,12 +64,6 @@ impl Vitals {
 
     fn quiet_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.active_ms.load(Ordering::Relaxed))
-    }
-
-    /// Whether it says nothing, and misses no deadline if it goes on so during the longest rest.
-    fn lets_rest(&self, now_ms: u64, idle_ms: u64) -> bool {
-        let after_rest = now_ms + limits::QUIET_CHECK.as_millis() as u64;
-        self.quiet_ms(now_ms) > SILENT_MS && self.overdue(after_rest, idle_ms).is_none()
     }
 
     /// The deadline this connection has missed, if any.
@@ -238,10 +226,6 @@ pub struct Registry {
     next_id: AtomicU64,
     is_stopping: AtomicBool,
     connections: Mutex<Connections>,
-    /// At the last look no connection needed watching, and none has stirred since.
-    is_silent: AtomicBool,
-    /// Tells that somebody is connected after nobody was, or stirs after all were silent.
-    came: Notify,
 }
 
 impl Registry {
@@ -276,9 +260,6 @@ impl Registry {
             connections.try_out(id);
         }
         connections.by_id.insert(id, Known { vitals: vitals.clone(), origin });
-        if self.is_silent.swap(false, Ordering::Relaxed) || connections.by_id.len() == 1 {
-            self.came.notify_waiters();
-        }
         Ok((id, vitals))
     }
 
@@ -317,56 +298,15 @@ impl Registry {
         self.connections.lock().by_id.len()
     }
 
-    /// Waits as long as no connection is open, at most so long; whether none was.
-    pub async fn stay_empty(&self, at_most: Duration) -> bool {
-        let came = self.came.notified();
-        self.count() == 0 && tokio::time::timeout(at_most, came).await.is_err()
-    }
-
-    /// Waits as long as all connections are silent, at most so long; whether they were.
-    async fn stay_silent(&self, at_most: Duration) -> bool {
-        let came = self.came.notified();
-        self.is_silent.load(Ordering::Relaxed) && tokio::time::timeout(at_most, came).await.is_err()
-    }
-
-    /// Tells that a connection has something to do. The coarse clock is right afterwards: it stands while the watch rests.
-    pub(crate) fn stir(&self, clock: &Clock) {
-        if self.is_silent.load(Ordering::Relaxed) {
-            clock.tick();
-            self.is_silent.store(false, Ordering::Relaxed);
-            self.came.notify_waiters();
-        }
-    }
-
-    /// Waits `usual`, or `at_most` if no connection is open meanwhile, or all are silent; whether it was so. A connection that comes
-    /// or stirs later than `usual` ends it at once.
-    pub async fn rest(&self, usual: Duration, at_most: Duration) -> bool {
-        let due = tokio::time::sleep(usual).deadline();
-        let has_rested = match self.count() {
-            0 => self.stay_empty(at_most).await,
-            _ => self.stay_silent(at_most).await,
-        };
-        if has_rested {
-            return true;
-        }
-        tokio::time::sleep_until(due).await;
-        false
-    }
-
-    /// Ends those that missed a deadline, and notes whether all are silent.
+    /// Closes the connections that have missed a deadline.
     pub fn check(&self, now_ms: u64, idle_ms: u64) {
         let connections = self.connections.lock();
-        let mut is_silent = connections.on_trial.is_empty();
         for (id, Known { vitals, .. }) in &connections.by_id {
-            is_silent = is_silent && vitals.lets_rest(now_ms, idle_ms);
             if let Some(reason) = vitals.overdue(now_ms, idle_ms) {
                 vitals.close(reason);
             } else if connections.on_trial.contains(id) && vitals.quiet_ms(now_ms) > limits::TRIAL.as_millis() as u64 {
                 vitals.close(NOT_A_NODE);
             }
-        }
-        if self.is_silent.swap(is_silent, Ordering::Relaxed) && !is_silent {
-            self.came.notify_waiters();
         }
     }
 

@@ -124,7 +124,6 @@ impl Connection {
         let (broker, info) = (self.broker.clone(), self.info.clone());
         let mut serving = std::pin::pin!(self.serve());
         poll_fn(|cx| {
-            broker.connections.stir(&broker.clock);
             if !broker.quotas.is_on() {
                 return serving.as_mut().poll(cx);
             }

@@ -81,7 +81,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
         false if broker.is_also_for_nodes(listener) => Comers::Both,
         false => Comers::Clients,
     };
-    // It may have stood while nobody was connected.
+    // The coarse clock can be a second old, and the timeouts of a new connection start from it.
     broker.clock.tick();
     let (id, vitals) = match broker.connections.enter(origin, comers, broker.clock.coarse_ms()) {
         Ok(entered) => entered,

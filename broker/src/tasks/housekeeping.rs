@@ -25,7 +25,6 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut dirs: Vec<Upkeep> = broker.flushers().iter().map(upkeep).collect();
     let mut takes_writes = true;
     let mut online = broker.flushers().len();
-    let mut pages = ProgramPages::default();
     loop {
         broker.clock.tick();
         let idle_ms = broker.config().connections_max_idle_ms.unwrap_or(u64::MAX);
@@ -42,43 +41,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 "every log directory is offline: producers are refused, readers served; repair the disks, then restart the broker"
             );
         }
-        // There may be room again in a full directory, and deleted files are to go in time.
-        let is_waited_for = |flusher: &Arc<Flusher>| flusher.dir().is_full() || flusher.dir().has_deleted();
-        if broker.flushers().iter().any(is_waited_for) {
-            tokio::time::sleep(limits::CONNECTION_CHECK).await;
-        } else {
-            let has_rested = broker.pause(limits::CONNECTION_CHECK).await;
-            if pages.are_due(broker.clock.monotonic(), has_rested, broker.connections.count() > 0) {
-                jackdaw_storage::let_go_of_program();
-            }
-        }
-    }
-}
-
-/// When a broker that rests lets go of the pages of its program: once a minute, and when its last client has left.
-#[derive(Default)]
-struct ProgramPages {
-    /// When that minute began; none before the first time.
-    since: Option<Duration>,
-    /// Somebody was connected at the last time, or after it.
-    had_clients: bool,
-}
-
-impl ProgramPages {
-    /// After each pause.
-    fn are_due(&mut self, now: Duration, has_rested: bool, has_clients: bool) -> bool {
-        self.had_clients |= has_clients;
-        if !has_rested {
-            // A client that speaks now and then is not to wait for the same pages again and again.
-            self.since = self.since.map(|since| if has_clients { now } else { since });
-            return false;
-        }
-        let is_time = self.since.is_none_or(|since| now.saturating_sub(since) >= limits::IDLE_FILES);
-        let are_due = is_time || (self.had_clients && !has_clients);
-        if are_due {
-            *self = ProgramPages { since: Some(now), had_clients: has_clients };
-        }
-        are_due
+        broker.pause(limits::CONNECTION_CHECK).await;
     }
 }
 

@@ -1,13 +1,12 @@
-//! The only unsafe code of the crate: read-only memory maps of segment and index files, and of the program itself.
+//! The only unsafe code of the crate: read-only memory maps of segment and index files.
 
-use std::io::{self, BufRead, BufReader};
+use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use memmap2::{Advice, Mmap, MmapOptions, UncheckedAdvice};
 use parking_lot::Mutex;
-use rustix::mm::{Advice as Advised, madvise};
 
 use super::DataFile;
 use super::sendfile::Listed;
@@ -121,44 +120,6 @@ impl Resident {
             }
         }
     }
-}
-
-/// Lets go of the program's own pages, most of which only its start needed. Code that still runs gets its pages back from the
-/// page cache by page faults.
-pub fn let_go_of_program() {
-    let Ok(maps) = std::fs::File::open("/proc/self/smaps") else { return };
-    for (start, len) in maps_of_program(BufReader::new(maps)) {
-        #[expect(unsafe_code, reason = "no safe crate advises on a map that the loader made")]
-        // SAFETY: the range is a map of a file that this process cannot write to and has not changed: the next access faults
-        // the same bytes in again.
-        let dropped = unsafe { madvise(std::ptr::with_exposed_provenance_mut(start), len, Advised::LinuxDontNeed) };
-        if let Err(error) = dropped {
-            tracing::debug!(%error, "cannot let go of the pages of the program");
-        }
-    }
-}
-
-/// Start and length of the maps of the program's file that cannot be written to and are as the file is. Those that the loader has
-/// written to hold addresses that no file has, also while their pages are in the swap.
-fn maps_of_program(smaps: impl BufRead) -> Vec<(usize, usize)> {
-    let (mut found, mut current) = (Vec::new(), None);
-    for line in smaps.lines().map_while(Result::ok) {
-        if let Some(changed) = line.strip_prefix("Anonymous:") {
-            current = current.filter(|_| changed.trim() == "0 kB");
-        } else if let Some(changed) = line.strip_prefix("Swap:") {
-            found.extend(current.take().filter(|_| changed.trim() == "0 kB"));
-        } else if let Some((range, rest)) = line.split_once(' ').filter(|(first, _)| !first.ends_with(':')) {
-            if !rest.contains(" /") {
-                // The program's own maps stand first, and there may be thousands of others.
-                break;
-            }
-            let number = |hex: &str| usize::from_str_radix(hex, 16).ok();
-            let range = range.split_once('-').and_then(|(start, end)| Some((number(start)?, number(end)?)));
-            let is_kept = rest.starts_with("r-xp") || rest.starts_with("r--p");
-            current = range.filter(|_| is_kept).map(|(start, end)| (start, end.saturating_sub(start)));
-        }
-    }
-    found
 }
 
 #[cfg(test)]

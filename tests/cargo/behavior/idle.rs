@@ -1,4 +1,4 @@
-//! What a broker takes while nobody asks it anything.
+//! The memory that an idle broker uses.
 
 use std::time::{Duration, Instant};
 
@@ -13,21 +13,23 @@ fn number(status: &str, name: &str) -> u64 {
     line.split_whitespace().next().unwrap().parse().unwrap()
 }
 
-fn mapped_kib(broker: &Broker) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", broker.pid())).unwrap();
-    // The program may lie in a file system of the memory.
-    number(&status, "RssFile:") + number(&status, "RssShmem:")
+/// Anonymous memory: unlike the pages of the program and of the logs, the kernel cannot reclaim it.
+fn anonymous_kib(broker: &Broker) -> u64 {
+    number(&std::fs::read_to_string(format!("/proc/{}/status", broker.pid())).unwrap(), "RssAnon:")
 }
 
 #[test]
-fn a_silent_client_does_not_keep_the_broker_large_and_is_served_again() {
+fn an_idle_broker_stays_small_and_serves_its_client_again() {
+    const LIMIT_KIB: u64 = 10 << 10;
     let broker = Broker::start();
     let mut client = broker.client();
     requests::create_topic(&mut client, "t", 1);
-    let (started_kib, began) = (mapped_kib(&broker), Instant::now());
-    while mapped_kib(&broker) > started_kib * 9 / 10 {
-        assert!(began.elapsed() < PATIENCE, "it keeps {} of {started_kib} KiB", mapped_kib(&broker));
+    // Long enough for two runs of the periodic tasks.
+    std::thread::sleep(Duration::from_secs(2));
+    let began = Instant::now();
+    while anonymous_kib(&broker) > LIMIT_KIB {
+        assert!(began.elapsed() < PATIENCE, "{} KiB of anonymous memory", anonymous_kib(&broker));
         std::thread::sleep(Duration::from_millis(100));
     }
-    assert_eq!(requests::produce_bytes(&mut client, "t", 0, Batch::of(["after the rest"]).bytes()).error_code, 0);
+    assert_eq!(requests::produce_bytes(&mut client, "t", 0, Batch::of(["after idling"]).bytes()).error_code, 0);
 }

@@ -179,7 +179,7 @@ async fn a_leader_whose_log_is_damaged_gives_way_to_one_that_has_everything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_that_rests_is_heard_again_when_the_metadata_have_changed() {
+async fn an_idle_broker_that_was_fenced_is_unfenced_by_its_next_heartbeat() {
     let broker = TestBroker::start(&[]).await;
     let here = broker.broker();
     until("its first heartbeat", || here.lifecycle.turn.load(Ordering::Relaxed) > 0).await;
@@ -201,7 +201,7 @@ async fn a_full_disk_is_told_at_once_and_not_with_the_next_heartbeat() {
     here.topics.change(|_| (other.into_iter().chain([created]).collect(), ())).unwrap();
     let in_sync = || here.topics.image().topic("t").unwrap().partitions[0].isr.to_vec();
     assert_eq!(in_sync(), [node, 7]);
-    // A broker that is alone beats every few seconds, whatever is set. After this heartbeat it waits for the hour.
+    // After this heartbeat, the next one is due in an hour.
     let beats = || here.lifecycle.turn.load(Ordering::Relaxed);
     let before = beats();
     here.lifecycle.hurry();

@@ -85,54 +85,6 @@ fn nodes_have_a_bound_too() {
     assert!(registry.enter(own, Comers::Nodes, 0).is_err(), "the limit of a listener that is for nodes alone");
 }
 
-#[tokio::test]
-async fn who_comes_while_nobody_is_there_ends_a_rest_that_was_long_enough() {
-    let (registry, usual) = (Registry::default(), Duration::from_millis(300));
-    let coming = async {
-        tokio::time::sleep(usual).await;
-        registry.enter(from(10, 10, 10), Comers::Clients, 0).unwrap();
-        // Less than another pause.
-        tokio::time::sleep(usual / 2).await;
-    };
-    tokio::select! {
-        biased;
-        stayed_empty = registry.rest(usual, Duration::from_secs(3600)) => assert!(!stayed_empty),
-        () = coming => panic!("it goes on though somebody is there"),
-    }
-}
-
-#[tokio::test]
-async fn silent_connections_let_the_watch_rest_unless_a_deadline_is_near() {
-    let registry = Registry::default();
-    let enter = || registry.enter(from(10, 10, 10), Comers::Clients, 0).unwrap().1;
-    let rests = || registry.rest(Duration::ZERO, Duration::ZERO);
-    let vitals = enter();
-    for (now_ms, idle_ms, may) in [(1_001, u64::MAX, false), (2_000, 6_999, false), (2_000, 7_000, true)] {
-        registry.check(now_ms, idle_ms);
-        assert_eq!(rests().await, may, "after {now_ms} of {idle_ms} ms");
-    }
-    enter();
-    assert!(!rests().await, "another one has come");
-    vitals.stall(1);
-    registry.check(limits::WRITE_DEADLINE.as_millis() as u64, u64::MAX);
-    assert!(!rests().await, "one is about to be closed for not reading");
-}
-
-#[tokio::test]
-async fn who_stirs_after_a_silence_ends_the_rest_and_finds_the_clock_right() {
-    let (registry, clock) = (Registry::default(), Clock::new());
-    registry.enter(from(10, 10, 10), Comers::Clients, 0).unwrap();
-    registry.check(2_000, u64::MAX);
-    let stirring = async {
-        tokio::time::sleep(Duration::from_millis(2)).await;
-        registry.stir(&clock);
-    };
-    let resting =
-        tokio::time::timeout(Duration::from_secs(20), registry.rest(Duration::ZERO, Duration::from_secs(3600)));
-    assert_eq!(tokio::join!(resting, stirring).0, Ok(false));
-    assert!(clock.coarse_ms() >= 2);
-}
-
 #[test]
 fn an_idle_connection_is_closed_and_an_active_one_is_not() {
     let registry = Registry::default();

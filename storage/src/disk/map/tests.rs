@@ -3,28 +3,6 @@ use std::io::Write as _;
 use super::*;
 
 #[test]
-fn a_program_lets_go_of_pages_that_are_as_its_file_is_and_goes_on() {
-    let smaps = "\
-55c0-55c8 r--p 00000000 fe:00 42  /usr/bin/jackdaw\nRss: 8 kB\nAnonymous:             0 kB\nSwap: 0 kB\nVmFlags: rd mr\n\
-55c8-55d8 r-xp 00008000 fe:00 42  /usr/bin/jackdaw\nAnonymous:             0 kB\nSwap: 0 kB\n\
-55d8-55dc r--p 00018000 fe:00 42  /usr/bin/jackdaw\nAnonymous:             4 kB\nSwap: 0 kB\n\
-55dc-55e0 r--p 0001c000 fe:00 42  /usr/bin/jackdaw\nAnonymous:             0 kB\nSwap: 4 kB\n\
-55e0-55e8 rw-p 00020000 fe:00 42  /usr/bin/jackdaw\nAnonymous:             0 kB\nSwap: 0 kB\n\
-55f0-55f8 rw-p 00000000 00:00 0  [heap]\nAnonymous:             8 kB\nSwap: 0 kB\n\
-7f00-7f08 r--p 00000000 fe:00 43  /data/t-0/0.log\nAnonymous:             0 kB\nSwap: 0 kB\n";
-    assert_eq!(maps_of_program(smaps.as_bytes()), [(0x55c0, 8), (0x55c8, 0x10)]);
-    let resident = || {
-        let smaps = std::fs::read_to_string("/proc/self/smaps").unwrap();
-        let code = smaps.split_once(" r-xp ").unwrap().1.split_once("Rss:").unwrap().1;
-        code.split_whitespace().next().unwrap().parse::<usize>().unwrap()
-    };
-    let before = resident();
-    let_go_of_program();
-    let after = resident();
-    assert!(after < before, "{before} KiB of code before, {after} KiB after");
-}
-
-#[test]
 fn pages_are_read_in_where_the_kernel_cannot_populate_a_map() {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(&vec![7; 8 << 20]).unwrap();
