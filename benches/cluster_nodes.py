@@ -1,7 +1,5 @@
-"""Three processes on loopback that are one cluster, ours or Apache Kafka's, and the questions that are put to them."""
+"""A three-node cluster on loopback, Jackdaw or Apache Kafka, and the admin requests that the benchmarks send to it."""
 
-import base64
-import os
 import shutil
 import signal
 import socket
@@ -11,7 +9,8 @@ import sys
 import time
 from pathlib import Path
 
-from runner import PEER, ROOT
+from launcher import RUNNING, Nodes, cpu_seconds, memory
+from runner import ROOT
 
 sys.path.insert(0, str(ROOT / "tests" / "clients"))
 
@@ -22,10 +21,6 @@ ELECT_LEADERS, ALTER_CONFIGS, DESCRIBE_QUORUM = 43, 44, 55
 IDS = (1, 2, 3)
 # Every wait ends after so long.
 PATIENCE_S = {"jackdaw": 60, "kafka": 180}
-
-# Process ids of all that runs, to be ended whatever happens.
-RUNNING: set[int] = set()
-CLAIMS: list[socket.socket] = []
 
 
 class Connection(Broker):
@@ -97,45 +92,19 @@ class Cluster:
 
     def __init__(self, name, folder, binary=None, settings=()):
         self.name, self.folder, self.binary, self.settings = name, Path(folder), binary, list(settings)
-        self.port = free_ports()
-        self.processes, self.commands, self.connections = {}, {}, {}
+        self.processes, self.connections = {}, {}
         self.patience = PATIENCE_S[name]
 
     def start(self):
-        self.folder.mkdir(parents=True)
-        (self.prepare_kafka if self.name == "kafka" else self.prepare_jackdaw)()
+        self.nodes = Nodes(self.name, self.folder, self.binary, self.settings)
+        self.port = self.nodes.port
         for node in IDS:
             self.start_node(node)
         self.wait("three brokers", lambda: len(self.brokers()) == 3)
         return self
 
-    def write_config(self, node):
-        words = [PEER, "config", str(self.folder), str(node), "3", str(self.port)]
-        config = subprocess.run(words, check=True, capture_output=True, text=True, timeout=60).stdout
-        path = self.folder / f"{node}.properties"
-        path.write_text(config + "".join(f"{setting}\n" for setting in self.settings))
-        return str(path)
-
-    def prepare_jackdaw(self):
-        for node in IDS:
-            self.commands[node] = [self.binary, "serve", "--config", self.write_config(node)]
-
-    def prepare_kafka(self):
-        """As `peers/kafka start` does, but each node by itself."""
-        cluster_id = base64.urlsafe_b64encode(b"A" + os.urandom(15)).decode().rstrip("=")
-        for node in IDS:
-            config = self.write_config(node)
-            self.commands[node] = [PEER, "run", "kafka.Kafka", config]
-            words = [PEER, "run", "kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", config]
-            subprocess.run(words, check=True, capture_output=True, timeout=self.patience)
-
     def start_node(self, node):
-        with open(self.folder / f"{node}.log", "ab") as log:
-            # The heap is that of Kafka's own scripts; ours takes no notice.
-            environment = {**os.environ, "KAFKA_TOOL_HEAP": "1G"}
-            process = subprocess.Popen(self.commands[node], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
-        self.processes[node] = process
-        RUNNING.add(process.pid)
+        self.processes[node] = self.nodes.start(node)
 
     def signal(self, node, how):
         """Ends a node's process; the moment at which it was told to."""
@@ -152,7 +121,7 @@ class Cluster:
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
-            raise RuntimeError(f"{self.name} {node} did not end within {self.patience} s") from None
+            raise RuntimeError(f"{self.name} {node} did not exit within {self.patience} s") from None
         finally:
             RUNNING.discard(process.pid)
         return time.monotonic()
@@ -170,8 +139,12 @@ class Cluster:
         return f"127.0.0.1:{self.port + node - 1}"
 
     def cpu(self):
-        """Seconds of all threads of all nodes, to the microsecond: ticks are too coarse."""
-        return sum(time.clock_gettime(~process.pid << 3 | 2) for process in self.processes.values())
+        """CPU seconds of all nodes together."""
+        return sum(cpu_seconds(process.pid) for process in self.processes.values())
+
+    def memory(self, field="RssAnon"):
+        """Bytes of all nodes together; anonymous memory by default."""
+        return sum(memory(process.pid, field) for process in self.processes.values())
 
     def wait(self, what, look, pause=0.02, patience=None):
         until = time.monotonic() + (patience or self.patience)
@@ -183,7 +156,7 @@ class Cluster:
                 pass  # somebody is just coming or going
             time.sleep(pause)
         logs = {node: (self.folder / f"{node}.log").read_text(errors="replace")[-400:] for node in IDS}
-        raise RuntimeError(f"{self.name}: waited in vain for {what}; logs end with {logs}")
+        raise RuntimeError(f"{self.name}: timed out waiting for {what}; the logs end with {logs}")
 
     def ask(self, node, api, version, body):
         """A request to a node, on the connection that is kept to it."""
@@ -196,7 +169,7 @@ class Cluster:
             raise
 
     def ask_any(self, api, version, body):
-        error = ConnectionError("no node runs")
+        error = ConnectionError("no node is running")
         for node in list(self.processes):
             try:
                 return self.ask(node, api, version, body)
@@ -234,7 +207,7 @@ class Cluster:
 
         for connection in self.connections.values():
             connection.socket.settimeout(self.patience)
-        self.wait(f"{name} to be made", made)
+        self.wait(f"{name} to be created", made)
         self.wait_whole([name], len(leaders))
 
     def delete(self, *names):
@@ -251,7 +224,7 @@ class Cluster:
             )
 
         for node in list(self.processes):
-            self.wait(f"all replicas of {names[0]} in sync", lambda: whole(node), pause)
+            self.wait(f"a full ISR for {names[0]}", lambda: whole(node), pause)
 
     def controller(self):
         """The active controller: the leader of the metadata quorum."""
@@ -301,41 +274,3 @@ class Cluster:
 def rotated(first):
     """All nodes, `first` first."""
     return [first, *(IDS[(IDS.index(first) + step) % 3] for step in (1, 2))]
-
-
-def free_ports():
-    """The first of the ports that a cluster needs (controllers listen 101 above), below those that connections are given.
-
-    A port above them, on which nobody listens, keeps them for this program until it ends: others may look at the same time.
-    """
-    for first in range(21_000, 31_000, 250):
-        claim = socket.socket()
-        try:
-            claim.bind(("127.0.0.1", first + 200))
-        except OSError:
-            claim.close()
-            continue
-        if all(is_free(first + offset) for offset in (0, 1, 2, 101, 102, 103)):
-            CLAIMS.append(claim)
-            return first
-        claim.close()
-    raise RuntimeError("no free ports between 21000 and 31000")
-
-
-def is_free(port):
-    with socket.socket() as listener:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            listener.bind(("127.0.0.1", port))
-            return True
-        except OSError:
-            return False
-
-
-def end_all():
-    """Ends what a run that failed has left."""
-    for pid in list(RUNNING):
-        try:
-            os.kill(pid, signal.SIGKILL)
-        except ProcessLookupError:
-            pass

@@ -22,11 +22,15 @@ def rounds(part: dict[str, dict[str, list[float]]]) -> str:
     return "1 round" if most == 1 else f"{most} rounds"
 
 
+def hardware(machine: dict[str, Any]) -> str:
+    kernel = ".".join(machine["kernel"].split(".")[:2])
+    return f"{machine['cores']} cores ({machine['cpu']}), {machine['memory_gib']} GiB, Linux {kernel}"
+
+
 def origins(results: Results, parts: Collection[str], sampled: Collection[str] = ()) -> list[str]:
     """A line for each machine, with its parts and their rounds. The cells of those that are `sampled` have their own counts."""
     by_machine: dict[str, list[str]] = {}
     for part in parts:
-        machine = results["machines"][part]
-        where = f"{machine['cores']} cores ({machine['cpu']}), {machine['memory_gib']} GiB, Linux {machine['kernel']}"
+        where = hardware(results["machines"][part])
         by_machine.setdefault(where, []).append(part if part in sampled else f"{part} ({rounds(results['found'][part])})")
     return [f"- {where}: {'; '.join(named)}." for where, named in by_machine.items()]

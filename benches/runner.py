@@ -1,4 +1,4 @@
-"""What the programs here share: options, the binary, the machine, a word on the way, and the tables of docs/figures.md."""
+"""Shared by all benchmarks: options, the binary, the machine's description, progress messages and number formatting."""
 
 import argparse
 import datetime
@@ -28,15 +28,15 @@ def parser_for(about):
     """A parser of the options that every program has; `about` is what the program says of itself."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument(
-        "--quick", action="store_true", help="see in seconds that every part runs: it does too little for figures, and keeps none"
+        "--quick", action="store_true", help="check in seconds that every part runs; the results are meaningless and are not saved"
     )
-    parser.add_argument("--binary", help="jackdaw binary [built from this tree]")
+    parser.add_argument("--binary", help="the jackdaw binary to measure (default: build this tree)")
     return parser
 
 
 def add_memory_option(parser):
     """For the programs that fill the page cache: see warm_memory.py."""
-    parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not touch all free memory first: a run has just done so, or the machine gives it back at once")
+    parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not pre-fault free memory before the run")
 
 
 def amount(full, quick):
@@ -89,15 +89,7 @@ def machine():
     }
 
 
-def number(x):
+def number(x: float) -> str:
     if abs(x) >= 1000:
         return f"{x:,.0f}"
     return f"{x:.1f}" if abs(x) >= 10 else f"{x:.3g}"
-
-
-def write_figures(table, begin, end):
-    """Puts the table between its marks in docs/figures.md; the words around it are written by hand."""
-    path = ROOT / "docs/figures.md"
-    head, rest = path.read_text().split(begin)
-    tail = rest.split(end)[1]
-    path.write_text(f"{head}{begin}\n\n{table}\n{end}{tail}")

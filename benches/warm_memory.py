@@ -62,7 +62,7 @@ def touch() -> None:
     while free() > LEFT_FREE + STEP and len(held) * STEP < MOST and time.monotonic() < began + MOST_SECONDS:
         held.append(touched(STEP))
     gib = 1 << 30
-    say(f"touched {len(held) * STEP / gib:.1f} GiB of free memory in {time.monotonic() - began:.0f} s; {free() / gib:.1f} GiB were left out")
+    say(f"pre-faulted {len(held) * STEP / gib:.1f} GiB of free memory in {time.monotonic() - began:.0f} s; {free() / gib:.1f} GiB left untouched")
 
 
 def warm_memory(wanted: bool) -> None:

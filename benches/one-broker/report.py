@@ -1,27 +1,25 @@
-"""From the runs that `benches/run` collected to the table of docs/figures.md."""
+"""The full report that `benches/run` prints: all metrics, and the status of each target."""
 
 import statistics
 
 from rows import ROWS
 from runner import number
 
-BEGIN, END = "<!-- figures: begin (written by benches/run) -->", "<!-- figures: end -->"
 # The system of `--against`: another binary of ours, with the work of "jackdaw".
 OTHER = "against"
 # For these, more is better; for all others less.
 MORE_IS_BETTER = {"requests_per_second", "mib_per_second", "records_per_second"}
 UNITS = {
-    "broker.cpu_us_per_request": "µs CPU a request",
-    "broker.cpu_seconds_per_gib": "CPU-s per GiB",
+    "broker.cpu_us_per_request": "CPU µs/request",
+    "broker.cpu_seconds_per_gib": "CPU s/GiB",
     "requests_per_second": "requests/s",
     "mib_per_second": "MiB/s",
-    "first_answer_ms": "ms to the first answer",
-    "idle.rss_kib": "KiB RSS idle",
-    "idle.anonymous_kib": "KiB of it anonymous",
-    "idle.cpu_percent": "% of a core idle",
-    "idle.wakeups_per_second": "wake-ups a second idle",
-    "idle_alone.rss_kib": "KiB RSS with nobody connected",
-    "idle_alone.wakeups_per_second": "wake-ups a second with nobody connected",
+    "first_answer_ms": "ms to first response",
+    "idle.anonymous_kib": "KiB anonymous memory, idle",
+    "idle.cpu_percent": "% of a core, idle",
+    "idle.wakeups_per_second": "wake-ups/s, idle",
+    "idle_alone.anonymous_kib": "KiB anonymous memory, no connections",
+    "idle_alone.wakeups_per_second": "wake-ups/s, no connections",
     "idle_connections.anonymous_bytes_each": "bytes per idle connection",
 }
 
@@ -102,13 +100,13 @@ def verdict(found):
     if not found:
         return "- | -"
     median, top, met = found
-    return f"{number(median)}; {number(top)} | {'holds' if met else '**misses**'}"
+    return f"{number(median)}; {number(top)} | {'met' if met else 'MISSED'}"
 
 
 def comparison(results):
     """The other binary beside ours: each figure with its ratio, and each aim for both."""
-    figures = ["| work | figure | against | ours | ours / against (medians; bests) |", "|---|---|---|---|---|"]
-    aims = ["| work | aim | against | | ours | |", "|---|---|---|---|---|---|"]
+    figures = ["| workload | metric | --against | --binary | ratio (medians; best values) |", "|---|---|---|---|---|"]
+    aims = ["| workload | target | --against | | --binary | |", "|---|---|---|---|---|---|"]
     for row in ROWS:
         systems = results["runs"].get(row["name"], {})
         if OTHER not in systems:
@@ -131,7 +129,7 @@ def markdown(results):
         f"{m['cores']} cores ({m['cpu']}), {m['memory_gib']} GiB, Linux {m['kernel']};"
         f" {results['rounds']} rounds. Cells are best / median.",
         "",
-        "| work | figure | Kafka 4.3.1 | Jackdaw | limit |",
+        "| workload | metric | Kafka 4.3.1 | Jackdaw | baseline |",
         "|---|---|---|---|---|",
     ]
     for row in ROWS:
@@ -148,7 +146,7 @@ def markdown(results):
             title = row["title"] if at == 0 else ""
             kafka, own = (cell(systems.get(name, []), metric) for name in ("kafka", "jackdaw"))
             lines.append(f"| {title} | {unit(metric)} | {kafka} | {own} | {limit} |")
-    lines += ["", "| work | aim | measured (ratio of medians; of bests) | |", "|---|---|---|---|"]
+    lines += ["", "| workload | target | measured (medians; best values) | status |", "|---|---|---|---|"]
     for row in ROWS:
         for aim in row["aims"]:
             if found := judged(aim, row, results):
@@ -162,15 +160,15 @@ def extras(results):
     for name, systems in results["runs"].items():
         for system, runs in systems.items():
             if failed := sum("failed" in run for run in runs):
-                lines.append(f"- failed, and in no figure: {failed} of {len(runs)} rounds of {name} on {system}")
+                lines.append(f"- failed and excluded: {failed} of {len(runs)} rounds of {name} on {system}")
     for name, calls in results["syscalls"].items():
         if calls:
             total = sum(calls.values())
             detail = ", ".join(f"{call} {count:.2f}" for call, count in sorted(calls.items(), key=lambda c: -c[1]))
-            lines.append(f"- system calls of Jackdaw for each request, {name}: **{total:.2f}** ({detail})")
+            lines.append(f"- Jackdaw system calls per request, {name}: **{total:.2f}** ({detail})")
     for system, memory in results["memory"].items():
         peak, now, anonymous = (memory[key] / 1024 for key in ("VmHWM", "VmRSS", "RssAnon"))
         lines.append(
-            f"- RSS of {system} over all rows and rounds: peak {peak:.0f} MiB; at the end {now:.0f} MiB, of it {anonymous:.0f} MiB anonymous"
+            f"- RSS of {system} over the whole run: peak {peak:.0f} MiB; final {now:.0f} MiB, including {anonymous:.0f} MiB anonymous"
         )
     return ["", *lines] if lines else []

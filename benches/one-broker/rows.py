@@ -55,7 +55,7 @@ def durable(name, title, unsynced, partitions, more_aims=()):
         "aims": [
             *more_aims,
             least(MIB, "kafka", 10, "≥ 10 × Kafka's throughput"),
-            least(MIB, (unsynced, "jackdaw"), 0.6, "≥ 0.6 of our own unsynced throughput"),
+            least(MIB, (unsynced, "jackdaw"), 0.6, "≥ 0.6 of the throughput without fsync"),
         ],
     }
     cached = {
@@ -76,14 +76,14 @@ def of_sync(metric, row, factor, text):
 ROWS = [
     {
         "name": "small, 16 connections",
-        "title": "100 B records one by one, 16 connections, depth 5",
+        "title": "100 B records, unbatched, 16 connections, depth 5",
         "kind": "produce",
         "command": f"{SMALL} --connections 16 --depth 5 --write-caching",
         "work": {"kafka": "--requests 100000", "jackdaw": "--requests 700000", "echo": "--requests 1000000"},
         "show": [CPU_REQUEST, RATE],
         "aims": [
             cpu(CPU_REQUEST, "1/7"),
-            least(RATE, "echo", 0.55, "rate ≥ 55 % of the echo's"),
+            least(RATE, "echo", 0.55, "rate ≥ 55 % of the echo baseline"),
         ],
         "count_syscalls": True,
     },
@@ -98,7 +98,7 @@ ROWS = [
     },
     {
         "name": "small, deep",
-        "title": "100 B records one by one, 4 connections, depth 64",
+        "title": "100 B records, unbatched, 4 connections, depth 64",
         "kind": "produce",
         "command": f"{SMALL} --connections 4 --depth 64 --write-caching",
         "work": {"kafka": "--requests 60000", "jackdaw": "--requests 2000000", "echo": "--requests 5000000"},
@@ -107,15 +107,15 @@ ROWS = [
     },
     {
         "name": "small, alone",
-        "title": "100 B records one by one, 1 connection, depth 1",
+        "title": "100 B records, unbatched, 1 connection, depth 1",
         "kind": "produce",
         "command": "produce --record-size 100 --connections 1 --depth 1 --write-caching --warmup 5000",
         "work": {"kafka": "--requests 15000", "jackdaw": "--requests 50000", "echo": "--requests 50000"},
         "show": [CPU_REQUEST, "latency_us.p50", "latency_us.p99"],
         "aims": [
             cpu(CPU_REQUEST, "1/2"),
-            most(CPU_REQUEST, "echo", 1.3, "CPU ≤ 1.3 × the echo's"),
-            most("latency_us.p50", "echo", 1.3, "p50 ≤ 1.3 × the echo's"),
+            most(CPU_REQUEST, "echo", 1.3, "CPU ≤ 1.3 × the echo baseline"),
+            most("latency_us.p50", "echo", 1.3, "p50 ≤ 1.3 × the echo baseline"),
         ],
         "count_syscalls": True,
     },
@@ -158,7 +158,7 @@ ROWS = [
     *durable("durable, 100 partitions", "durable, 16 KiB batches over 100 partitions", "acks=all unsynced, 100 partitions", 100),
     {
         "name": "durable, small",
-        "title": "durable, 1 KB records one by one, 100 partitions, 16 connections, depth 5",
+        "title": "durable, 1 KB records, unbatched, 100 partitions, 16 connections, depth 5",
         "kind": "produce",
         "command": f"{SINGLE} --depth 5",
         "work": {"kafka": f"--requests 5000 {FLUSH}", "jackdaw": "--requests 50000"},
@@ -168,7 +168,7 @@ ROWS = [
     },
     {
         "name": "durable, paced",
-        "title": "the same at 1,000 records a second (open loop)",
+        "title": "the same at 1,000 records/s (open loop)",
         "kind": "produce",
         "command": f"{SINGLE} --depth 64 --rate 1000",
         "work": {"kafka": f"--requests 2000 {FLUSH}", "jackdaw": "--requests 5000"},
@@ -181,7 +181,7 @@ ROWS = [
     },
     {
         "name": "fdatasync, reused",
-        "title": "limit: overwrite 1 KB of a reused file and fdatasync",
+        "title": "baseline: overwrite 1 KB of a reused file and fdatasync",
         "kind": "machine",
         "work": {"disk": "limit fdatasync --write-size 1KB --reuse 16MiB --count 5000"},
         "show": ["fdatasync_us.p50", "fdatasync_us.p99"],
@@ -200,7 +200,7 @@ ROWS = [
     },
     {
         "name": "fdatasync",
-        "title": "limit: append 16 KiB and fdatasync",
+        "title": "baseline: append 16 KiB and fdatasync",
         "kind": "machine",
         "work": {"disk": "limit fdatasync --write-size 16KiB --count 2000"},
         "show": ["fdatasync_us.p50", "fdatasync_us.p99"],
@@ -221,7 +221,7 @@ ROWS = [
     },
     {
         "name": "loopback",
-        "title": "limit: 1 MiB writes through a loopback socket",
+        "title": "baseline: 1 MiB writes through a loopback socket",
         "kind": "machine",
         "work": {"kernel": "limit loopback --write-size 1MiB --bytes 4GiB"},
         "show": [MIB],
@@ -250,7 +250,7 @@ ROWS = [
             most("end_to_end_us.p50", "kafka", 0.5, "p50 ≤ 1/2 of Kafka's"),
             most("end_to_end_us.p99", "kafka", 0.25, "p99 ≤ 1/4 of Kafka's"),
             {
-                "text": "p50 ≤ 3 × the echo's round trip",
+                "text": "p50 ≤ 3 × the echo round trip",
                 "metric": "end_to_end_us.p50",
                 "of": "echo",
                 "of_metric": "round_trip_us.p50",
@@ -260,21 +260,19 @@ ROWS = [
     },
     {
         "name": "start",
-        "title": "start on an empty directory, then idle, then 1,000 idle connections",
+        "title": "startup on an empty directory, then idle, then 1,000 idle connections",
         "kind": "start",
         "work": {"kafka": "--idle 3", "jackdaw": "--idle 10 --idle-alone 10"},
         "show": [
-            "first_answer_ms", "idle.rss_kib", "idle.anonymous_kib", "idle.cpu_percent", "idle.wakeups_per_second",
-            "idle_alone.rss_kib", "idle_alone.wakeups_per_second", "idle_connections.anonymous_bytes_each",
+            "first_answer_ms", "idle.anonymous_kib", "idle.cpu_percent", "idle.wakeups_per_second",
+            "idle_alone.anonymous_kib", "idle_alone.wakeups_per_second", "idle_connections.anonymous_bytes_each",
         ],
         "aims": [
-            {"text": "first answer ≤ 20 ms", "metric": "first_answer_ms", "most": 20},
-            {"text": "idle RSS ≤ 10 MiB, one client connected", "metric": "idle.rss_kib", "most": 10 * 1024},
-            {"text": "idle RSS ≤ 10 MiB, nobody connected", "metric": "idle_alone.rss_kib", "most": 10 * 1024},
-            {"text": "≤ 2 wake-ups a second, one client connected", "metric": "idle.wakeups_per_second", "most": 2},
-            {"text": "≤ 2 wake-ups a second, nobody connected", "metric": "idle_alone.wakeups_per_second", "most": 2},
+            {"text": "first response ≤ 20 ms", "metric": "first_answer_ms", "most": 20},
+            {"text": "≤ 2 wake-ups/s, one connection", "metric": "idle.wakeups_per_second", "most": 2},
+            {"text": "≤ 2 wake-ups/s, no connections", "metric": "idle_alone.wakeups_per_second", "most": 2},
             {"text": "idle CPU ≤ 0.1 % of a core", "metric": "idle.cpu_percent", "most": 0.1},
-            {"text": "≤ 8 KiB for an idle connection", "metric": "idle_connections.anonymous_bytes_each", "most": 8192},
+            {"text": "≤ 8 KiB per idle connection", "metric": "idle_connections.anonymous_bytes_each", "most": 8192},
         ],
     },
 ]

@@ -1,12 +1,7 @@
-"""From what `benches/log` found to its part of docs/figures.md."""
+"""The full report that `benches/log` prints: all metrics, and the status of each target."""
 
 from parts import origins
 from runner import number
-
-BEGIN, END = "<!-- log figures: begin (written by benches/log) -->", "<!-- log figures: end -->"
-
-# The page has these figures from `benches/run`, where Kafka stands beside them.
-NOT_ON_THE_PAGE = ("durable",)
 
 # What each broker says of a finished pass of its cleaner.
 CLEANED = {
@@ -17,11 +12,11 @@ CLEANED = {
 UNITS = {
     "warm_s_per_gib": "s per GiB after kill -9, warm",
     "cold_s_per_gib": "s per GiB after kill -9, cold",
-    "clean_s": "s after a clean stop",
+    "clean_s": "s after a clean shutdown",
     "read_s": "s to read 4 GiB",
     "mib_per_second": "MiB/s",
     "mib": "MiB of records",
-    "cpu_s": "CPU-s",
+    "cpu_s": "CPU s",
     "seconds": "s",
 }
 
@@ -30,11 +25,11 @@ AIMS = [
     ("recovery", "cold_s_per_gib", "jackdaw", None, "most", 1.5, "≤ 1.5 s per GiB, cold"),
     ("recovery", "warm_s_per_gib", "jackdaw", None, "most", 0.3, "≤ 0.3 s per GiB, warm"),
     ("upkeep", "p99.9_us", "rolls, deletes, compaction", "idle log", "most", 2, "p99.9 ≤ 2 × that of an idle log"),
-    ("cold reader", "beside_p99_us", "jackdaw", "alone_p99_us", "most", 1.5, "p99 beside a cold reader ≤ 1.5 × alone"),
+    ("cold reader", "beside_p99_us", "jackdaw", "alone_p99_us", "most", 1.5, "p99 during a cold read ≤ 1.5 × p99 without it"),
     ("compaction, none", "mib_per_second", "jackdaw", "kafka", "least", 3, "≥ 3 × Kafka's cleaner"),
     ("compaction, none", "mib_per_second", "jackdaw", "disk", "least", 0.6, "≥ 60 % of the disk's rate"),
     ("compaction, lz4", "mib_per_second", "jackdaw", "kafka", "least", 3, "lz4: ≥ 3 × Kafka's cleaner"),
-    ("durable", "mib_per_second", "synced", "page cache", "least", 0.6, "≥ 0.6 of the unsynced throughput"),
+    ("durable", "mib_per_second", "synced", "page cache", "least", 0.6, "≥ 0.6 of the throughput without fsync"),
     ("durable", "p99_us", "synced, 500/s", "disk", "most", 2.5, "p99 ≤ 2.5 × the disk's fdatasync p99"),
 ]
 
@@ -51,7 +46,7 @@ def unit(metric):
     if metric in UNITS:
         return UNITS[metric]
     what, _, _ = metric.rpartition("_us")
-    return f"µs {what.replace('_', ' ')}"
+    return "µs " + what.replace("alone_", "without the reader, ").replace("beside_", "during the read, ")
 
 
 def judge(found, middle, aim):
@@ -66,23 +61,23 @@ def judge(found, middle, aim):
             return None
         measured /= middle(other)
     holds = measured <= limit if bound == "most" else measured >= limit
-    return f"| {part} | {text} | {number(measured)} | {'holds' if holds else '**misses**'} |"
+    return f"| {part} | {text} | {number(measured)} | {'met' if holds else 'MISSED'} |"
 
 
-def markdown(results, middle, without=()):
-    found = {part: whos for part, whos in results["found"].items() if part not in without}
+def markdown(results, middle):
+    found = results["found"]
     lines = [
         "Cells are medians.",
         "",
         *origins(results, found),
         "",
-        "| part | who | figure | value |",
+        "| part | system | metric | value |",
         "|---|---|---|---|",
     ]
     for part, whos in found.items():
         for who, metrics in whos.items():
             for metric, values in metrics.items():
                 lines.append(f"| {part} | {who} | {unit(metric)} | {number(middle(values))} |")
-    lines += ["", "| part | aim | measured | |", "|---|---|---|---|"]
+    lines += ["", "| part | target | measured | status |", "|---|---|---|---|"]
     lines += [line for aim in AIMS if (line := judge(found, middle, aim))]
     return "\n".join(lines) + "\n"

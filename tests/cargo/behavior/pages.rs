@@ -90,7 +90,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ("README.md", "Kill the broker (`kill -9`", "again jackdaw-data"),
     ("docs/durability.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/transactions.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
-    ("docs/figures.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
     (
         "docs/commands.md",
         "",
@@ -414,7 +414,7 @@ fn pages() -> Vec<String> {
     let docs = docs.map(|page| format!("docs/{}", page.unwrap().file_name().to_str().unwrap()));
     let mut pages: Vec<String> =
         docs.filter(|page| Path::new(page).extension().is_some_and(|end| end == "md")).collect();
-    pages.extend(["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md"].map(str::to_owned));
+    pages.extend(["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "benches/README.md"].map(str::to_owned));
     pages
 }
 

@@ -16,7 +16,7 @@ const GIVE_SETTINGS: &[&str] = &["--override", "--config", "--topic-config", "--
 const UNLISTED: &[&str] = &["allow.everyone.if.no.acl.found", "super.users", "sasl.mechanism", "security.protocol"];
 
 /// Sentences there name options of the benchmarks.
-const ON_BENCHMARKS: &[&str] = &["CONTRIBUTING.md", "docs/figures.md"];
+const ON_BENCHMARKS: &[&str] = &["CONTRIBUTING.md", "benches/README.md", "docs/benchmarks.md"];
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(repository().join(path)).unwrap()

@@ -1,0 +1,287 @@
+"""Starts and stops every server that the benchmarks measure: Jackdaw, Apache Kafka and the baseline programs.
+
+All servers listen on free ports of 127.0.0.1, so several benchmarks can run on one machine.
+"""
+
+from __future__ import annotations
+
+import base64
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from runner import PEER
+
+TIMEOUT_S = 600
+SETTLE_TIMEOUT_S = 60
+# `peers/kafka` puts a node's controller listener this far above its client listener.
+CONTROLLER_OFFSET = 101
+
+# `end_all` stops these servers, and kills these other processes (cluster nodes, clients).
+SERVERS: list[Server] = []
+RUNNING: set[int] = set()
+RESERVATIONS: list[socket.socket] = []
+
+
+def is_free(port: int) -> bool:
+    with socket.socket() as listener:
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            listener.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
+
+
+def free_ports() -> int:
+    """Reserves ports for three nodes and their controllers, below the ephemeral range, and returns the first.
+
+    A socket bound inside the block marks it as taken for concurrent benchmarks until this process exits.
+    """
+    for first in range(21_000, 31_000, 250):
+        reservation = socket.socket()
+        with suppress(OSError):
+            reservation.bind(("127.0.0.1", first + 200))
+            if all(is_free(first + node + offset) for node in range(3) for offset in (0, CONTROLLER_OFFSET)):
+                RESERVATIONS.append(reservation)
+                return first
+        reservation.close()
+    raise RuntimeError("no free ports between 21000 and 31000")
+
+
+def cpu_seconds(pid: int) -> float:
+    """CPU time of all threads, from the process's CPU clock: the ticks in /proc are too coarse."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def memory(pid: int, field: str = "RssAnon") -> int:
+    """A memory field of /proc/PID/status in bytes; anonymous memory by default."""
+    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith(f"{field}:")) * 1024
+
+
+def serve_command(binary: str, data: Path, listeners: Sequence[str], settings: Sequence[str]) -> list[str]:
+    command = [binary, "serve", "--data-dir", str(data)]
+    command += [word for listener in listeners for word in ("--listen", listener)]
+    return command + [word for setting in settings for word in ("--override", setting)]
+
+
+class Server:
+    """A process with one or more listeners. `addresses` maps each security protocol to its HOST:PORT."""
+
+    def __init__(self, name: str, log: Path) -> None:
+        self.name, self.log = name, log
+        self.pid = 0
+        self.process: subprocess.Popen[str] | None = None
+        self.addresses: dict[str, str] = {}
+
+    @property
+    def address(self) -> str:
+        return self.addresses["PLAINTEXT"]
+
+    def launch(self, command: Sequence[str], ready: str) -> None:
+        """Runs the command and waits for its line that starts with `ready` and lists the listeners."""
+        with self.log.open("ab") as log:
+            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.process, self.pid = process, process.pid
+        SERVERS.append(self)
+        assert process.stdout
+        watchdog = threading.Timer(TIMEOUT_S, process.kill)
+        watchdog.start()
+        try:
+            line = next((line for line in process.stdout if line.startswith(ready)), "")
+        finally:
+            watchdog.cancel()
+        listeners = re.findall(r"(?:(\w+)://)?(127\.0\.0\.1:\d+)", line)
+        if not listeners:
+            self.stop(signal.SIGKILL)
+            raise RuntimeError(f"{self.name} failed to start: {self.log.read_text(errors='replace')[-2000:]}")
+        self.addresses = {protocol or "PLAINTEXT": address for protocol, address in listeners}
+
+    def cpu(self) -> float:
+        return cpu_seconds(self.pid)
+
+    def memory(self, field: str = "RssAnon") -> int:
+        return memory(self.pid, field)
+
+    def settle(self) -> None:
+        """Waits until the server is idle, so that deleting an earlier topic does not count towards the next load."""
+        deadline = time.monotonic() + SETTLE_TIMEOUT_S
+        while time.monotonic() < deadline:
+            before = self.cpu()
+            time.sleep(0.5)
+            if self.cpu() - before < 0.05:
+                return
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> float:
+        """Sends the signal and returns the seconds until the process has exited."""
+        began = time.monotonic()
+        self.terminate(how)
+        SERVERS.remove(self)
+        return time.monotonic() - began
+
+    def terminate(self, how: signal.Signals) -> None:
+        assert self.process
+        self.process.send_signal(how)
+        # wait(timeout) polls, which would round up the measured shutdown time.
+        watchdog = threading.Timer(TIMEOUT_S, self.process.kill)
+        watchdog.start()
+        try:
+            self.process.wait()
+        finally:
+            watchdog.cancel()
+
+
+class Baseline(Server):
+    """A server of `jackdaw bench limit`. It starts immediately."""
+
+    def __init__(self, name: str, directory: Path, binary: str, arguments: Sequence[str]) -> None:
+        super().__init__(name, directory / f"{name.replace(' ', '-')}.log")
+        self.launch([binary, "bench", "limit", *arguments, "--listen", "127.0.0.1:0"], "listening on")
+
+
+class Broker(Server):
+    """A single broker, "jackdaw" or "kafka", with all its files in `directory`. It can be restarted.
+
+    `wrapper` is a command that runs Jackdaw, such as valgrind.
+    """
+
+    def __init__(
+        self,
+        system: str,
+        directory: Path,
+        binary: str,
+        settings: Sequence[str] = (),
+        protocols: Sequence[str] = ("PLAINTEXT",),
+        wrapper: Sequence[str] = (),
+    ) -> None:
+        super().__init__(system, directory / ("1/err.log" if system == "kafka" else "log"))
+        self.directory, self.binary, self.settings = directory, binary, settings
+        self.protocols, self.wrapper = protocols, wrapper
+        # Jackdaw binds port 0 and prints the port that it was given.
+        self.port = free_ports() if system == "kafka" else 0
+        self.started_at = self.startup_seconds = 0.0
+
+    def start(self) -> Broker:
+        self.directory.mkdir(parents=True, exist_ok=True)
+        self.started_at = time.monotonic()
+        if self.name == "kafka":
+            self.start_kafka()
+        else:
+            listeners = [f"{protocol}://127.0.0.1:0" for protocol in self.protocols]
+            command = serve_command(self.binary, self.directory / "data", listeners, self.settings)
+            self.launch([*self.wrapper, *command], "ready:")
+        self.startup_seconds = time.monotonic() - self.started_at
+        return self
+
+    def start_kafka(self) -> None:
+        self.addresses = {protocol: f"127.0.0.1:{self.port + at}" for at, protocol in enumerate(self.protocols)}
+        listeners = ",".join(f"{protocol}://{address}" for protocol, address in self.addresses.items())
+        protocols = ",".join(f"{name}:{name}" for name in self.protocols)
+        settings = [
+            f"listeners={listeners},CONTROLLER://127.0.0.1:{self.port + CONTROLLER_OFFSET}",
+            f"advertised.listeners={listeners}",
+            f"listener.security.protocol.map=CONTROLLER:PLAINTEXT,{protocols}",
+            *self.settings,
+        ]
+        SERVERS.append(self)
+        command = [PEER, "start", str(self.directory), "--port", str(self.port), *settings]
+        subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT_S)
+        self.pid = int((self.directory / "pids").read_text().split()[0])
+
+    def terminate(self, how: signal.Signals) -> None:
+        if self.name != "kafka":
+            super().terminate(how)
+            return
+        kill = ["--kill"] if how == signal.SIGKILL else []
+        subprocess.run([PEER, "stop", str(self.directory), *kill], check=False, timeout=TIMEOUT_S)
+
+
+class FreshBroker:
+    """The command of a broker without topics, for `jackdaw bench start`, which runs and times it."""
+
+    def __init__(self, system: str, directory: Path, binary: str, settings: Sequence[str]) -> None:
+        self.directory, self.template = directory, directory.with_name(f"{directory.name}-template")
+        if system == "kafka":
+            # A first startup formats the directory, so that formatting is not timed.
+            broker = Broker(system, directory, binary, settings).start()
+            program, *arguments = Path(f"/proc/{broker.pid}/cmdline").read_bytes().decode().split("\0")[:-1]
+            broker.stop()
+            directory.rename(self.template)
+            self.address, self.command = broker.address, [shutil.which(program) or program, *arguments]
+        else:
+            self.address = f"127.0.0.1:{free_ports()}"
+            self.command = serve_command(binary, directory, [self.address], settings)
+
+    def reset(self) -> None:
+        """Restores the directory to its state before the first run."""
+        shutil.rmtree(self.directory, ignore_errors=True)
+        if self.template.exists():
+            shutil.copytree(self.template, self.directory)
+
+
+class Nodes:
+    """Three combined broker and controller nodes. Both systems use the settings that `peers/kafka config` prints."""
+
+    def __init__(self, system: str, directory: Path, binary: str, settings: Sequence[str]) -> None:
+        self.directory, self.port = directory, free_ports()
+        self.commands: dict[int, list[str]] = {}
+        directory.mkdir(parents=True)
+        cluster_id = base64.urlsafe_b64encode(b"A" + os.urandom(15)).decode().rstrip("=")
+        for node in (1, 2, 3):
+            config = directory / f"{node}.properties"
+            defaults = peer("config", str(directory), str(node), "3", str(self.port))
+            config.write_text(defaults + "".join(f"{setting}\n" for setting in settings))
+            if system == "kafka":
+                peer("run", "kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", str(config))
+                self.commands[node] = [PEER, "run", "kafka.Kafka", str(config)]
+            else:
+                self.commands[node] = [binary, "serve", "--config", str(config)]
+
+    def start(self, node: int) -> subprocess.Popen[bytes]:
+        """Starts a node without waiting for it: a node is not ready until a majority runs."""
+        # The default heap of Kafka's own scripts. Jackdaw ignores the variable.
+        env = {**os.environ, "KAFKA_TOOL_HEAP": "1G"}
+        with (self.directory / f"{node}.log").open("ab") as log:
+            process = subprocess.Popen(self.commands[node], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env)
+        RUNNING.add(process.pid)
+        return process
+
+
+def peer(*arguments: str) -> str:
+    return subprocess.run([PEER, *arguments], check=True, capture_output=True, text=True, timeout=TIMEOUT_S).stdout
+
+
+def end_all() -> None:
+    """Kills everything that this process started and that still runs."""
+    for pid in RUNNING:
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    RUNNING.clear()
+    while SERVERS:
+        SERVERS[-1].stop(signal.SIGKILL)
+
+
+@contextmanager
+def run_directory(parent: Path | str | None = None, keep: bool = False) -> Iterator[Path]:
+    """A temporary directory for one run. On exit, also by SIGTERM, all servers stop and the directory is removed."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated by SIGTERM"))
+    directory = Path(tempfile.mkdtemp(prefix="jackdaw-bench-", dir=parent)).resolve()
+    try:
+        yield directory
+    finally:
+        end_all()
+        if keep:
+            print(directory, file=sys.stderr)
+        else:
+            shutil.rmtree(directory, ignore_errors=True)

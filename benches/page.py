@@ -1,0 +1,174 @@
+"""The generated parts of docs/benchmarks.md: three tables, and the chart docs/benchmarks.svg."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from html import escape
+from statistics import median
+from typing import NamedTuple
+
+from parts import Results, hardware, origins
+from runner import QUICK, ROOT, number
+
+PAGE, CHART = ROOT / "docs/benchmarks.md", ROOT / "docs/benchmarks.svg"
+
+
+class Row(NamedTuple):
+    """One table row. `part` and `key` locate its samples in the results file; `scale` converts them to the unit."""
+
+    workload: str
+    metric: str
+    part: str
+    key: str
+    scale: float = 1
+    systems: tuple[str, str] = ("jackdaw", "kafka")
+
+
+CPU_REQUEST = "CPU µs/request", "broker.cpu_us_per_request"
+CPU_GIB = "CPU s/GiB", "broker.cpu_seconds_per_gib"
+REQUESTS, MIB = ("requests/s", "requests_per_second"), ("MiB/s", "mib_per_second")
+
+
+def rows(workload: str, part: str, *metrics: tuple[str, str]) -> list[Row]:
+    return [Row(workload, metric, part, key) for metric, key in metrics]
+
+
+BROKER = [
+    *rows("produce 100 B records, 1 connection", "small, alone", CPU_REQUEST),
+    *rows("produce 100 B records, 16 connections", "small, 16 partitions", CPU_REQUEST, REQUESTS),
+    *rows("produce 16 KiB batches", "batches of 16 KiB", CPU_GIB, MIB),
+    *rows("produce 800 KB batches", "batches of 800 KB", CPU_GIB, MIB),
+    *rows("produce 16 KiB batches, fsync", "durable", CPU_GIB, MIB),
+    *rows("fetch 64 KiB", "fetch 64 KiB", CPU_GIB, MIB),
+    *rows("fetch 1 MiB", "fetch 1 MiB", CPU_GIB, MIB),
+    *rows("end-to-end latency", "end to end", ("p50 µs", "end_to_end_us.p50")),
+    *rows("startup, no topics", "start", ("ms to first response", "first_answer_ms")),
+    Row("idle", "anonymous memory, MiB", "start", "idle.anonymous_kib", 1 / 1024),
+    Row("idle", "CPU, % of a core", "start", "idle.cpu_percent"),
+]
+STORAGE = [
+    *rows("recovery after `kill -9`", "recovery", ("s/GiB, cold cache", "cold_s_per_gib")),
+    *rows("read 4 GiB from disk", "cold reader", ("s", "read_s"), ("concurrent produce, p50 µs", "beside_p50_us")),
+    *rows("compact 1 GiB", "compaction, none", ("CPU s", "cpu_s"), MIB),
+    *rows("compact 1 GiB, lz4", "compaction, lz4", ("CPU s", "cpu_s"), MIB),
+]
+REPLICATED = [
+    Row(workload, metric, "replicated produce", key, systems=systems)
+    for workload, systems in (
+        ("produce, page cache", ("jackdaw, page cache", "kafka")),
+        ("produce, fsync", ("jackdaw", "kafka, flush.messages=1")),
+    )
+    for metric, key in (("CPU s/GiB", "CPU-s per GiB"), ("MiB/s", "MiB/s"))
+]
+CLUSTER = [
+    *REPLICATED,
+    *rows("1,000 records/s, default settings", "replicated produce", ("p50 µs", "p50 us")),
+    *rows("`kill -9` of the leader", "failover", ("failover ms", "leader, java")),
+    *rows("`kill -9` of leader and controller", "failover", ("failover ms", "leader+controller, java")),
+    *rows("controlled shutdown", "failover", ("failover ms", "clean stop, java")),
+    *rows("idle, 1,000 partitions", "idle", ("CPU, % of a core", "% of a core")),
+    *rows("idle, 1,000 partitions", "idle memory", ("anonymous memory, MiB", "MiB anonymous")),
+]
+
+# A row with the samples of Jackdaw and of Kafka.
+Measured = tuple[Row, list[list[float]]]
+
+
+def broker_samples(results: Results) -> list[Measured]:
+    def samples(row: Row, system: str) -> list[float]:
+        values = results["runs"].get(row.part, {}).get(system, [])
+        for name in row.key.split("."):
+            values = [value[name] for value in values if value.get(name) is not None]
+        return list(values)
+
+    return [(row, [samples(row, system) for system in row.systems]) for row in BROKER]
+
+
+def table(measured: Sequence[Measured]) -> list[str]:
+    lines, previous = ["| workload | metric | Jackdaw | Kafka 4.3.1 |", "|---|---|--:|--:|"], ""
+    for row, samples in measured:
+        if any(samples):
+            cells = [number(median(values) * row.scale) if values else "-" for values in samples]
+            lines.append(f"| {row.workload if row.workload != previous else ''} | {row.metric} | {' | '.join(cells)} |")
+            previous = row.workload
+    return [*lines, ""]
+
+
+def broker(results: Results) -> str:
+    """The table of `benches/run`. Rows that `--write` replaced have their own entry in `remeasured`."""
+
+    def origin(run: Results) -> str:
+        return f"{hardware(run['machine'])}; {run['rounds']} round{'s' * (run['rounds'] != 1)}"
+
+    lines = [*table(broker_samples(results)), f"- {origin(results)}."]
+    for name, run in results.get("remeasured", {}).items():
+        if origin(run) != origin(results):
+            lines.append(f"- Workload `{name}`: {origin(run)}.")
+    for name in dict.fromkeys(row.part for row in BROKER):
+        for system, runs in results["runs"].get(name, {}).items():
+            if failed := sum("failed" in run for run in runs):
+                lines.append(f"- Workload `{name}` failed on {system} in {failed} of {len(runs)} rounds.")
+    return "\n".join(lines) + "\n"
+
+
+def by_part(results: Results, wanted: Sequence[Row]) -> str:
+    found = results["found"]
+    measured = [
+        (row, [found.get(row.part, {}).get(name, {}).get(row.key, []) for name in row.systems]) for row in wanted
+    ]
+    parts = dict.fromkeys(row.part for row in wanted if row.part in found)
+    failures = [f"- Failed: {failure}" for failure in results.get("failed", [])]
+    return "\n".join([*table(measured), *origins(results, parts, sampled=["failover"]), *failures]) + "\n"
+
+
+def storage(results: Results) -> str:
+    """The table of `benches/log`."""
+    return by_part(results, STORAGE)
+
+
+def cluster(results: Results) -> str:
+    """The table of `benches/cluster`."""
+    return by_part(results, CLUSTER)
+
+
+def chart(results: Results) -> str:
+    """Every CPU row of the single-broker table, as a share of Kafka's. The colors suit light and dark backgrounds."""
+    shares = [
+        (row.workload, median(ours) / median(theirs))
+        for row, (ours, theirs) in broker_samples(results)
+        if (row.metric, row.key) in (CPU_REQUEST, CPU_GIB) and ours and theirs and median(theirs)
+    ]
+    left, top, step = 290, 40, 26
+    full = 360 / max([1, *(share for _, share in shares)])
+    title = "Jackdaw's CPU time for the same work (Kafka 4.3.1 = 100 %, lower is better)"
+    height = top + step * len(shares)
+    lines = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="700" height="{height}" viewBox="0 0 700 {height}" role="img"'
+        ' font-family="sans-serif" font-size="13" fill="#737d87">',
+        f"<title>{title}</title>",
+        f'<text x="350" y="20" text-anchor="middle" font-weight="bold">{title}</text>',
+    ]
+    for at, (workload, share) in enumerate(shares):
+        y = top + at * step
+        lines += [
+            f'<text x="{left - 10}" y="{y + 14}" text-anchor="end">{escape(workload)}</text>',
+            f'<rect x="{left}" y="{y}" width="{full:.0f}" height="18" fill-opacity="0.15"/>',
+            f'<rect x="{left}" y="{y}" width="{full * share:.0f}" height="18" fill="#2f81f7"/>',
+            f'<text x="{left + full * share + 6:.0f}" y="{y + 14}" font-weight="bold">{100 * share:.0f} %</text>',
+        ]
+    return "\n".join([*lines, "</svg>"]) + "\n"
+
+
+def write(program: str, section: str) -> None:
+    """Replaces the text between the program's markers. The text around them is not generated."""
+    if QUICK:
+        return
+    begin, end = f"<!-- begin: written by benches/{program} -->", f"<!-- end: benches/{program} -->"
+    head, rest = PAGE.read_text().split(begin)
+    PAGE.write_text(f"{head}{begin}\n\n{section}\n{end}{rest.split(end)[1]}")
+
+
+def write_broker(results: Results) -> None:
+    write("run", broker(results))
+    if not QUICK:
+        CHART.write_text(chart(results))
