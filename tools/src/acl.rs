@@ -188,7 +188,7 @@ async fn describe(client: &Client, filter: &Filter) -> Result<Vec<DescribeAclsRe
         .with_operation(filter.operation.map_or(ANY, Operation::code))
         .with_permission_type(filter.permission.map_or(ANY, Permission::code));
     let response = client.ask(&request).await?;
-    ClientError::check("access rules", response.error_code, response.error_message.as_deref())?;
+    ClientError::check("ACLs", response.error_code, response.error_message.as_deref())?;
     Ok(response.resources)
 }
 
@@ -321,7 +321,7 @@ async fn remove(
         found.push((filter, resources));
     }
     if due.is_empty() {
-        return report.say("there is no such rule");
+        return report.say("no matching ACL");
     }
     if dry_run {
         let planned = |rule| Planned { rule, result: "would remove" };
@@ -329,7 +329,7 @@ async fn remove(
     }
     if !yes {
         report.table(&HEADINGS, &due.iter().map(Shown::row).collect::<Vec<_>>())?;
-        if !output::confirmed(&format!("Remove these {} rules? [y/N] ", due.len()))? {
+        if !output::confirmed(&format!("Remove these {} ACLs? [y/N] ", due.len()))? {
             return Err(CliError::Failed("nothing was removed".to_owned()));
         }
     }
@@ -338,7 +338,7 @@ async fn remove(
         let response = client.controller().await?.send(&DeleteAclsRequest::default().with_filters(filters)).await?;
         let mut gone = BTreeSet::new();
         for result in &response.filter_results {
-            match ClientError::check("access rules", result.error_code, result.error_message.as_deref()) {
+            match ClientError::check("ACLs", result.error_code, result.error_message.as_deref()) {
                 Ok(()) => gone.extend(result.matching_acls.iter().map(Shown::removed)),
                 Err(error) => report.failed(&error),
             }

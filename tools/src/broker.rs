@@ -113,7 +113,7 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
         print(&listed)?;
     }
     let mut tally = Tally::default();
-    layout.silent.iter().for_each(|(id, error)| tally.failed(&format!("broker {id} does not answer: {error}")));
+    layout.silent.iter().for_each(|(id, error)| tally.failed(&format!("broker {id} is not responding: {error}")));
     if let Err(error) = controller {
         tally.failed(&health::no_controller(&error));
     }

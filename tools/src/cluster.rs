@@ -126,7 +126,9 @@ async fn rebalance(client: &Client, args: &MovingArgs, report: &mut Report) -> R
     for id in &drained {
         report.say(format!("broker {id} was drained: this plan uncordons and refills it"))?;
     }
-    let Some(in_flight) = approve(&layout, &moves, &|_| true, "load is even: nothing moves", args, report)? else {
+    let Some(in_flight) =
+        approve(&layout, &moves, &|_| true, "the cluster is balanced: nothing to reassign", args, report)?
+    else {
         return Ok(());
     };
     for id in drained {
@@ -171,7 +173,7 @@ fn approve(
         show(layout, moves, args, report)?;
     }
     if !under_way.is_empty() {
-        report.say(format!("moving already: {} partitions", under_way.len()))?;
+        report.say(format!("already being reassigned: {} partitions", under_way.len()))?;
     }
     if args.dry_run {
         let told = moves.iter().map(|m| (m, "would move")).chain(under_way.iter().map(|m| (m, "moving")));
@@ -230,20 +232,21 @@ pub(crate) async fn cancel(
     let reassignments: Vec<moves::Reassignment> =
         state::named(&ongoing).filter(is_meant).map(|(topic, index)| (topic, index, None)).collect();
     if reassignments.is_empty() {
-        let what = of.map_or_else(|| "nothing".to_owned(), |(topic, _)| format!("nothing of topic {topic}"));
-        return report.say(format!("{what} is moving"));
+        let what =
+            of.map_or_else(|| "no reassignment".to_owned(), |(topic, _)| format!("no reassignment of topic {topic}"));
+        return report.say(format!("{what} is in progress"));
     }
     let entry = |topic: &str, index: i32, result| json!({"topic": topic, "partition": index, "result": result});
     if args.dry_run {
         reassignments.iter().try_for_each(|(topic, index, _)| report.entry(entry(topic, *index, "would give up")))?;
-        return report.say(format!("would give up {} moves", reassignments.len()));
+        return report.say(format!("would cancel {} reassignments", reassignments.len()));
     }
-    if !args.yes && !output::confirmed(&format!("Give up {} moves? [y/N] ", reassignments.len()))? {
+    if !args.yes && !output::confirmed(&format!("Cancel {} reassignments? [y/N] ", reassignments.len()))? {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }
     let given_up = moves::reassign(client, &reassignments, report.tally()).await?;
     given_up.iter().try_for_each(|(topic, index)| report.entry(entry(topic, *index, "given up")))?;
-    report.say(format!("gave up {} moves", given_up.len()))
+    report.say(format!("cancelled {} reassignments", given_up.len()))
 }
 
 async fn unregister(client: &Client, args: &UnregisterArgs, report: &mut Report) -> Result<(), CliError> {
@@ -252,21 +255,21 @@ async fn unregister(client: &Client, args: &UnregisterArgs, report: &mut Report)
     let held = held.filter(|partition| partition.replicas.contains(&args.id)).count();
     if held > 0 && !args.force {
         return Err(CliError::Failed(format!(
-            "broker {} has replicas of {held} partitions: `jackdaw broker drain {}` moves them to others, --force gives \
-             them up",
+            "broker {} has replicas of {held} partitions: reassign them with `jackdaw broker drain {}`, or \
+             abandon them with --force",
             args.id, args.id
         )));
     }
     let entry = |result| json!({"broker": args.id, "replicas": held, "result": result});
     if args.dry_run {
-        let line = format!("would forget broker {}, which has {held} replicas", args.id);
+        let line = format!("would unregister broker {}, which has {held} replicas", args.id);
         return report.done(line, entry("would forget"));
     }
-    if !args.yes && !output::confirmed(&format!("Forget broker {}? [y/N] ", args.id))? {
+    if !args.yes && !output::confirmed(&format!("Unregister broker {}? [y/N] ", args.id))? {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }
     let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(args.id));
     let answer = client.any().await?.send(&request).await?;
     ClientError::check(format!("broker {}", args.id), answer.error_code, answer.error_message.as_deref())?;
-    report.done(format!("forgot broker {}", args.id), entry("forgotten"))
+    report.done(format!("unregistered broker {}", args.id), entry("forgotten"))
 }

@@ -86,7 +86,7 @@ async fn get(client: &Client, args: &GetArgs, output: OutputArgs) -> Result<(), 
     let mut tally = Tally::default();
     for key in &args.keys {
         if !all.iter().any(|setting| pattern::matches(key, &setting.key)) {
-            tally.failed(&format!("there is no setting {key}; without a name, `jackdaw config get` lists all"));
+            tally.failed(&format!("unknown config {key}; `jackdaw config get` without a name lists all configs"));
         }
     }
     let is_meant =
@@ -185,7 +185,7 @@ fn source(setting: &Setting) -> String {
         "DYNAMIC_TOPIC_CONFIG" => "topic",
         "DYNAMIC_BROKER_CONFIG" => "broker, set at run time",
         "DYNAMIC_DEFAULT_BROKER_CONFIG" => "all brokers, set at run time",
-        "STATIC_BROKER_CONFIG" => "broker, set at its start",
+        "STATIC_BROKER_CONFIG" => "broker, set at startup",
         "DEFAULT_CONFIG" => "default",
         "DYNAMIC_GROUP_CONFIG" => "group",
         other => other,
@@ -203,6 +203,6 @@ fn print(setting: &Setting) -> Result<(), CliError> {
     output::field("value    ", format!("{shown}{words}"))?;
     output::field("source   ", source(setting))?;
     // Apache Kafka's documentation of some settings contains line breaks.
-    let meaning = setting.meaning.as_deref().unwrap_or("not told by this broker");
+    let meaning = setting.meaning.as_deref().unwrap_or("not provided by this broker");
     output::field("meaning  ", meaning.split_whitespace().collect::<Vec<_>>().join(" "))
 }

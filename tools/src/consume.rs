@@ -209,7 +209,7 @@ impl Session {
         let parted = tokio::select! {
             parted = parting => parted,
             () = stop.asked() => {
-                let text = format!("stopped at once: group {group} may get again what was printed last");
+                let text = format!("stopped immediately: group {group} may receive the last printed records again");
                 Err(CliError::Failed(text))
             }
         };
@@ -300,7 +300,7 @@ impl Session {
             None => Ok(()),
             Some((index, error)) => {
                 let what = format!("{}[{index}]", self.scope.topic);
-                Err(CliError::Failed(format!("{what} was not read to its end, the others were: {error}")))
+                Err(CliError::Failed(format!("{what} was not read to its end, but the other partitions were: {error}")))
             }
         }
     }
@@ -320,7 +320,7 @@ impl Session {
                 if !self.scope.until_end && self.stuck.len() + 1 >= all {
                     return Err(error.into());
                 }
-                output::complain(&format_args!("{}[{index}] cannot be read, still trying: {error}", self.scope.topic));
+                output::complain(&format_args!("cannot read {}[{index}], retrying: {error}", self.scope.topic));
                 self.stuck.insert(index, error);
             }
         }

@@ -85,9 +85,7 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
     let mut tally = Tally::default();
     let (nodes, lost) = client.coordinators(CONSUMER_OFFSETS).await?;
     if lost > 0 {
-        tally.failed(&format!(
-            "{lost} partitions of {CONSUMER_OFFSETS} have no leader: the groups in them are missing here"
-        ));
+        tally.failed(&format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed"));
     }
     for node in nodes {
         let answer = match client.broker(node).await {
@@ -99,7 +97,7 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
         let answer = match answer {
             Ok(answer) => answer,
             Err(error) => {
-                tally.failed(&format!("the groups of broker {node} are missing here: {error}"));
+                tally.failed(&format!("the groups of broker {node} are not listed: {error}"));
                 continue;
             }
         };
@@ -219,7 +217,7 @@ fn has_members(name: &str, members: &[DescribedMember]) -> Option<String> {
     let first = members.first()?;
     let more = if members.len() > 1 { ", …" } else { "" };
     Some(format!(
-        "group {name} has {} members ({} at {}{more}), who would go on from where they are: stop them first",
+        "group {name} has {} active members ({} at {}{more}): stop them first",
         members.len(),
         first.client,
         first.host

@@ -20,7 +20,7 @@ pub(crate) fn time(text: &str) -> Result<i64, String> {
 
 fn time_at(text: &str, now: Timestamp) -> Result<i64, String> {
     if let Ok(ms) = text.parse::<i64>() {
-        let hint = format!("a time before 1970; for a time that is past, name its unit: {text}m, {text}h or {text}d");
+        let hint = format!("a time before 1970; for a time relative to now, add a unit: {text}m, {text}h or {text}d");
         return if ms >= 0 { Ok(ms) } else { Err(hint) };
     }
     if text == "now" {
@@ -32,7 +32,7 @@ fn time_at(text: &str, now: Timestamp) -> Result<i64, String> {
     }
     match duration_ms(text) {
         Some(ago) if ago < 0 => Ok(now.as_millisecond().saturating_add(ago).max(0)),
-        Some(_) => Err(format!("{text} is a duration; -{text} is so long ago")),
+        Some(_) => Err(format!("{text} is a duration; write -{text} for that long ago")),
         None => {
             Err("neither a time such as 2026-01-31T12:00:00Z, 2026-01-31 or -5m (five minutes ago), nor milliseconds \
                      since 1970"

@@ -89,7 +89,7 @@ impl LogDescription {
         let seen = self.seen_records?;
         match self.offset_span {
             Some(span) if seen == 0 && span > 0 => {
-                return Some(format!("not known yet: none of the records of {span} offsets has been looked at"));
+                return Some(format!("not known yet: no record in {span} offsets has been scanned"));
             }
             _ if seen == 0 => return Some("no records, so nothing to compact".to_owned()),
             _ => {}
@@ -99,9 +99,9 @@ impl LogDescription {
             return Some("does not apply: no record has a key".to_owned());
         };
         let left = 100.0 / per_key;
-        let word = if per_key >= PAYS_FROM { "pays" } else { "hardly pays" };
+        let word = if per_key >= PAYS_FROM { "worthwhile" } else { "little benefit" };
         let unkeyed = if keyed < seen { format!("; {} records have no key", seen - keyed) } else { String::new() };
-        Some(format!("{word}: {per_key:.1} records per key, so about {left:.0} % of them would stay{unkeyed}"))
+        Some(format!("{word}: {per_key:.1} records per key, so about {left:.0} % of them would remain{unkeyed}"))
     }
 }
 

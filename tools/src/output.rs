@@ -101,7 +101,7 @@ pub(crate) enum CliError {
     #[error("{0}")]
     Failed(String),
     /// All was said already, item by item.
-    #[error("not everything succeeded")]
+    #[error("some operations failed")]
     Reported,
 }
 
@@ -247,7 +247,9 @@ fn columns(headings: &[&str], rows: &[Vec<String>]) -> String {
 /// Asks on a terminal; elsewhere nobody can answer, so that `--yes` must be given.
 pub(crate) fn confirmed(question: &str) -> Result<bool, CliError> {
     if !io::stdin().is_terminal() {
-        return Err(CliError::Usage("there is no terminal to ask on: pass --yes to go on".to_owned()));
+        return Err(CliError::Usage(
+            "cannot ask for confirmation without a terminal: pass --yes to continue".to_owned(),
+        ));
     }
     ask(question).map_err(CliError::io("the terminal"))
 }

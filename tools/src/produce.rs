@@ -196,7 +196,7 @@ pub(crate) async fn run(args: ProduceArgs) -> Result<(), CliError> {
     if !settled {
         let unknown = batches.taken.saturating_sub(written + failed);
         return Err(CliError::Failed(format!(
-            "stopped at once: {written} records were written, {failed} were not, and {unknown} may have been"
+            "stopped immediately: {written} records were written, {failed} were not, and {unknown} may have been"
         )));
     }
     let ended = read?;
@@ -231,7 +231,7 @@ async fn topic(client: &Client, name: &str) -> Result<Topic, ClientError> {
     }
     let made = client.ready_topic(name, true).await?;
     output::complain(&format_args!(
-        "there was no topic {name}: the broker made it, partitions: {}",
+        "topic {name} did not exist: the broker created it, partitions: {}",
         made.partitions.len()
     ));
     Ok(made)

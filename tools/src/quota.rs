@@ -111,8 +111,9 @@ impl Whose {
     fn required(&self) -> Result<Vec<(&'static str, Option<&str>)>, CliError> {
         let names = self.names();
         if names.is_empty() {
-            let options = "--user, --client-id or --ip, or of the defaults with --default-user, --default-client-id or --default-ip";
-            return Err(CliError::Usage(format!("say whose quota it is: {options}")));
+            let options =
+                "--user, --client-id or --ip, or a default with --default-user, --default-client-id or --default-ip";
+            return Err(CliError::Usage(format!("specify the quota entity: {options}")));
         }
         Ok(names)
     }

@@ -92,8 +92,9 @@ fn raise_open_files() {
     if let Some(limit) = limit.filter(|limit| *limit < FEW_OPEN_FILES) {
         tracing::warn!(
             limit,
-            "few files may be open: each partition that is written to and each connection needs one or more. Raise the hard limit: \
-             LimitNOFILE=1048576 of a systemd service, --ulimit nofile=1048576 of a container, ulimit -Hn of a shell"
+            "the open file limit is low: each active partition and each connection needs at least one file \
+             descriptor. Raise the hard limit: LimitNOFILE=1048576 in a systemd service, --ulimit nofile=1048576 \
+             for a container, ulimit -Hn in a shell"
         );
     }
 }

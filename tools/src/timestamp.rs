@@ -52,8 +52,8 @@ pub(crate) fn record_warning(ms: i64) -> Option<String> {
     let (unit, other) = other_reading(ms)?;
     let literal = Timestamp::from_millisecond(ms).map_or("after the year 9999".to_owned(), |time| time.to_string());
     Some(format!(
-        "timestamp {ms} is written as milliseconds since 1970, which is {literal}, and retention goes by that date; as \
-         {unit} it is {other}, for which the timestamp is {}",
+        "timestamp {ms} is written as milliseconds since 1970, which is {literal}, and retention uses that \
+         date; as {unit} it is {other}, for which the timestamp is {}",
         other.as_millisecond()
     ))
 }

@@ -164,7 +164,7 @@ async fn create(client: &Client, args: &CreateArgs, report: &mut Report) -> Resu
         let name = topic.name.to_string();
         let exists = topic.error_code == ResponseError::TopicAlreadyExists.code();
         if exists && args.if_not_exists {
-            report.done(format!("topic {name} exists already"), json!({"topic": name, "result": "exists"}))?;
+            report.done(format!("topic {name} already exists"), json!({"topic": name, "result": "exists"}))?;
         } else if exists {
             // The broker's message says no more than the code; ours says what to do.
             report.failed(&ClientError::kafka(format!("topic {name}"), topic.error_code, None));
@@ -299,7 +299,7 @@ async fn alter_configs(client: &Client, args: &AlterArgs) -> Result<(), ClientEr
 /// Why a name or pattern means no topic.
 fn unknown(name: &str) -> ClientError {
     let code = ResponseError::UnknownTopicOrPartition.code();
-    let none = "no topic is named so; `jackdaw topic list` shows those there are";
+    let none = "no topic matches; `jackdaw topic list` shows the existing topics";
     ClientError::kafka(format!("topic {name}"), code, pattern::is_pattern(name).then_some(none))
 }
 

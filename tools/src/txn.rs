@@ -96,7 +96,7 @@ async fn listed(
     let (nodes, lost) = client.coordinators(TRANSACTION_STATE).await?;
     if lost > 0 {
         tally.failed(&format!(
-            "{lost} partitions of {TRANSACTION_STATE} have no leader: the transactions in them are missing here"
+            "{lost} partitions of {TRANSACTION_STATE} have no leader: their transactions are not listed"
         ));
     }
     for node in nodes {
@@ -109,7 +109,7 @@ async fn listed(
         });
         match answer {
             Err(error @ ClientError::Unsupported { .. }) => return Err(error),
-            Err(error) => tally.failed(&format!("the transactions of broker {node} are missing here: {error}")),
+            Err(error) => tally.failed(&format!("the transactions of broker {node} are not listed: {error}")),
             Ok(answer) => listed.extend(answer.transaction_states.iter().map(|state| Listed {
                 transactional_id: state.transactional_id.to_string(),
                 state: state.transaction_state.to_string(),
@@ -188,7 +188,7 @@ async fn describe_one(client: &Client, id: &str) -> Result<Described, ClientErro
     let answer = client.broker(coordinator).await?.send(&request).await?;
     let state = answer.transaction_states.first().ok_or_else(|| missing(ResponseError::TransactionalIdNotFound))?;
     let unknown = state.error_code == ResponseError::TransactionalIdNotFound.code();
-    let hint = unknown.then_some("`jackdaw txn list` shows those there are");
+    let hint = unknown.then_some("`jackdaw txn list` shows the existing transactional ids");
     ClientError::check(&what, state.error_code, hint)?;
     Ok(described(coordinator, state))
 }

@@ -258,8 +258,8 @@ fn password(name: &str, file: Option<&Path>) -> Result<String, CliError> {
             let shown = output::visible(name);
             show_again_when_interrupted()?;
             let first = asked(&format!("password of {shown}: "))?;
-            if asked("once more: ")? != first {
-                return Err(CliError::Failed("the two differ: nothing was changed".to_owned()));
+            if asked("confirm password: ")? != first {
+                return Err(CliError::Failed("the passwords do not match: nothing was changed".to_owned()));
             }
             first
         }

@@ -99,7 +99,7 @@ fn a_topics_description_says_how_large_it_is_and_whether_compaction_pays() {
         assert_eq!(partition["records_per_key"], 10.0);
     }
     let shown = cli.ok(&["topic", "describe", "weighed"]);
-    assert!(shown.contains("compaction  pays: 10.0 records per key"), "{shown}");
+    assert!(shown.contains("compaction  worthwhile: 10.0 records per key"), "{shown}");
     assert!(shown.contains("CLEANABLE") && shown.contains("KEYS"), "{shown}");
 
     cli.ok(&["topic", "create", "keyless", "-p", "1"]);
@@ -129,7 +129,7 @@ fn an_existing_topic_is_an_error_unless_the_user_says_otherwise() {
     let again = cli.run(&["topic", "create", "twice"]);
     assert_eq!(again.code, 1);
     assert!(again.err.contains("TOPIC_ALREADY_EXISTS") && again.err.contains("--if-not-exists"), "{}", again.err);
-    assert_eq!(cli.ok(&["topic", "create", "twice", "--if-not-exists"]), "topic twice exists already\n");
+    assert_eq!(cli.ok(&["topic", "create", "twice", "--if-not-exists"]), "topic twice already exists\n");
 }
 
 #[test]

@@ -474,7 +474,7 @@ fn a_partition_without_a_leader_hides_the_lag_of_no_other() {
     let started = Instant::now();
     let outcome = topics[0].ask(&nodes[0], &["group", "describe", "lagging", "--json"]);
     assert!(started.elapsed() < SOON, "it took {:?}", started.elapsed());
-    assert!(outcome.code == 1 && outcome.err.contains("lag-b[1]: no broker leads it now"), "{}", outcome.err);
+    assert!(outcome.code == 1 && outcome.err.contains("lag-b[1]: no leader is available"), "{}", outcome.err);
     let described: serde_json::Value = serde_json::from_str(&outcome.out).unwrap();
     let lags: Vec<_> = described[0]["offsets"].as_array().unwrap().iter().map(|it| it["lag"].as_i64()).collect();
     assert_eq!(lags, [Some(2), None, Some(2), None]);
@@ -534,7 +534,7 @@ fn a_topic_that_is_made_by_writing_to_it_is_told() {
     let topic = Topic { broker: Broker::shared(), name: "a-tpyo" };
     let outcome = topic.run(&topic.real().to_string(), "produce", &[], "a\n");
     assert_eq!(outcome.code, 0);
-    assert!(outcome.err.contains("there was no topic a-tpyo"), "{}", outcome.err);
+    assert!(outcome.err.contains("topic a-tpyo did not exist"), "{}", outcome.err);
     topic.write(&[], "b\n");
 }
 
@@ -562,7 +562,7 @@ fn who_may_see_no_topic_is_not_told_that_no_transaction_hangs() {
     let nodes = topic.behind(1, |_| 1, hide);
     let outcome = topic.ask(&nodes[0], &["txn", "find-hanging"]);
     assert_eq!((outcome.code, outcome.out.as_str()), (1, ""));
-    assert!(outcome.err.contains("none that this client may describe"), "{}", outcome.err);
+    assert!(outcome.err.contains("no topic that this client is authorized to describe"), "{}", outcome.err);
 }
 
 #[test]
@@ -594,7 +594,7 @@ fn a_coordinator_that_still_loads_hides_only_its_own_groups() {
     let outcome = topic.ask(&nodes[0], &["group", "list"]);
     assert_eq!(outcome.code, 1);
     assert!(outcome.out.contains("listed-group"), "{}", outcome.out);
-    assert!(outcome.err.contains("the groups of broker 2 are missing here"), "{}", outcome.err);
+    assert!(outcome.err.contains("the groups of broker 2 are not listed"), "{}", outcome.err);
 }
 
 #[test]

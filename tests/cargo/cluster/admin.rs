@@ -37,7 +37,7 @@ fn what_is_moving_already_is_not_planned_again_and_one_that_is_given_up_has_not_
         cluster
             .wait_for("the partition to be moving", |cluster| (replicas(cluster, "heavy")?.len() == 3).then_some(()));
         let again = cluster.jackdaw(&["broker", "drain", &leaving, "--dry-run"]);
-        assert!(again.contains("moving already: 1 partitions") && !again.contains("would move"), "{again}");
+        assert!(again.contains("already being reassigned: 1 partitions") && !again.contains("would move"), "{again}");
         let again = cluster.jackdaw(&["cluster", "rebalance", "--dry-run", "--json"]);
         assert!(again.contains("\"result\": \"moving\"") && !again.contains("would move"), "{again}");
         let factor = cluster.jackdaw(&["topic", "reassign", "heavy", "-r", "2", "--dry-run"]);
@@ -46,7 +46,7 @@ fn what_is_moving_already_is_not_planned_again_and_one_that_is_given_up_has_not_
         drain.join().unwrap()
     });
     let said = drained.unwrap_err();
-    assert!(said.contains("moved 0 of 1 partitions") && said.contains("heavy[0] has not moved"), "{said}");
+    assert!(said.contains("moved 0 of 1 partitions") && said.contains("heavy[0] was not moved"), "{said}");
     assert_eq!(replicas(&cluster, "heavy"), Some(before));
 }
 
@@ -67,7 +67,7 @@ fn a_command_that_waits_for_a_move_says_which_broker_has_fallen_silent() {
     let target = now.into_iter().find(|id| !before.contains(id)).unwrap();
     cluster.kill(target);
     let mut complaints = BufReader::new(moving.stderr.take().unwrap()).lines().map(Result::unwrap);
-    assert!(complaints.any(|line| line.contains(&format!("broker {target} does not answer"))), "it has given up");
+    assert!(complaints.any(|line| line.contains(&format!("broker {target} is not responding"))), "it has given up");
     moving.kill().unwrap();
     moving.wait().unwrap();
 }
@@ -81,7 +81,7 @@ fn a_move_outlives_the_restart_of_the_whole_cluster_and_so_does_the_command_that
     let ids = cluster.ids();
     cluster.kill_all(&ids);
     let mut complaints = BufReader::new(moving.stderr.take().unwrap()).lines().map(Result::unwrap);
-    let complaint = complaints.find(|line| line.contains("is asked about again"));
+    let complaint = complaints.find(|line| line.contains("retrying the progress check"));
     assert!(complaint.is_some(), "it has given up: {moving:?}");
     ids.iter().for_each(|id| cluster.launch(*id));
     ids.iter().for_each(|id| cluster.wait_ready(*id));
@@ -105,7 +105,7 @@ fn without_a_majority_the_commands_say_at_once_who_is_silent_and_that_there_is_n
         let started = Instant::now();
         let said = cluster.try_jackdaw(command).unwrap_err();
         assert!(started.elapsed() < Duration::from_secs(20), "{command:?} took {:?}", started.elapsed());
-        assert!(said.contains("there is no controller"), "{command:?}: {said}");
+        assert!(said.contains("there is no active controller"), "{command:?}: {said}");
         for id in &gone {
             assert!(said.contains(&format!("broker {id}")), "{command:?}: {said}");
         }

@@ -33,7 +33,7 @@ fn a_broker_is_drained_and_filled_again_and_no_record_is_lost_on_the_way() {
         let on_it = (0..6).filter(|index| replicas(cluster, "moved", *index).is_some_and(|all| all.contains(&3)));
         (on_it.count() == 4).then_some(())
     });
-    assert!(cluster.jackdaw(&["cluster", "rebalance", "--dry-run"]).contains("load is even"));
+    assert!(cluster.jackdaw(&["cluster", "rebalance", "--dry-run"]).contains("the cluster is balanced"));
     for index in 0..6 {
         cluster.wait_leader("moved", index, |leader| leader > 0);
         assert_eq!(crate::texts(&cluster.read_all("moved", index)), crate::expected(20));
@@ -56,7 +56,7 @@ fn a_drained_broker_gets_no_replicas_until_it_is_uncordoned() {
     let rejected = cluster.try_jackdaw(&["broker", "drain", "1", "--yes"]).unwrap_err();
     assert!(rejected.contains("jackdaw broker uncordon"), "{rejected}");
     let rejected = cluster.try_jackdaw(&["topic", "reassign", "moved", "-r", "2", "--yes"]).unwrap_err();
-    assert!(rejected.contains("not drained"), "{rejected}");
+    assert!(rejected.contains("undrained brokers"), "{rejected}");
     cluster.jackdaw(&["broker", "uncordon", "3"]);
     cluster.wait_for("the next drain", |cluster| cluster.try_jackdaw(&["broker", "drain", "1", "--yes"]).ok());
     wait_all_on(3);

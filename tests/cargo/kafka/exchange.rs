@@ -143,9 +143,9 @@ fn assert_sound(data_dir: &Path) {
     let said = jackdaw(&["log", "verify", dir]);
     // The files that retention and compaction took go after a while.
     let is_noted = |line: &str| line.starts_with("note: ") && !line.contains(".deleted: ");
-    assert!(said.ends_with(": sound\n") && !said.lines().any(is_noted), "{said}");
+    assert!(said.ends_with(": intact\n") && !said.lines().any(is_noted), "{said}");
     let said = jackdaw(&["log", "dump", "--records", "--format", "json", dir]);
-    assert!(said.contains("\"type\":\"record\"") && !said.contains("of no kind known"), "{said}");
+    assert!(said.contains("\"type\":\"record\"") && !said.contains("of an unknown file type"), "{said}");
 }
 
 /// Kafka's own tool reads everything of these topics, and believes their indexes.

@@ -90,8 +90,8 @@ fn a_command_that_is_not_let_in_says_why_and_what_to_write() {
     for (protocol, listener, properties, code, words) in [
         ("TLS", "SSL", &properties, 2, "security.protocol=TLS: set it to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"),
         ("SASL_SSL", "SASL_SSL", &nobody, 2, "sasl.jaas.config is not set: write sasl.jaas.config="),
-        ("SASL_SSL", "SASL_SSL", &wrong, 1, "does not let this client in: SASL_AUTHENTICATION_FAILED"),
-        ("SASL_SSL", "SSL", &properties, 1, "does not let this client in"),
+        ("SASL_SSL", "SASL_SSL", &wrong, 1, "failed: SASL_AUTHENTICATION_FAILED"),
+        ("SASL_SSL", "SSL", &properties, 1, "authentication with "),
         ("SSL", "SSL", &untrusted, 1, "signed by nobody whom ssl.truststore.location lists"),
         ("SSL", "PLAINTEXT", &properties, 1, "set security.protocol to PLAINTEXT or SASL_PLAINTEXT"),
     ] {

@@ -71,14 +71,14 @@ fn pattern(text: &str) -> Result<PatternFilter, String> {
         "match" => Ok(PatternFilter::Match),
         name => {
             let known = PatternType::from_name(name).map(PatternFilter::Is);
-            known.ok_or_else(|| "it is literal, prefixed, any or match".to_owned())
+            known.ok_or_else(|| "expected literal, prefixed, any or match".to_owned())
         }
     }
 }
 
 fn operation(text: &str) -> Result<Operation, String> {
     let names = || Operation::ALL.iter().map(|known| known.name().to_ascii_lowercase()).collect::<Vec<_>>().join(", ");
-    Operation::from_name(text).ok_or_else(|| format!("there are {}", names()))
+    Operation::from_name(text).ok_or_else(|| format!("expected one of {}", names()))
 }
 
 impl Resources {
@@ -150,11 +150,13 @@ impl Entries {
     pub(super) fn rules(&self, resources: &Resources) -> Result<Vec<Acl>, String> {
         let PatternFilter::Is(pattern) = resources.pattern() else {
             return Err(
-                "a rule is literal or prefixed: --resource-pattern-type any and match only find rules".to_owned()
+                "a new ACL must be literal or prefixed: --resource-pattern-type any and match are only for list \
+                 and remove"
+                    .to_owned(),
             );
         };
         if self.allowed.is_empty() && self.denied.is_empty() {
-            return Err("say who: --allow-principal User:NAME or --deny-principal User:NAME".to_owned());
+            return Err("specify a principal: --allow-principal User:NAME or --deny-principal User:NAME".to_owned());
         }
         // Half of what they need would be of no use.
         if self.producer && resources.topics.is_empty() {
@@ -187,7 +189,7 @@ impl Entries {
             }
         }
         if rules.is_empty() {
-            return Err("say about what: --topic, --group, --cluster or --transactional-id".to_owned());
+            return Err("specify a resource: --topic, --group, --cluster or --transactional-id".to_owned());
         }
         Ok(rules)
     }
@@ -197,9 +199,7 @@ impl Entries {
         let is_address = |host: &&String| *host == WILDCARD || host.parse::<IpAddr>().is_ok();
         match self.allowed_hosts.iter().chain(&self.denied_hosts).find(|host| !is_address(host)) {
             None => Ok(()),
-            Some(host) => {
-                Err(format!("{host:?} is no address: a rule is for an address such as 10.0.0.1 or ::1, or for *"))
-            }
+            Some(host) => Err(format!("{host:?} is not an IP address: use an address such as 10.0.0.1 or ::1, or *")),
         }
     }
 
@@ -221,11 +221,14 @@ impl Entries {
     /// Finds the rules to remove: those that the words mean, or, where nobody is named, all about the resources.
     pub(super) fn filters(&self, resources: &Resources) -> Result<Vec<Filter>, String> {
         if resources.all().is_empty() && !self.idempotent {
-            return Err("say about what: --topic, --group, --cluster or --transactional-id".to_owned());
+            return Err("specify a resource: --topic, --group, --cluster or --transactional-id".to_owned());
         }
         if self.allowed.is_empty() && self.denied.is_empty() {
             return match self.producer || self.consumer || !self.operations.is_empty() {
-                true => Err("say whose: --allow-principal User:NAME or --deny-principal User:NAME".to_owned()),
+                true => {
+                    Err("specify the principal of the ACLs: --allow-principal User:NAME or --deny-principal User:NAME"
+                        .to_owned())
+                }
                 false => Ok(resources.filters()),
             };
         }
@@ -250,7 +253,7 @@ fn check(resource_type: ResourceType, operation: Operation) -> Result<(), String
     }
     let names: Vec<_> = resource_type.operations().iter().map(|known| known.name()).collect();
     let (kind, operation) = (resource_type.name(), operation.name());
-    Err(format!("{operation} cannot be done to a {kind}, only {}, and ALL", names.join(", ")))
+    Err(format!("{operation} is not a valid operation for a {kind}: use {}, or ALL", names.join(", ")))
 }
 
 #[cfg(test)]

@@ -159,7 +159,7 @@ impl Traffic for FetchTraffic {
     }
 
     fn answer(&mut self, connection: usize, answer: &[u8]) -> Result<u64, BenchError> {
-        let mut slot = self.in_flight[connection].pop_front().expect("the loop matched this answer to a request");
+        let mut slot = self.in_flight[connection].pop_front().expect("the loop matched this response to a request");
         let bytes = if self.bare {
             answer.len()
         } else {
@@ -193,10 +193,10 @@ fn whole_batches(records: &[u8], asked: i64, verify: Verify) -> Result<Whole, Be
         let (base, last) = (header.base_offset(), header.last_offset());
         match next {
             None if !(base..=last).contains(&asked) => {
-                return Err(damaged(base, &format!("offset {asked} was asked for")));
+                return Err(damaged(base, &format!("the request was for offset {asked}")));
             }
             Some(expected) if base != expected => {
-                return Err(damaged(base, &format!("offset {expected} should follow")));
+                return Err(damaged(base, &format!("expected offset {expected}")));
             }
             _ => {}
         }
@@ -214,7 +214,7 @@ fn whole_batches(records: &[u8], asked: i64, verify: Verify) -> Result<Whole, Be
     }
     let bytes = records.len() - rest.len();
     next.map(|next| Whole { next, bytes })
-        .ok_or_else(|| damaged(asked, &format!("the answer's {} bytes hold no whole batch", records.len())))
+        .ok_or_else(|| damaged(asked, &format!("the response's {} bytes contain no complete batch", records.len())))
 }
 
 #[cfg(test)]

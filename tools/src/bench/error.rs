@@ -15,24 +15,27 @@ pub(crate) enum BenchError {
     Connection(#[from] io::Error),
     #[error(transparent)]
     Entrance(#[from] ClientError),
-    #[error("the broker closed the connection after {answered} answers")]
+    #[error("the broker closed the connection after {answered} responses")]
     Closed { answered: u64 },
-    #[error("{what} was answered with error code {code}{detail}")]
+    #[error("{what} failed with error code {code}{detail}")]
     Refused { what: &'static str, code: i16, detail: String },
-    #[error("{what} cannot be understood: {why}")]
+    #[error("cannot parse {what}: {why}")]
     Malformed { what: &'static str, why: String },
-    #[error("expected the answer to request {expected}, got the one to {got}")]
+    #[error("expected the response to request {expected}, got the response to {got}")]
     OutOfOrder { expected: i32, got: i32 },
-    #[error("topic '{topic}' had no leader for all its partitions after {seconds} s")]
+    #[error("topic '{topic}' still has partitions without a leader after {seconds} s")]
     NotReady { topic: String, seconds: u64 },
-    #[error("batch read back at offset {offset} is damaged: {why}")]
+    #[error("the fetched batch at offset {offset} is corrupt: {why}")]
     Damaged { offset: i64, why: String },
-    #[error("process {pid} cannot be observed: {source}; is it running, and yours? (--broker-pid)")]
+    #[error(
+        "cannot monitor process {pid}: {source}; check that it is running and belongs to your user \
+         (--broker-pid)"
+    )]
     Process { pid: u32, source: io::Error },
     #[error("'{path}': {source}")]
     File { path: String, source: io::Error },
     #[error("{0}")]
     Arguments(String),
-    #[error("the broker did not answer within {seconds} s of its start; its command was: {command}")]
+    #[error("the broker did not respond within {seconds} s of startup; its command was: {command}")]
     NoStart { seconds: u64, command: String },
 }

@@ -57,7 +57,7 @@ impl Template {
         let request = ProduceRequest::default().with_acks(acks).with_timeout_ms(30_000).with_topic_data(vec![to]);
         let frame = encode(&request, version, 0)?.freeze();
         let at = frame.windows(batch.len()).position(|window| window == &batch[..]);
-        let at = at.ok_or_else(|| malformed("own request", "it lacks its batch"))?;
+        let at = at.ok_or_else(|| malformed("the generated request", "its batch is missing"))?;
         Ok(Self { head: frame[..at].to_vec(), records: batch.clone(), tail: frame.slice(at + batch.len()..) })
     }
 
@@ -88,7 +88,7 @@ impl Template {
             encode(&request, version, 0)
         };
         let (zeros, ones) = (encode_at(0)?, encode_at(-1)?);
-        let offset_at = first_difference(&zeros, &ones, "own Fetch request")?;
+        let offset_at = first_difference(&zeros, &ones, "the generated Fetch request")?;
         Ok(FetchTemplate { frame: zeros.to_vec(), offset_at })
     }
 
@@ -143,14 +143,14 @@ pub(super) fn produce_error_at(topic: &Topic, version: i16) -> Result<usize, Ben
         ResponseHeader::default()
             .encode(&mut out, ProduceResponse::header_version(version))
             .and_then(|()| response.encode(&mut out, version))
-            .map_err(|error| malformed("own Produce answer", &error.to_string()))?;
+            .map_err(|error| malformed("the generated Produce response", &error.to_string()))?;
         Ok::<_, BenchError>(out)
     };
-    first_difference(&encode_with(0)?, &encode_with(-1)?, "own Produce answer")
+    first_difference(&encode_with(0)?, &encode_with(-1)?, "the generated Produce response")
 }
 
 fn first_difference(one: &[u8], other: &[u8], what: &'static str) -> Result<usize, BenchError> {
-    one.iter().zip(other).position(|(a, b)| a != b).ok_or_else(|| malformed(what, "a field is missing from it"))
+    one.iter().zip(other).position(|(a, b)| a != b).ok_or_else(|| malformed(what, "a field is missing"))
 }
 
 fn malformed(what: &'static str, why: &str) -> BenchError {
@@ -168,7 +168,7 @@ pub(super) struct Fetched<'a> {
 pub(super) fn fetched(answer: &[u8], version: i16) -> Result<Fetched<'_>, BenchError> {
     let mut input = Reader::new(answer);
     input.set_flexible(version >= 12);
-    fetched_fields(&mut input, version).map_err(|error| malformed("Fetch answer", &error.to_string()))
+    fetched_fields(&mut input, version).map_err(|error| malformed("Fetch response", &error.to_string()))
 }
 
 fn fetched_fields<'a>(input: &mut Reader<'a>, version: i16) -> Result<Fetched<'a>, WireError> {

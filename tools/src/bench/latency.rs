@@ -132,7 +132,7 @@ impl Consumer {
         let damaged = |why: String| BenchError::Damaged { offset, why };
         let header = Header::parse(fetched.records).map_err(|error| damaged(error.to_string()))?;
         if header.base_offset() != offset {
-            return Err(damaged(format!("offset {} came instead", header.base_offset())));
+            return Err(damaged(format!("received offset {} instead", header.base_offset())));
         }
         self.offset = header.last_offset() + 1;
         Ok(true)

@@ -184,7 +184,7 @@ impl Traffic for ProduceTraffic {
     fn answer(&mut self, _connection: usize, answer: &[u8]) -> Result<u64, BenchError> {
         let code = answer.get(self.error_at..).and_then(|rest| rest.first_chunk::<2>());
         let code = code.ok_or_else(|| BenchError::Malformed {
-            what: "Produce answer",
+            what: "Produce response",
             why: format!("it has {} bytes, too few for an error code", answer.len()),
         })?;
         refuse("Produce", i16::from_be_bytes(*code), None)?;

@@ -111,7 +111,7 @@ async fn answer_all(stream: TcpStream, source: Arc<Source>) -> Result<(), BenchE
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(()),
             read => read?,
         };
-        frame.resize(next_frame(&prefix)?.expect("the prefix is whole"), 0);
+        frame.resize(next_frame(&prefix)?.expect("the length prefix is complete"), 0);
         stream.read_exact(&mut frame).await?;
         // After the key and the version stands the correlation id.
         source.answer(stream.get_ref(), &frame[4..8], answered).await?;

@@ -51,7 +51,7 @@ pub(crate) struct StartArgs {
 pub(super) fn run(args: &StartArgs) -> Result<(), BenchError> {
     let address = resolve(&args.bootstrap_server)?;
     if TcpStream::connect(address).is_ok() {
-        let text = format!("something answers on {address} already: stop it, or give another --bootstrap-server");
+        let text = format!("a server is already listening on {address}: stop it, or use another --bootstrap-server");
         return Err(BenchError::Arguments(text));
     }
     let address = match &args.command_config {

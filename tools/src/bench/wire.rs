@@ -42,7 +42,7 @@ pub(super) fn connect(address: SocketAddr) -> Result<TcpStream, BenchError> {
 
 /// One whole request with its length prefix, as it goes on the wire.
 pub(super) fn encode<R: Request>(request: &R, version: i16, correlation_id: i32) -> Result<BytesMut, BenchError> {
-    let malformed = |why: String| BenchError::Malformed { what: "own request", why };
+    let malformed = |why: String| BenchError::Malformed { what: "the generated request", why };
     let mut out = BytesMut::new();
     out.extend_from_slice(&[0; 4]);
     RequestHeader::default()
@@ -121,13 +121,13 @@ impl Versions {
         let ours = request_versions::<R>();
         let theirs = self.0.iter().find(|(key, _)| *key == R::KEY).map(|(_, range)| range.clone());
         let theirs = theirs
-            .ok_or_else(|| BenchError::Arguments(format!("the broker does not serve the API with key {}", R::KEY)))?;
+            .ok_or_else(|| BenchError::Arguments(format!("the broker does not support the API with key {}", R::KEY)))?;
         let version = wanted.unwrap_or_else(|| *ours.end().min(theirs.end()));
         if ours.contains(&version) && theirs.contains(&version) {
             return Ok(version);
         }
         Err(BenchError::Arguments(format!(
-            "version {version} of the API with key {}: the broker serves {}-{}, this tool {}-{}",
+            "version {version} of the API with key {}: the broker supports {}-{}, this tool {}-{}",
             R::KEY,
             theirs.start(),
             theirs.end(),
@@ -196,7 +196,7 @@ impl Topic {
         let measured = nodes.iter().find(is_measured).map(|node| node.node_id).ok_or_else(|| {
             let known: Vec<String> = nodes.iter().map(|node| format!("{}:{}", node.host, node.port)).collect();
             BenchError::Arguments(format!(
-                "{address} is no address that a broker of the cluster advertises: give one of {}",
+                "{address} is not an advertised address of any broker in the cluster: use one of {}",
                 known.join(", ")
             ))
         })?;

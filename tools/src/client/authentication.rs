@@ -85,11 +85,11 @@ pub(super) async fn log_in(way: &mut impl Way, login: &Login) -> Result<Option<I
 fn explain(error: LoginError) -> String {
     match error {
         LoginError::Mechanism { asked, served } => {
-            format!("it takes no {asked}: set sasl.mechanism to one of {}", served.join(", "))
+            format!("SASL mechanism {asked} is not enabled: set sasl.mechanism to one of {}", served.join(", "))
         }
         LoginError::Handshake(code) => {
             let code = code_name(code);
-            format!("{code}: its listener may ask for no login, which is security.protocol=PLAINTEXT or SSL")
+            format!("{code}: the listener may not use SASL; if so, set security.protocol to PLAINTEXT or SSL")
         }
         LoginError::Refused { code, message } => format!("{}: {message}", code_name(code)),
         LoginError::Answer(why) => why,
@@ -101,7 +101,7 @@ fn credentials(login: &Login) -> Result<Credentials, String> {
         Login::With(credentials) => Ok(credentials.clone()),
         Login::TokenFile(path) => {
             let token = std::fs::read_to_string(path);
-            let token = token.map_err(|error| format!("the token in {path} cannot be read: {error}"))?;
+            let token = token.map_err(|error| format!("cannot read the token in {path}: {error}"))?;
             Ok(Credentials::Bearer(token.trim().into()))
         }
     }

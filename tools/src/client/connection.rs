@@ -75,7 +75,7 @@ impl Drop for Connection {
     fn drop(&mut self) {
         self.reader.abort();
         // Callers that still wait for an answer learn that none will come.
-        *lock(&self.pending) = Pending::Closed("it was silent, and was given up".to_owned());
+        *lock(&self.pending) = Pending::Closed("the connection was dropped because it was unresponsive".to_owned());
     }
 }
 
@@ -269,7 +269,7 @@ impl Connection {
         self.check_open().map_err(|reason| self.closed::<R>(reason))?;
         if sending.is_halfway {
             // The broker would read these bytes as the rest of that.
-            return Err(self.closed::<R>(self.close("a request was given up halfway".to_owned())));
+            return Err(self.closed::<R>(self.close("a request was cancelled while it was being sent".to_owned())));
         }
         if let Some(login) = self.login.as_ref().filter(|_| sending.renew_at.is_some_and(|at| at <= Instant::now())) {
             sending.is_halfway = true;
@@ -313,8 +313,8 @@ impl Way for Again<'_> {
         write_parts(self.write, &[frame], &mut false).await.map_err(|error| explain(&error))?;
         let answer = match tokio::time::timeout(PATIENCE, answer).await {
             Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => return Err("it ended during another login".to_owned()),
-            Err(_) => return Err(connection.close("it did not answer another login".to_owned())),
+            Ok(Err(_)) => return Err("the connection ended during re-authentication".to_owned()),
+            Err(_) => return Err(connection.close("re-authentication timed out".to_owned())),
         };
         self.is_lost = false;
         // Behind the correlation id.
@@ -338,7 +338,7 @@ impl<R: Request> Answer<R> {
                 Ok(Err(_)) => {
                     let reason = match &*lock(&self.pending) {
                         Pending::Closed(reason) => reason.clone(),
-                        Pending::Open(_) => "the answer was dropped".to_owned(),
+                        Pending::Open(_) => "the response was dropped".to_owned(),
                     };
                     return Err(ClientError::Closed { address: self.address, api: Some(api), reason });
                 }
@@ -384,11 +384,11 @@ async fn read_answers(mut read: Reader, pending: Arc<Mutex<Pending>>, heard: Arc
                 lock(&heard).id = frame.clone().get_i32();
                 deliver(frame, &pending);
             }
-            Ok(Next::Frame(_)) => break "it sent an answer without a correlation id".to_owned(),
+            Ok(Next::Frame(_)) => break "it sent a response without a correlation id".to_owned(),
             Ok(Next::NeedMore { at_least }) => {
                 buf.reserve(at_least.clamp(4096, READ_STEP));
                 match read.read_buf(&mut buf).await {
-                    Ok(0) => break "end of stream; its log may say why".to_owned(),
+                    Ok(0) => break "end of stream; check the broker's log for the cause".to_owned(),
                     Ok(_) => lock(&heard).at = Instant::now(),
                     Err(error) => break explain(&error),
                 }
@@ -397,7 +397,7 @@ async fn read_answers(mut read: Reader, pending: Arc<Mutex<Pending>>, heard: Arc
         }
     };
     // A listener that asks for more answers what it serves, at most.
-    let hint = if answers < 2 { "; if it asks for TLS or a login, give --command-config" } else { "" };
+    let hint = if answers < 2 { "; if it requires TLS or SASL authentication, pass --command-config" } else { "" };
     *lock(&pending) = Pending::Closed(reason + hint);
 }
 

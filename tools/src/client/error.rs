@@ -12,27 +12,27 @@ use thiserror::Error;
 pub(crate) enum ClientError {
     #[error("cannot connect to {address}: {reason}{hint}")]
     Connect { address: String, reason: String, hint: String },
-    #[error("no TLS with {address}: {reason}")]
+    #[error("TLS handshake with {address} failed: {reason}")]
     Insecure { address: String, reason: String },
-    #[error("{address} does not let this client in: {reason}")]
+    #[error("authentication with {address} failed: {reason}")]
     NoEntry { address: String, reason: String },
-    #[error("{address} closed the connection{}: {reason}", .api.map(|api| format!(" while {api} was asked")).unwrap_or_default())]
+    #[error("{address} closed the connection{}: {reason}", .api.map(|api| format!(" before responding to {api}")).unwrap_or_default())]
     Closed { address: String, api: Option<&'static str>, reason: String },
-    #[error("{address} gave no answer to {api} within {} s", .after.as_secs())]
+    #[error("{address} did not respond to {api} within {} s", .after.as_secs())]
     Timeout { address: String, api: &'static str, after: Duration },
     #[error(
-        "{address} speaks {api} in versions {}, this client needs one of {}-{}",
+        "{address} supports {api} versions {}, but this client needs one of {}-{}",
         .theirs.as_ref().map_or("none".to_owned(), |range| format!("{}-{}", range.start(), range.end())),
         .ours.start(), .ours.end()
     )]
     Unsupported { address: String, api: &'static str, ours: RangeInclusive<i16>, theirs: Option<RangeInclusive<i16>> },
-    #[error("{address} answered {api} with bytes that make no sense: {reason}; is it a Kafka broker?")]
+    #[error("{address} sent a malformed {api} response: {reason}; is it a Kafka broker?")]
     Garbled { address: String, api: &'static str, reason: String },
     #[error("cannot encode {api}: {reason}")]
     Encode { api: &'static str, reason: String },
     #[error("{what}: {error}{hint}", error = code_name(*.code), hint = hint(*.code, .message.as_deref()))]
     Kafka { what: String, code: i16, message: Option<String> },
-    #[error("{what}: no broker leads it now; try again, or see `jackdaw topic describe`")]
+    #[error("{what}: no leader is available; retry, or see `jackdaw topic describe`")]
     NoLeader { what: String },
 }
 
@@ -40,7 +40,7 @@ impl ClientError {
     pub(crate) fn connect(address: &str, error: &io::Error) -> ClientError {
         let hint = match error.kind() {
             io::ErrorKind::ConnectionRefused => "; is a broker running there? Set another with --bootstrap-server",
-            io::ErrorKind::TimedOut => "; check the address and the firewalls on the way",
+            io::ErrorKind::TimedOut => "; check the address and any firewalls",
             _ => "",
         };
         ClientError::Connect { address: address.to_owned(), reason: lower(error), hint: hint.to_owned() }
@@ -107,10 +107,12 @@ fn hint(code: i16, message: Option<&str>) -> String {
         return format!(" ({message})");
     }
     let text = match ResponseError::try_from_code(code) {
-        Some(ResponseError::UnknownTopicOrPartition) => "it does not exist; `jackdaw topic list` shows those that do",
-        Some(ResponseError::TopicAlreadyExists) => "pass --if-not-exists to take it as it is",
+        Some(ResponseError::UnknownTopicOrPartition) => {
+            "it does not exist; `jackdaw topic list` shows the existing topics"
+        }
+        Some(ResponseError::TopicAlreadyExists) => "pass --if-not-exists to ignore this",
         Some(ResponseError::InvalidReplicationFactor) => "the replication factor cannot exceed the number of brokers",
-        Some(ResponseError::GroupIdNotFound) => "`jackdaw group list` shows the groups there are",
+        Some(ResponseError::GroupIdNotFound) => "`jackdaw group list` shows the existing groups",
         Some(ResponseError::MessageTooLarge) => "raise the topic's max.message.bytes, or send smaller records",
         Some(
             ResponseError::TopicAuthorizationFailed

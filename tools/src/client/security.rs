@@ -31,7 +31,7 @@ pub(crate) struct Entered {
 /// Reads how to connect from a file of Kafka's client properties.
 pub(crate) fn read(path: &Path) -> Result<Entrance, String> {
     let file = path.display();
-    let bytes = std::fs::read(path).map_err(|error| format!("{file} cannot be read: {error}"))?;
+    let bytes = std::fs::read(path).map_err(|error| format!("cannot read {file}: {error}"))?;
     let pairs = properties::parse(&properties::decode(&bytes)).map_err(|error| format!("{file}: {error}"))?;
     let properties = pairs.into_iter().map(|pair| (pair.key, pair.value)).collect();
     let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
@@ -66,7 +66,8 @@ async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), Cl
     };
     let insecure = |reason: String| ClientError::Insecure { address: address.to_owned(), reason };
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
-    let name = ServerName::try_from(host.to_owned()).map_err(|_| insecure(format!("{host:?} is no name of a host")))?;
+    let name =
+        ServerName::try_from(host.to_owned()).map_err(|_| insecure(format!("{host:?} is not a valid host name")))?;
     let stream = TlsConnector::from(tls.config.clone()).connect(name, stream).await;
     let stream = stream.map_err(|error| {
         if !is_disconnect(&error) {

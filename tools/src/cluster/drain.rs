@@ -18,16 +18,16 @@ pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &
     if !stuck.is_empty() {
         let some: Vec<String> = stuck.iter().take(5).map(|(topic, index)| format!("{topic}[{index}]")).collect();
         return Err(CliError::Failed(format!(
-            "{} partitions have a replica on every other broker already, not counting drained and unavailable ones, so that of \
-             broker {id} has nowhere to go ({}{}): add a broker, run `jackdaw broker uncordon` for a drained one, or lower their \
-             replication factor with `jackdaw topic reassign`",
+            "cannot move the replicas of broker {id}: {} partitions already have a replica on every other \
+             available, undrained broker ({}{}). Add a broker, run `jackdaw broker uncordon` for a drained one, \
+             or lower their replication factor with `jackdaw topic reassign`",
             stuck.len(),
             some.join(", "),
             if stuck.len() > some.len() { ", …" } else { "" }
         )));
     }
     let leaves = |m: &Move| m.from.contains(&id) && !m.to.contains(&id);
-    let in_flight = approve(&layout, &planned, &leaves, &format!("broker {id} holds nothing"), args, report)?;
+    let in_flight = approve(&layout, &planned, &leaves, &format!("broker {id} has no replicas"), args, report)?;
     if !args.dry_run {
         match cordon::set(client, &layout, id, true).await {
             Ok(()) => report
@@ -56,5 +56,5 @@ fn check_exists(layout: &Layout, id: i32) -> Result<(), CliError> {
         return Ok(());
     }
     let known = layout.nodes.iter().map(|node| node.id.to_string()).collect::<Vec<_>>().join(", ");
-    Err(CliError::Failed(format!("there is no broker {id}; there are {known}")))
+    Err(CliError::Failed(format!("broker {id} does not exist; the brokers are {known}")))
 }

@@ -41,7 +41,7 @@ pub(crate) async fn of_controller<T>(
 ) -> Result<T, ClientError> {
     let after = if all_answer { PATIENCE } else { WITHIN };
     let deadline = Instant::now() + after;
-    let mut last = ClientError::Timeout { address: "the controller".to_owned(), api: "any question", after };
+    let mut last = ClientError::Timeout { address: "the controller".to_owned(), api: "any request", after };
     loop {
         match tokio::time::timeout_at(deadline, ask()).await {
             Err(_) => return Err(last),
@@ -62,11 +62,11 @@ pub(crate) async fn controller(client: &Client, all_answer: bool) -> Result<(), 
 /// What it means that the controller tells nothing: there is none, unless it has refused to.
 pub(crate) fn no_controller(error: &ClientError) -> String {
     if !error.is_retriable() {
-        return format!("what only the controller knows is not told: {error}");
+        return format!("information from the controller is unavailable: {error}");
     }
     format!(
-        "there is no controller ({error}): topics, settings and replicas cannot be changed, and no other leaders elected, \
-         until more than half of the voters are there"
+        "there is no active controller ({error}): topics, configs and replicas cannot be changed, and no \
+         leaders can be elected, until a majority of the voters is available"
     )
 }
 

@@ -148,7 +148,7 @@ impl<'a> Journey<'a> {
         let targets: BTreeSet<i32> = self.moving.values().flat_map(|moving| &moving.step.to).copied().collect();
         let silent = health::silent(self.client, targets).await;
         for (id, error) in silent.iter().filter(|(id, _)| !self.silent.contains(*id)) {
-            let complaint = format!("broker {id} does not answer, and what moves there waits for it: {error}");
+            let complaint = format!("broker {id} is not responding, and reassignments to it are waiting: {error}");
             bar.suspend(|| output::complain(&complaint));
         }
         self.silent = silent.into_keys().collect();
@@ -236,7 +236,9 @@ pub(crate) async fn carry_out(
             Ok(()) => failing = None,
             Err(error) if error.is_retriable() && failing.is_none_or(|since| since.elapsed() < PATIENCE) => {
                 if failing.is_none() {
-                    bar.suspend(|| output::complain(&format!("{error}; moving goes on, and is asked about again")));
+                    bar.suspend(|| {
+                        output::complain(&format!("{error}; the reassignment continues, retrying the progress check"))
+                    });
                 }
                 failing.get_or_insert_with(Instant::now);
             }
@@ -256,18 +258,20 @@ pub(crate) async fn carry_out(
     let arrived: Vec<(String, i32)> = journey.arrived().map(Move::key).collect();
     let led = lead(client, &arrived).await;
     let bytes = total_size(journey.arrived());
-    report.say(format!("moved {} of {count} partitions ({bytes}); {led} changed their leader", arrived.len()))?;
+    report.say(format!("moved {} of {count} partitions ({bytes}); {led} changed leader", arrived.len()))?;
     for ended in &journey.ended {
         if ended.result == GIVEN_UP {
             let (topic, index) = ended.step.key();
-            report.failed(&format!("{topic}[{index}] has not moved: somebody gave it up, or moved it elsewhere"));
+            report.failed(&format!(
+                "{topic}[{index}] was not moved: another client cancelled or replaced its reassignment"
+            ));
         }
         report.entry(ended)?;
     }
     result.map_err(|error| {
         let (moving, waiting) = (journey.moving.len(), journey.waiting.len());
         CliError::Failed(format!(
-            "{error}; {moving} partitions go on moving, and {waiting} have not begun: run this again"
+            "{error}; {moving} reassignments continue, and {waiting} have not started: run this command again"
         ))
     })
 }
@@ -291,7 +295,7 @@ async fn lead(client: &Client, partitions: &[(String, i32)]) -> usize {
     match elect(client, PREFERRED, Some(partitions), &mut Tally::default()).await {
         Ok(changed) => changed.len(),
         Err(error) => {
-            output::complain(&format!("their preferred leaders do not lead yet: {error}"));
+            output::complain(&format!("the preferred leaders have not been elected yet: {error}"));
             0
         }
     }

@@ -103,7 +103,7 @@ pub(super) async fn describe(client: &Client) -> Result<Quorum, ClientError> {
     let answer = client.ask(&request).await?;
     ClientError::check("quorum", answer.error_code, answer.error_message.as_deref())?;
     let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
-    let partition = partition.ok_or_else(|| ClientError::kafka("quorum", -1, Some("no answer about it")))?;
+    let partition = partition.ok_or_else(|| ClientError::kafka("quorum", -1, Some("missing from the response")))?;
     ClientError::check("quorum", partition.error_code, partition.error_message.as_deref())?;
     let leader = partition.leader_id.0;
     if leader < 0 {
@@ -136,7 +136,7 @@ pub(super) async fn add_voter(client: &Client, args: &AddVoterArgs, report: &mut
     let (host, port) = &args.address;
     let quorum = election::retry(async |_| describe(client).await).await?;
     if quorum.members.iter().any(|member| member.node == args.id && member.role != "observer") {
-        return Err(CliError::Failed(format!("node {} votes already", args.id)));
+        return Err(CliError::Failed(format!("node {} is already a voter", args.id)));
     }
     if args.dry_run {
         let line = format!("would add node {} at {host}:{port} to the voters", args.id);
@@ -157,7 +157,7 @@ pub(super) async fn add_voter(client: &Client, args: &AddVoterArgs, report: &mut
         ClientError::check(format!("voter {}", args.id), response.error_code, response.error_message.as_deref())
     };
     election::change_voters(ResponseError::DuplicateVoter, send).await?;
-    report.done(format!("node {} votes now", args.id), entry("added"))
+    report.done(format!("node {} is now a voter", args.id), entry("added"))
 }
 
 pub(super) async fn remove_voter(client: &Client, args: &RemoveVoterArgs, report: &mut Report) -> Result<(), CliError> {
@@ -166,14 +166,14 @@ pub(super) async fn remove_voter(client: &Client, args: &RemoveVoterArgs, report
     let voters: Vec<&QuorumMember> = quorum.members.iter().filter(|member| member.role != "observer").collect();
     let Some(voter) = voters.iter().find(|member| member.node == args.id) else {
         let known = voters.iter().map(|voter| voter.node.to_string()).collect::<Vec<_>>().join(", ");
-        return Err(CliError::Failed(format!("node {} is no voter; the voters are {known}", args.id)));
+        return Err(CliError::Failed(format!("node {} is not a voter; the voters are {known}", args.id)));
     };
     let left = voters.len() - 1;
     if args.dry_run {
-        return report.done(format!("would remove voter {}; {left} would be left", args.id), entry("would remove"));
+        return report.done(format!("would remove voter {}; {left} would remain", args.id), entry("would remove"));
     }
     let survive = left.saturating_sub(1) / 2;
-    let question = format!("Remove voter {}? The {left} that are left can lose {survive} [y/N] ", args.id);
+    let question = format!("Remove voter {}? The remaining {left} can tolerate {survive} failures [y/N] ", args.id);
     if !args.yes && !output::confirmed(&question)? {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }
@@ -186,7 +186,7 @@ pub(super) async fn remove_voter(client: &Client, args: &RemoveVoterArgs, report
         ClientError::check(format!("voter {}", args.id), response.error_code, response.error_message.as_deref())
     };
     election::change_voters(ResponseError::VoterNotFound, send).await?;
-    report.done(format!("node {} votes no more", args.id), entry("removed"))
+    report.done(format!("node {} is no longer a voter", args.id), entry("removed"))
 }
 
 #[cfg(test)]

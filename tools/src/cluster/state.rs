@@ -97,7 +97,7 @@ pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
 pub(crate) async fn to_plan(client: &Client) -> Result<Layout, ClientError> {
     let mut layout = layout(client).await?;
     for (id, error) in &layout.silent {
-        output::complain(&format!("broker {id} does not answer and gets nothing: {error}"));
+        output::complain(&format!("broker {id} is not responding and gets no new replicas: {error}"));
     }
     let ongoing = health::of_controller(layout.silent.is_empty(), async || reassignments(client).await).await?;
     layout.moving = arrive(&mut layout.parts, &ongoing);

@@ -148,7 +148,7 @@ fn nodes(
 fn print(status: &Status) -> Result<(), CliError> {
     let fenced = match status.fenced_brokers.len() {
         0 => String::new(),
-        _ => format!(", fenced (not heard of): {}", id_list(&status.fenced_brokers)),
+        _ => format!(", fenced (no heartbeat): {}", id_list(&status.fenced_brokers)),
     };
     output::line(&format!("cluster     {}", status.cluster_id))?;
     output::line(&format!("controller  {}", controller(status)))?;
@@ -193,7 +193,7 @@ fn print(status: &Status) -> Result<(), CliError> {
     output::table(&["IN-TROUBLE", "PARTITION", "LEADER", "REPLICAS", "IN-SYNC"], &rows)?;
     match status.troubled.len().saturating_sub(NAMED) {
         0 => Ok(()),
-        more => output::line(&format!("and {more} more; --json names all")),
+        more => output::line(&format!("and {more} more; --json lists all")),
     }
 }
 
@@ -202,7 +202,7 @@ fn controller(status: &Status) -> String {
         Some(quorum) => {
             let voters = quorum.members.iter().filter(|member| member.role != "observer").count();
             let needed = voters / 2 + 1;
-            format!("{}, in epoch {}; {voters} voters, of whom {needed} must be there", quorum.leader, quorum.epoch)
+            format!("{}, in epoch {}; {voters} voters, {needed} needed for a majority", quorum.leader, quorum.epoch)
         }
         None if status.controller < 0 => "none".to_owned(),
         None => status.controller.to_string(),

@@ -61,7 +61,7 @@ pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut 
     let known = layout.topics.get(&args.name);
     let Some(topic) = known else {
         return Err(CliError::Failed(format!(
-            "topic {}: it does not exist; `jackdaw topic list` shows those that do",
+            "topic {}: it does not exist; `jackdaw topic list` shows the existing topics",
             args.name
         )));
     };
@@ -78,7 +78,7 @@ pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut 
             let mut moves = moves.ok_or_else(|| {
                 let open = layout.nodes.iter().filter(|node| node.open).count();
                 CliError::Failed(format!(
-                    "{factor} copies need as many brokers, and {open} are there that are active and not drained"
+                    "replication factor {factor} exceeds the number of active, undrained brokers ({open})"
                 ))
             })?;
             moves.retain(|m| wanted(m.index));
@@ -90,7 +90,8 @@ pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut 
         }
     };
     let concerns = |m: &Move| *m.topic == *args.name && wanted(m.index);
-    follow(client, &layout, &moves, &concerns, "nothing is different: nothing moves", &args.moving, report).await
+    follow(client, &layout, &moves, &concerns, "the assignment is unchanged: nothing to reassign", &args.moving, report)
+        .await
 }
 
 fn to_replicas(part: &Part, replicas: &[i32]) -> Option<Move> {
@@ -108,7 +109,7 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
     let topics = client.topics().await?;
     if let Some(missing) = args.names.iter().find(|name| !topics.contains_key(*name)) {
         return Err(CliError::Failed(format!(
-            "topic {missing}: it does not exist; `jackdaw topic list` shows those that do"
+            "topic {missing}: it does not exist; `jackdaw topic list` shows the existing topics"
         )));
     }
     let named = topics.values().filter(|topic| args.names.is_empty() || args.names.contains(&topic.name));
@@ -122,7 +123,11 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         .map(|(topic, index, _)| (topic.name.clone(), index))
         .collect();
     if due.is_empty() {
-        let why = if args.unclean { "every partition has a leader" } else { "every preferred leader leads" };
+        let why = if args.unclean {
+            "every partition has a leader"
+        } else {
+            "every partition is led by its preferred leader"
+        };
         return report.say(format!("{why}: there is nothing to elect"));
     }
     let entry = |(topic, index): &(String, i32), result| json!({"topic": topic, "partition": index, "result": result});
@@ -131,7 +136,7 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         return report.say(format!("would elect leaders of {} partitions", due.len()));
     }
     let question = format!(
-        "Elect leaders of {} partitions that may lack records? Records that they lack are lost [y/N] ",
+        "Run an unclean leader election for {} partitions? Records that the new leaders lack are lost [y/N] ",
         due.len()
     );
     if args.unclean && !args.yes && !output::confirmed(&question)? {

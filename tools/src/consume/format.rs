@@ -89,9 +89,7 @@ fn piece(token: Option<char>) -> Result<Piece, String> {
         Some('T') => Piece::Timestamp,
         Some('h') => Piece::Headers,
         Some(other) => {
-            return Err(format!(
-                "no token %{other}: there are %s %S %R %k %K %t %p %o %T %h, and %% for a percent sign"
-            ));
+            return Err(format!("unknown token %{other}: use %s %S %R %k %K %t %p %o %T %h, or %% for a percent sign"));
         }
         None => return Err("the format ends after a %; write %% for a percent sign".to_owned()),
     })
@@ -109,7 +107,7 @@ fn escape(letters: &mut std::str::Chars<'_>) -> Result<u8, String> {
             let byte = u8::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 2);
             byte.ok_or_else(|| format!("\\x{digits} is not a byte: give two hex digits"))
         }
-        Some(other) => Err(format!("no escape \\{other}: there are \\n \\r \\t \\0 \\\\ and \\xHH")),
+        Some(other) => Err(format!("unknown escape \\{other}: use \\n \\r \\t \\0 \\\\ or \\xHH")),
         None => Err("the format ends after a backslash; write \\\\ for one".to_owned()),
     }
 }

@@ -250,13 +250,14 @@ impl Reader {
         let (&first, &end) = starts.get(&index).zip(ends.get(&index)).ok_or_else(unknown)?;
         if from < first {
             output::complain(&format_args!(
-                "{topic}[{index}]: offset {from} is gone, going on at the first there is, {first}"
+                "{topic}[{index}]: offset {from} was deleted, continuing at the log start offset {first}"
             ));
             return Ok(first);
         }
         if from > end {
             output::complain(&format_args!(
-                "{topic}[{index}]: offset {from} is beyond the end, going on with what comes after {end}: was the topic created again?"
+                "{topic}[{index}]: offset {from} is beyond the log end, continuing at offset {end}: was the topic \
+                 recreated?"
             ));
             return Ok(end);
         }

@@ -328,7 +328,7 @@ impl Member {
                 && node != coordinator.node
             {
                 let code = ResponseError::NotCoordinator.code();
-                return Err(ClientError::kafka(self.what(), code, Some("another broker has taken over")));
+                return Err(ClientError::kafka(self.what(), code, Some("the coordinator has moved to another broker")));
             }
         }
     }

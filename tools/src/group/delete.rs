@@ -78,7 +78,7 @@ async fn delete_one(client: &Client, name: &str) -> Result<(), ClientError> {
     let answer = client.coordinator(name).await?.send(&request).await?;
     let code = answer.results.first().map_or(ResponseError::GroupIdNotFound.code(), |result| result.error_code);
     let joined = code == ResponseError::NonEmptyGroup.code();
-    ClientError::check(format!("group {name}"), code, joined.then_some("it has members now: stop them first"))
+    ClientError::check(format!("group {name}"), code, joined.then_some("it now has active members: stop them first"))
 }
 
 pub(super) async fn delete_offsets(
@@ -104,11 +104,11 @@ pub(super) async fn delete_offsets(
     };
     if args.dry_run {
         return due.iter().try_for_each(|((topic, partition), offset)| {
-            let line = format!("would forget offset {offset} of {topic}[{partition}]");
+            let line = format!("would delete offset {offset} of {topic}[{partition}]");
             report.done(line, entry(topic, *partition, "would delete"))
         });
     }
-    if !args.yes && !output::confirmed(&format!("Forget {} offsets of group {name}? [y/N] ", due.len()))? {
+    if !args.yes && !output::confirmed(&format!("Delete {} offsets of group {name}? [y/N] ", due.len()))? {
         return Err(CliError::Failed("nothing was deleted".to_owned()));
     }
     let asked = |topic: &String| {
@@ -130,10 +130,10 @@ pub(super) async fn delete_offsets(
         for partition in &topic.partitions {
             let (topic, index) = (topic.name.as_str(), partition.partition_index);
             let is_read = partition.error_code == ResponseError::GroupSubscribedToTopic.code();
-            let why = is_read.then_some("members of the group read this topic: stop them first");
+            let why = is_read.then_some("members of the group are subscribed to this topic: stop them first");
             match ClientError::check(format!("{topic}[{index}]"), partition.error_code, why) {
                 Ok(()) => {
-                    report.done(format!("forgot the offset of {topic}[{index}]"), entry(topic, index, "deleted"))?;
+                    report.done(format!("deleted the offset of {topic}[{index}]"), entry(topic, index, "deleted"))?;
                 }
                 Err(error) => report.failed(&error),
             }

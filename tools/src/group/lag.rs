@@ -120,7 +120,7 @@ pub(super) fn total(partitions: &[PartitionLag]) -> String {
         _ if partitions.is_empty() => "unknown (no committed offsets)".to_owned(),
         0 => sum.to_string(),
         unknown if known.is_empty() => format!("unknown ({unknown} partitions){bound}"),
-        unknown => format!("{sum}, and unknown of {unknown} partitions{bound}"),
+        unknown => format!("{sum}, and unknown for {unknown} partitions{bound}"),
     }
 }
 

@@ -63,7 +63,7 @@ pub(super) async fn reset(client: &Client, args: &ResetArgs, report: &mut Report
     }
     if args.topics.is_empty() && committed.is_empty() {
         return Err(CliError::Failed(format!(
-            "group {} has no offsets: name the topics that it shall have some of",
+            "group {} has no committed offsets: specify the topics to reset",
             args.name
         )));
     }
@@ -162,7 +162,7 @@ async fn commit(client: &Client, group: &str, resets: &[Reset<'_>], report: &mut
             let what = format!("{}[{}]", topic.name.as_str(), partition.partition_index);
             // What a coordinator says to somebody who is no member, while there are some.
             let joined = partition.error_code == ResponseError::UnknownMemberId.code();
-            let why = joined.then_some("the group has members now: stop them first");
+            let why = joined.then_some("the group now has active members: stop them first");
             match ClientError::check(what, partition.error_code, why) {
                 Ok(()) => {
                     done += 1;

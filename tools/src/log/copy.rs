@@ -51,14 +51,18 @@ pub(super) fn check_room<'a>(to: &Path, copies: impl Iterator<Item = &'a FoundPa
         smallest.is_some_and(|file| rustix::fs::ioctl_ficlone(&probe, &file).is_err())
     };
     let needed: u64 = copies.filter(takes_room).map(least_room).sum();
-    let stat = rustix::fs::fstatvfs(&probe).map_err(|errno| FileError::new("ask for room in", there)(errno.into()))?;
+    let stat = rustix::fs::fstatvfs(&probe)
+        .map_err(|errno| FileError::new("check the free disk space in", there)(errno.into()))?;
     let free = stat.f_bavail * stat.f_frsize;
     // Some file systems have no size.
     if needed <= free || stat.f_blocks == 0 {
         return Ok(());
     }
-    let why =
-        format!("{} are to be copied, and {} are free: make room, or choose another place", bytes(needed), bytes(free));
+    let why = format!(
+        "the copy needs {}, but only {} are free: free up disk space, or choose another directory",
+        bytes(needed),
+        bytes(free)
+    );
     Err(FileError::new("copy to", there)(io::Error::new(io::ErrorKind::StorageFull, why)))
 }
 

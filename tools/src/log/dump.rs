@@ -36,7 +36,7 @@ pub(crate) struct DumpArgs {
     #[arg(long, short)]
     records: bool,
     /// Decode the records as those of a Kafka internal topic [default with --records: chosen by the topic name]
-    #[arg(long, value_enum, value_name = "WHAT")]
+    #[arg(long, value_enum, value_name = "TYPE")]
     decode: Option<Decode>,
     /// How to show keys and values (JSON output uses base64 for binary data)
     #[arg(long, value_enum, default_value = "text")]
@@ -122,7 +122,7 @@ pub(super) fn run(args: &DumpArgs) -> ExitCode {
 }
 
 fn dump(path: &Path, args: &DumpArgs, printer: &mut Printer) -> Result<(), DumpError> {
-    let meta = std::fs::metadata(path).map_err(FileError::new("look at", path))?;
+    let meta = std::fs::metadata(path).map_err(FileError::new("access", path))?;
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     if !meta.is_dir() {
         return file(&Entry { name, path: path.to_path_buf(), is_dir: false, len: meta.len() }, args, printer);
@@ -155,18 +155,23 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
         FileKind::OffsetCheckpoint => small::offsets(path, printer),
         FileKind::PartitionMetadata => small::partition_metadata(path, printer),
         FileKind::MetaProperties => small::meta_properties(path, printer),
-        FileKind::CleanShutdown => printer.note("the last broker stopped in order", json!({"clean": true})),
+        FileKind::CleanShutdown => printer.note("the last shutdown was clean", json!({"clean": true})),
         FileKind::ClosedIndex => {
-            let text = format!("{} bytes: what the next start needs of every partition, if it comes first", entry.len);
+            let text =
+                format!("{} bytes: the state of every partition, for a fast startup after a clean shutdown", entry.len);
             printer.note(&text, json!({"closed_index_bytes": entry.len}))
         }
         FileKind::Journal => {
-            let text =
-                format!("{} bytes: copies of the latest appends, which a start puts into their segments", entry.len);
+            let text = format!(
+                "{} bytes: copies of the latest appends, which recovery replays into their segments",
+                entry.len
+            );
             printer.note(&text, json!({"journal_bytes": entry.len}))
         }
-        FileKind::UnfinishedImport => printer.note("an import did not end; the next one settles it", json!({})),
-        FileKind::DamageReport => printer.note("what starts found damaged, for people to read", json!({})),
+        FileKind::UnfinishedImport => {
+            printer.note("marks an interrupted import; the next import resolves it", json!({}))
+        }
+        FileKind::DamageReport => printer.note("a human-readable report of corruption found at startup", json!({})),
         FileKind::QuorumState => small::quorum_state(path, printer),
         FileKind::KeySketch { base } => {
             let text = format!("{} bytes: a sketch of the distinct keys of the segment", entry.len);
@@ -175,9 +180,9 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
         FileKind::Lock => printer.note("the lock of a running broker", json!({})),
         FileKind::Leftover { suffix } => {
             let what = match suffix.as_str() {
-                "deleted" => "given up; removed after a while, or at the next start",
-                "swap" => "a compaction was about to take it into use; the next start finishes that",
-                _ => "of something that was not finished; removed at the next start",
+                "deleted" => "marked for deletion; removed after a delay or at the next startup",
+                "swap" => "output of an interrupted compaction; the next startup swaps it in",
+                _ => "left by an interrupted operation; removed at the next startup",
             };
             printer.note(&format!("{} bytes: {what}", entry.len), json!({"leftover": suffix, "bytes": entry.len}))
         }
@@ -185,7 +190,7 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
             printer.note("marks its segment as having aborted transactions", json!({"bytes": entry.len}))
         }
         FileKind::Unknown => {
-            printer.note(&format!("{} bytes of no kind known", entry.len), json!({"bytes": entry.len}))
+            printer.note(&format!("{} bytes of an unknown file type", entry.len), json!({"bytes": entry.len}))
         }
     }
 }

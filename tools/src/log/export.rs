@@ -82,31 +82,37 @@ enum ExportError {
     Source(#[from] SourceError),
     #[error(transparent)]
     File(#[from] FileError),
-    #[error("{} is no data directory of a Jackdaw broker", .0.display())]
+    #[error("{} is not a Jackdaw data directory", .0.display())]
     NotOurs(PathBuf),
-    #[error("{} was not stopped in order: start the broker and stop it, so that its indexes are on the disk", .0.display())]
+    #[error("{} was not shut down cleanly: start and stop the broker, so that its indexes are flushed to disk", .0.display())]
     Unclean(PathBuf),
     #[error("a broker is running on {}: stop it first", .0.display())]
     Running(PathBuf),
-    #[error("no topic in the data directory matches; there are: {0}")]
+    #[error("no topic in the data directory matches; its topics are: {0}")]
     NothingMatches(String),
     #[error("--topic-id {0}: not an id of 22 base64url characters, or no such topic among those to export")]
     BadTopicId(String),
-    #[error("{} is neither empty nor a log directory of Apache Kafka", .0.display())]
+    #[error("{} is neither empty nor a Kafka log directory", .0.display())]
     BadTarget(PathBuf),
-    #[error("{topic}-{partition} lies in two of the data directories")]
+    #[error("{topic}-{partition} exists in two of the data directories")]
     Twice { topic: String, partition: i32 },
-    #[error("Kafka knows no topic {0}: create it there first, with as many partitions, and stop Kafka again")]
+    #[error(
+        "topic {0} does not exist in Kafka: create it there with the same number of partitions, then stop \
+         Kafka again"
+    )]
     UnknownTopic(String),
-    #[error("Kafka's topic {topic} has {kafkas} partitions, ours {ours}: they must be as many")]
+    #[error("topic {topic} has {kafkas} partitions in Kafka and {ours} in Jackdaw: the counts must match")]
     PartitionCount { topic: String, kafkas: usize, ours: usize },
-    #[error("there already: {0}; --replace puts the new folders in their place, and Kafka deletes the old ones")]
+    #[error(
+        "these partitions already exist: {0}; pass --replace to replace their directories, and Kafka deletes \
+         the old ones"
+    )]
     InTheWay(String),
     #[error("cannot read {}: {reason}", path.display())]
     BadFile { path: PathBuf, reason: String },
-    #[error("{} changed while it was copied", .0.display())]
+    #[error("{} changed while it was being copied", .0.display())]
     Changed(PathBuf),
-    #[error("not confirmed; --yes does not ask")]
+    #[error("not confirmed; pass --yes to skip the confirmation")]
     NotConfirmed,
     #[error("standard output: {0}")]
     Print(#[from] std::io::Error),
@@ -307,8 +313,8 @@ fn partial_notes(topics: &Topics<'_>) -> Vec<String> {
         let here = found.len() as i64;
         (here <= last).then(|| {
             format!(
-                "{here} partitions of topic {topic} are here, and it has {} or more: name the directories of the \
-                 others with further --data-dir",
+                "found {here} partitions of topic {topic}, but it has at least {}: add the other data directories \
+                 with --data-dir",
                 last + 1
             )
         })
@@ -326,8 +332,8 @@ fn epoch_notes(topics: &Topics<'_>, destination: &Destination) -> Vec<String> {
         let ahead = |one: &&&FoundPartition| kafkas(one.partition).is_some_and(|epoch| epoch + 1 < one.latest_epoch);
         if let Some(one) = found.iter().find(ahead) {
             notes.push(format!(
-                "leader epochs in {topic}-{} go up to {}, Kafka's are at {}: Kafka counts on from its own, and forgets where ours \
-                 began; records, offsets and clients are not affected",
+                "leader epochs in {topic}-{} go up to {}, but Kafka's are at {}: Kafka continues from its own \
+                 epoch and discards the exported epoch history; records, offsets and clients are not affected",
                 one.partition,
                 one.latest_epoch,
                 kafkas(one.partition).unwrap_or_default(),
@@ -348,9 +354,10 @@ fn replica_notes(topics: &Topics<'_>, destination: &Destination) -> Vec<String> 
         if !others.is_empty() {
             let others: Vec<String> = others.iter().map(ToString::to_string).collect();
             notes.push(format!(
-                "topic {topic} has replicas in sync on brokers {} too, and one that leads with an empty log lets the others delete \
-                 what was exported: create the topic again on this broker alone (kafka-topics.sh --replica-assignment {}) and add \
-                 replicas afterwards, or export into their log directories as well before any of these brokers starts",
+                "the ISR of topic {topic} also includes brokers {}, and if one of them becomes leader with an \
+                 empty log, the exported records are deleted: recreate the topic on this broker only \
+                 (kafka-topics.sh --replica-assignment {}) and add replicas afterwards, or also export into their \
+                 log directories before any of these brokers starts",
                 others.join(", "),
                 vec![destination.node_id.to_string(); found.len()].join(",")
             ));
@@ -406,8 +413,12 @@ fn confirm(args: &ExportArgs, replaced: usize, others_lead: bool) -> Result<(), 
     if !std::io::stdin().is_terminal() {
         return Err(ExportError::NotConfirmed);
     }
-    let what = if replaced == 0 { String::new() } else { format!(", replacing {replaced} folders") };
-    let risk = if others_lead { ", though it is lost unless the other brokers named above get it too" } else { "" };
+    let what = if replaced == 0 { String::new() } else { format!(", replacing {replaced} directories") };
+    let risk = if others_lead {
+        ", although the data is lost unless you also export it to the other brokers listed above"
+    } else {
+        ""
+    };
     let question = format!("export to {}{what}{risk}? [y/N] ", args.to.display());
     if output::ask(&question)? { Ok(()) } else { Err(ExportError::NotConfirmed) }
 }

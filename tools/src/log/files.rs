@@ -35,7 +35,7 @@ pub(super) struct OnDisk {
 impl OnDisk {
     pub(super) fn open(path: &Path) -> Result<OnDisk, FileError> {
         let file = File::open(path).map_err(FileError::new("open", path))?;
-        let len = file.metadata().map_err(FileError::new("look at", path))?.len();
+        let len = file.metadata().map_err(FileError::new("access", path))?.len();
         Ok(OnDisk { file, len })
     }
 }
@@ -63,7 +63,7 @@ pub(super) fn small(path: &Path) -> Result<Option<Vec<u8>>, FileError> {
     let read = || {
         let len = std::fs::metadata(path)?.len();
         if len > SMALL_MAX {
-            return Err(io::Error::other(format!("{len} bytes are far too many for such a file")));
+            return Err(io::Error::other(format!("{len} bytes is too large for this type of file")));
         }
         std::fs::read(path)
     };
@@ -102,7 +102,7 @@ pub(super) fn list(path: &Path) -> Result<Vec<Entry>, FileError> {
         match std::fs::metadata(entry.path()) {
             Ok(meta) => entries.push(Entry { name, path: entry.path(), is_dir: meta.is_dir(), len: meta.len() }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(FileError::new("look at", &entry.path())(error)),
+            Err(error) => return Err(FileError::new("access", &entry.path())(error)),
         }
     }
     entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
@@ -120,7 +120,7 @@ pub(super) fn is_locked(dir: &Path) -> Result<bool, FileError> {
     };
     let wanted = rustix::process::Flock::from(rustix::process::FlockType::WriteLock);
     let holder = rustix::process::fcntl_getlk(&file, &wanted);
-    Ok(holder.map_err(|errno| FileError::new("ask for the lock of", &path)(errno.into()))?.is_some())
+    Ok(holder.map_err(|errno| FileError::new("check the lock on", &path)(errno.into()))?.is_some())
 }
 
 /// A time for people: UTC, to the millisecond.

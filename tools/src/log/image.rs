@@ -23,11 +23,11 @@ const BROKER: i64 = 4;
 pub(super) enum ImageError {
     #[error(transparent)]
     File(#[from] FileError),
-    #[error("the metadata in {} is damaged at byte {position}: {reason}", path.display())]
+    #[error("the metadata in {} is corrupt at byte {position}: {reason}", path.display())]
     Damaged { path: PathBuf, position: u64, reason: String },
-    #[error("the metadata in {} has a record at offset {offset} that is not understood: {reason}", path.display())]
+    #[error("cannot decode the metadata record at offset {offset} in {}: {reason}", path.display())]
     Record { path: PathBuf, offset: i64, reason: String },
-    #[error("the metadata in {} begins at offset {base}, and the snapshot of what was before is missing", path.display())]
+    #[error("the metadata in {} starts at offset {base}, and the snapshot of the earlier records is missing", path.display())]
     NoSnapshot { path: PathBuf, base: i64 },
 }
 
@@ -121,12 +121,14 @@ impl Image {
                 Item::Batch(batch) => batch,
                 Item::Damage(damage) if torn_is_end && damage.end == len => return Ok(()),
                 Item::Damage(damage) => return Err(damaged(damage.position, damage.reason)),
-                Item::Legacy(message) => return Err(damaged(message.position, "an old message".to_owned())),
+                Item::Legacy(message) => {
+                    return Err(damaged(message.position, "a message in a legacy format".to_owned()));
+                }
             };
             match &batch.check {
                 Check::Whole(whole) if batch.header().last_offset() >= from => self.apply_batch(path, whole, from)?,
                 Check::Whole(_) => {}
-                Check::TooLargeToHold => return Err(damaged(batch.position, "a batch far too large".to_owned())),
+                Check::TooLargeToHold => return Err(damaged(batch.position, "an oversized batch".to_owned())),
                 Check::Bad(_) if torn_is_end && reader.position() == len => return Ok(()),
                 Check::Bad(error) => return Err(damaged(batch.position, error.to_string())),
             }
@@ -209,13 +211,13 @@ impl Image {
 
     fn topic(&mut self, fields: &Map<String, Value>) -> Result<&mut KafkaTopic, String> {
         let id = id(fields)?;
-        self.topics.values_mut().find(|topic| topic.id == id).ok_or(format!("of a topic that is not there: {id}"))
+        self.topics.values_mut().find(|topic| topic.id == id).ok_or(format!("it refers to an unknown topic: {id}"))
     }
 
     fn change_partition(&mut self, fields: &Map<String, Value>) -> Result<(), String> {
         let index = number(fields, "partitionId")? as i32;
         let partitions = &mut self.topic(fields)?.partitions;
-        let partition = partitions.get_mut(&index).ok_or(format!("of a partition that is not there: {index}"))?;
+        let partition = partitions.get_mut(&index).ok_or(format!("it refers to an unknown partition: {index}"))?;
         /// What stands for "as before".
         const NO_CHANGE: i64 = -2;
         let leader = fields.get("leader").and_then(Value::as_i64).unwrap_or(NO_CHANGE);
@@ -309,7 +311,7 @@ fn ids(fields: &Map<String, Value>, name: &str) -> Vec<Uuid> {
 }
 
 fn id(fields: &Map<String, Value>) -> Result<Uuid, String> {
-    id_from_text(&text(fields, "topicId")?).ok_or_else(|| "its topicId is not an id".to_owned())
+    id_from_text(&text(fields, "topicId")?).ok_or_else(|| "its topicId is not a valid id".to_owned())
 }
 
 #[cfg(test)]

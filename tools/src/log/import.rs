@@ -77,7 +77,7 @@ pub(crate) struct ImportArgs {
     format: Format,
 }
 
-const CORRUPT_COPIES: &str = "copies are damaged, as their sources are:";
+const CORRUPT_COPIES: &str = "these copies are corrupt, as are their sources:";
 
 /// Why nothing was imported.
 #[derive(Debug, Error)]
@@ -94,31 +94,32 @@ enum ImportError {
     Storage(#[from] StorageError),
     #[error(transparent)]
     Store(#[from] MetadataError),
-    #[error("cannot understand {}: {reason}", path.display())]
+    #[error("cannot parse {}: {reason}", path.display())]
     BadFile { path: PathBuf, reason: String },
-    #[error("{} is neither empty nor the data directory of a Jackdaw broker: choose another", .0.display())]
+    #[error("{} is neither empty nor a Jackdaw data directory: choose another", .0.display())]
     NotOurs(PathBuf),
     #[error("a broker is running on {}: stop it first", .0.display())]
     TargetRuns(PathBuf),
-    #[error("{} has partitions and no metadata: start a broker on it once, which makes topics of them", .0.display())]
+    #[error("{} has partitions but no metadata: start a broker on it once to create their topics", .0.display())]
     NoMetadata(PathBuf),
-    #[error("the data directory has topics of these names or ids already: {0}; leave them out with --topic")]
+    #[error("the data directory already has topics with these names or ids: {0}; select other topics with --topic")]
     TopicsExist(String),
-    #[error("{} changed while it was copied: a broker or a person is at work on the source", .0.display())]
+    #[error("{} changed while it was being copied: another process is modifying the source", .0.display())]
     Changed(PathBuf),
     #[error(
-        "there are messages in the format of before Kafka 0.11, which this broker does not serve, in {0}: leave their \
-         topics out with --topic, and have a client copy them while Kafka runs"
+        "found messages in a format older than Kafka 0.11, which Jackdaw does not support, in {0}: select \
+         other topics with --topic, and copy these with a client while Kafka is running"
     )]
     OldMessages(String),
     #[error("{CORRUPT_COPIES}\n{}", .0.join("\n"))]
     Damaged(Vec<String>),
     #[error(
-        "transactions are open in {0}, and whether they were committed is told by partitions of __transaction_state that are not \
-         whole here: name the log directories of the other brokers with further --from, or abort them with --unclean"
+        "transactions are open in {0}, and the __transaction_state partitions that record their outcome are \
+         missing or incomplete: add the log directories of the other brokers with --from, or abort the \
+         transactions with --unclean"
     )]
     Undecided(String),
-    #[error("not confirmed; --yes does not ask")]
+    #[error("not confirmed; pass --yes to skip the confirmation")]
     NotConfirmed,
     #[error("standard output: {0}")]
     Print(#[from] std::io::Error),
@@ -194,7 +195,7 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
         Err(error) => return Err(target.give_up(error)),
     };
     for (partition, cut) in &staged.cut {
-        output::complain(&format!("{partition}: a torn end of {cut} bytes was cut in the copy"));
+        output::complain(&format!("{partition}: truncated a torn write of {cut} bytes in the copy"));
     }
     staged.ended.iter().for_each(|ended| output::complain(ended));
     target.publish(&plan, &staged, now_ms())?;
@@ -217,7 +218,7 @@ fn leave_out_refused_configs(plan: &mut Plan<'_>) {
     for topic in &mut plan.topics {
         let (accepted, refused) = accepted_configs(&topic.name, &topic.configs);
         for (key, reason) in refused {
-            plan.notes.push(format!("config {key} of topic {} stays behind: {reason}", topic.name));
+            plan.notes.push(format!("config {key} of topic {} is not imported: {reason}", topic.name));
         }
         topic.configs = accepted;
     }

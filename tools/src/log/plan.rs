@@ -10,31 +10,35 @@ use super::source::{FoundPartition, Source};
 
 /// Topics of Kafka whose state means nothing to another broker.
 const LEFT_BEHIND: [(&str, &str); 3] = [
-    ("__transaction_state", "the state of transactions; their data comes over, and those still open are ended"),
-    ("__share_group_state", "the state of share groups"),
-    ("__remote_log_metadata", "metadata of tiered storage; what lies in remote storage cannot be imported"),
+    (
+        "__transaction_state",
+        "transaction state; transactional records are imported, and open transactions are completed",
+    ),
+    ("__share_group_state", "share group state"),
+    ("__remote_log_metadata", "tiered storage metadata; data in remote storage cannot be imported"),
 ];
 pub(super) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 const TRANSACTIONS: &str = "__transaction_state";
 /// What befalls topics whose settings nobody knows, and the way out.
-const DEFAULT_SETTINGS: &str = "no source has metadata, so topics come with default settings: a broker soon deletes \
-    what is older than log.retention.hours, also of topics that were compacted or kept for ever. To keep it, first \
-    start with `jackdaw serve --override log.retention.ms=-1`, and set what each topic had";
+const DEFAULT_SETTINGS: &str = "no source has metadata, so topics get default configs: the broker will soon delete records older \
+     than log.retention.hours, even in topics that were compacted or had unlimited retention. To keep \
+     them, first start with `jackdaw serve --override log.retention.ms=-1`, and restore each topic's \
+     configs";
 
 /// Why nothing can be imported.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub(super) enum PlanError {
-    #[error("the sources are of different clusters ({0} and {1}): import one cluster at a time")]
+    #[error("the sources belong to different clusters ({0} and {1}): import one cluster at a time")]
     Clusters(String, String),
-    #[error("no topic of the sources matches {0}; there are: {1}")]
+    #[error("no topic in the sources matches {0}; their topics are: {1}")]
     NothingMatches(String, String),
-    #[error("there is no topic in the sources")]
+    #[error("the sources contain no topics")]
     Nothing,
     #[error("{}", .0.join("\n"))]
     Missing(Vec<String>),
     #[error(
-        "the sources have only copies that had fallen behind, without all that was acknowledged, of: {}. Name the log \
-         directories of those brokers with further --from, or take what there is with --unclean",
+        "the sources have only out-of-sync replicas, which may lack acknowledged records, of: {}. Add the log \
+         directories of the in-sync brokers with --from, or accept the loss with --unclean",
         .0.join("; ")
     )]
     Behind(Vec<String>),
@@ -112,10 +116,10 @@ pub(super) fn plan<'a>(sources: &'a [Source], wishes: &Wishes<'_>) -> Result<Pla
     if !behind.is_empty() && !wishes.unclean {
         return Err(PlanError::Behind(behind));
     }
-    notes.extend(behind.iter().map(|one| format!("acknowledged records may be missing, as accepted: {one}")));
+    notes.extend(behind.iter().map(|one| format!("acknowledged records may be missing (--unclean): {one}")));
     for (what, entries) in image.into_iter().flat_map(|image| &image.besides).filter(|(_, entries)| !entries.is_empty())
     {
-        notes.push(format!("{} {what} stay behind: set them again where they are wanted", entries.len()));
+        notes.push(format!("{} {what} are not imported: recreate them if you need them", entries.len()));
     }
     let next_producer_id = image.map_or(0, |image| image.next_producer_id);
     let is_clean = sources.iter().all(|source| source.is_clean);
@@ -176,11 +180,14 @@ fn newest_copies<'a>(sources: &'a [Source], image: Option<&Image>, notes: &mut V
         let topic = image.map(|image| image.topics.get(&found.topic));
         match topic {
             Some(None) => {
-                notes.push(format!("{} stays: the metadata knows no such topic", found.path.display()));
+                notes.push(format!("{} is skipped: its topic is not in the metadata", found.path.display()));
                 continue;
             }
             Some(Some(topic)) if found.id.is_some_and(|id| id != topic.id) => {
-                notes.push(format!("{} stays: it is of an older topic of that name", found.path.display()));
+                notes.push(format!(
+                    "{} is skipped: it belongs to an older topic with the same name",
+                    found.path.display()
+                ));
                 continue;
             }
             _ => {}
@@ -202,7 +209,7 @@ fn wanted<'a>(
 ) -> Result<Vec<&'a str>, PlanError> {
     let left = |name: &str| LEFT_BEHIND.iter().find(|(topic, _)| *topic == name);
     for (name, why) in names.iter().filter_map(|name| left(name)) {
-        notes.push(format!("{name} stays behind: {why}"));
+        notes.push(format!("{name} is not imported: {why}"));
     }
     let is_wanted = |name: &&&str| {
         left(name).is_none() && (patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, name)))
@@ -216,7 +223,9 @@ fn wanted<'a>(
         });
     }
     if names.contains(CONSUMER_OFFSETS) && !wanted.contains(&CONSUMER_OFFSETS) {
-        notes.push(format!("committed offsets stay behind: they come with --topic {CONSUMER_OFFSETS}, of all groups"));
+        notes.push(format!(
+            "committed offsets are not imported: add --topic {CONSUMER_OFFSETS} to import those of all groups"
+        ));
     }
     Ok(wanted)
 }
@@ -254,7 +263,7 @@ fn fallen_behind(topic: &PlannedTopic<'_>, image: Option<&Image>) -> Vec<String>
         let in_sync: Vec<String> = partition.in_sync().iter().map(ToString::to_string).collect();
         (replica_state(Some(partition), copy.node_id) == ReplicaState::Behind).then(|| {
             let (topic, number, node) = (&copy.topic, copy.partition, copy.node_id);
-            format!("{topic}-{number} (of broker {node}; in sync: {})", in_sync.join(", "))
+            format!("{topic}-{number} (on broker {node}; ISR: {})", in_sync.join(", "))
         })
     };
     topic.partitions.iter().flatten().filter_map(tell).collect()
@@ -273,12 +282,12 @@ fn complain_of_missing(topic: &PlannedTopic<'_>, wishes: &Wishes<'_>, notes: &mu
         missing.join(", ")
     );
     if wishes.create_missing {
-        notes.push(format!("made empty, as asked: partitions {which}"));
+        notes.push(format!("created empty (--create-missing): partitions {which}"));
         return None;
     }
     Some(format!(
-        "partitions {which}. They are on other brokers: name their log directories with further --from, \
-         leave the topic out with --topic, or have them made empty with --create-missing"
+        "partitions {which}. They are on other brokers: add their log directories with --from, select other \
+         topics with --topic, or create them empty with --create-missing"
     ))
 }
 

@@ -31,7 +31,7 @@ pub(super) struct Record {
 impl Command {
     /// Reads a command, but for its secrets; the error says what is wrong.
     pub(super) fn read(text: &str) -> Result<Command, String> {
-        without_secrets(text.as_bytes()).map_err(|error| format!("a command that is not understood: {error}"))
+        without_secrets(text.as_bytes()).map_err(|error| format!("cannot decode the command: {error}"))
     }
 
     /// What kinds of records it holds, and how many of each.
@@ -64,7 +64,7 @@ pub(super) struct StateTopic {
 impl State {
     /// Reads the state in a snapshot, but for its secrets; the error says what is wrong.
     pub(super) fn read(bytes: &[u8]) -> Result<State, String> {
-        without_secrets(bytes).map_err(|error| format!("a state that is not understood: {error}"))
+        without_secrets(bytes).map_err(|error| format!("cannot decode the state: {error}"))
     }
 
     pub(super) fn partitions(&self) -> usize {

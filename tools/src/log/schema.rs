@@ -19,9 +19,9 @@ use super::secrets;
 pub(crate) enum SchemaError {
     #[error(transparent)]
     Wire(#[from] WireError),
-    #[error("a frame of version {0}; known are 0 (Kafka 2.8) and 1")]
+    #[error("unknown frame version {0}; expected 0 (Kafka 2.8) or 1")]
     Frame(u32),
-    #[error("a record of unknown type {0}")]
+    #[error("unknown record type {0}")]
     UnknownType(u32),
     #[error("{name}: {left} bytes after the last field")]
     Trailing { name: String, left: usize },

@@ -26,19 +26,20 @@ pub(super) enum SourceError {
     File(#[from] FileError),
     #[error(transparent)]
     Image(#[from] ImageError),
-    #[error("{} is no log directory: it has neither meta.properties nor a folder of a partition", .0.display())]
+    #[error("{} is not a log directory: it has neither meta.properties nor a partition directory", .0.display())]
     NotALogDir(PathBuf),
-    #[error("{} is the data directory of a Jackdaw broker, not of Apache Kafka: its broker serves it as it is", .0.display())]
+    #[error("{} is a Jackdaw data directory, not a Kafka log directory: Jackdaw can serve it without an import", .0.display())]
     Ours(PathBuf),
-    #[error("a broker is running on {}: stop it first, so that all it holds is on the disk", .0.display())]
+    #[error("a broker is running on {}: stop it first, so that all its data is flushed to disk", .0.display())]
     Running(PathBuf),
     #[error(
-        "{} was not stopped in order (there is no .kafka_cleanshutdown), so that its logs may end in torn batches: \
-         start and stop that broker once, or give --unclean, which checks the logs and cuts torn ends in the copy",
+        "{} was not shut down cleanly (.kafka_cleanshutdown is missing), so its logs may end in torn writes: \
+         start and stop that broker once, or pass --unclean to check the logs and truncate torn writes in the \
+         copy",
         .0.display()
     )]
     Unclean(PathBuf),
-    #[error("cannot understand {}: {reason}", path.display())]
+    #[error("cannot parse {}: {reason}", path.display())]
     BadFile { path: PathBuf, reason: String },
 }
 
@@ -215,15 +216,15 @@ fn passed_over(entry: &Entry) -> Option<String> {
     let why = if entry.name.ends_with("-delete") {
         "its topic was being deleted"
     } else if entry.name.ends_with("-stray") {
-        "Kafka had set it aside"
+        "Kafka marked it as stray"
     } else if entry.name.ends_with("-future") {
-        "it was being moved to another directory, and the one it comes from is whole"
+        "it is an incomplete copy from a move between log directories; the original is complete"
     } else if entry.name == "lost+found" {
         return None;
     } else {
-        "it is no folder of a partition"
+        "it is not a partition directory"
     };
-    Some(format!("{} stays: {why}", entry.path.display()))
+    Some(format!("{} is skipped: {why}", entry.path.display()))
 }
 
 fn partition_in(entry: &Entry, topic: &str, partition: i32, is_clean: bool) -> Result<FoundPartition, SourceError> {

@@ -13,10 +13,10 @@ fn of(seen: i64, keyed: i64, keys: i64) -> LogDescription {
 #[test]
 fn the_verdict_says_what_compaction_would_leave() {
     let verdict = |seen, keyed, keys| of(seen, keyed, keys).verdict().unwrap_or_default();
-    assert_eq!(verdict(1000, 1000, 100), "pays: 10.0 records per key, so about 10 % of them would stay");
+    assert_eq!(verdict(1000, 1000, 100), "worthwhile: 10.0 records per key, so about 10 % of them would remain");
     assert_eq!(
         verdict(110, 100, 80),
-        "hardly pays: 1.2 records per key, so about 80 % of them would stay; 10 records have no key"
+        "little benefit: 1.2 records per key, so about 80 % of them would remain; 10 records have no key"
     );
     assert_eq!(verdict(10, 0, 0), "does not apply: no record has a key");
     assert_eq!(verdict(0, 0, 0), "no records, so nothing to compact");
@@ -36,7 +36,7 @@ fn records_that_nobody_has_looked_at_are_not_none() {
     let unseen = LogDescription::new(1 << 30, Some(facts));
     assert_eq!((unseen.distinct_keys, unseen.offset_span), (None, Some(12_000_000)));
     let verdict = LogDescription::sum([unseen].iter()).verdict().unwrap_or_default();
-    assert_eq!(verdict, "not known yet: none of the records of 12000000 offsets has been looked at");
+    assert_eq!(verdict, "not known yet: no record in 12000000 offsets has been scanned");
 }
 
 #[test]

@@ -102,7 +102,7 @@ fn characters(raw: &[u8], order: Order) -> (String, usize) {
 }
 
 fn half_a_character() -> io::Error {
-    let reason = "it begins as UTF-16 does, but holds half a character: save it as UTF-8";
+    let reason = "it starts with a UTF-16 byte order mark but contains an incomplete character: save it as UTF-8";
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 

@@ -77,7 +77,7 @@ impl Write for Line {
             Some(0) => self.out.write_all(line)?,
             Some(held) => {
                 let text = line.strip_suffix(b"\n").unwrap_or(line);
-                self.out.write_all(&[text, format!(" (and {held} times more before)\n").as_bytes()].concat())?;
+                self.out.write_all(&[text, format!(" ({held} repeats suppressed)\n").as_bytes()].concat())?;
             }
         }
         Ok(line.len())

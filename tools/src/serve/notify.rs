@@ -17,7 +17,7 @@ pub(crate) const STOPPING: &str = "STOPPING=1";
 pub(crate) fn tell(state: &str) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
     if let Err(error) = send(&socket, state) {
-        tracing::warn!(%error, state, socket = %socket.display(), "the service manager cannot be told");
+        tracing::warn!(%error, state, socket = %socket.display(), "cannot notify the service manager");
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
     let leaders: BTreeSet<i32> = partitions().map(|partition| partition.leader).filter(|leader| *leader >= 0).collect();
     let silent = health::silent(client, leaders).await;
     for (id, error) in &silent {
-        tally.failed(&format!("broker {id} does not answer, and its partitions are shown without offsets: {error}"));
+        tally.failed(&format!("broker {id} is not responding, so its partitions are shown without offsets: {error}"));
     }
     if (!silent.is_empty() || partitions().any(|partition| partition.leader < 0))
         && let Err(error) = health::controller(client, silent.is_empty()).await
@@ -142,7 +142,8 @@ fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
         if let Some(offset) = partition.log.damaged_from {
             let index = partition.partition;
             output::line(&format!(
-                "damaged  partition {index} from offset {offset} on: see damage-report.txt in the data directory of its leader"
+                "damaged  partition {index} is corrupt from offset {offset}: see damage-report.txt in its \
+                 leader's data directory"
             ))?;
         }
     }

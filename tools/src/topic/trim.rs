@@ -54,7 +54,7 @@ pub(super) async fn trim(client: &Client, args: &TrimArgs, report: &mut Report) 
     };
     let due: Vec<Trimmed<'_>> = places.iter().filter_map(trimmed).collect();
     if due.is_empty() {
-        return report.say(format!("topic {} has no record before that", args.name));
+        return report.say(format!("topic {} has no records before that position", args.name));
     }
     let row = |it: &Trimmed<'_>| {
         vec![it.partition.to_string(), it.before.to_string(), it.after.to_string(), (it.after - it.before).to_string()]
@@ -101,7 +101,7 @@ async fn delete(client: &Client, leader: i32, due: &[&Trimmed<'_>], report: &mut
     for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
         let Some(it) = due.iter().find(|it| it.partition == result.partition_index) else { continue };
         let compacted = result.error_code == ResponseError::PolicyViolation.code();
-        let why = compacted.then_some("only compaction deletes its records: cleanup.policy does not name delete");
+        let why = compacted.then_some("its cleanup.policy does not include delete, so only compaction removes records");
         match ClientError::check(format!("{}[{}]", it.topic, it.partition), result.error_code, why) {
             Ok(()) => {
                 deleted += it.after - it.before;

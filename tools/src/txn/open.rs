@@ -90,7 +90,7 @@ async fn remembered(
             match at_leader(client, leader, some, tally).await {
                 Ok(found) => producers.extend(found),
                 Err(error @ ClientError::Unsupported { .. }) => return Err(error),
-                Err(error) => tally.failed(&format!("the producers of broker {leader} are missing here: {error}")),
+                Err(error) => tally.failed(&format!("the producers of broker {leader} are not listed: {error}")),
             }
         }
     }
@@ -165,13 +165,13 @@ pub(super) async fn find_hanging(client: &Client, args: &FindHangingArgs, output
     if topics.is_empty() {
         // Brokers leave out what a client may not describe.
         return Err(CliError::Failed(
-            "there is no topic, or none that this client may describe: nobody can say whether a transaction hangs"
+            "cannot check for hanging transactions: there is no topic that this client is authorized to describe"
                 .to_owned(),
         ));
     }
     let mut tally = Tally::default();
     let (chosen, missing) = pattern::choose(&args.topics, &topics);
-    missing.iter().for_each(|name| tally.failed(&format!("topic {name}: no topic is named so")));
+    missing.iter().for_each(|name| tally.failed(&format!("topic {name}: no topic matches")));
     let is_meant = |topic: &&Topic| args.topics.is_empty() || chosen.contains(&topic.name.as_str());
     let wanted: Vec<(&Topic, Vec<i32>)> =
         topics.values().filter(is_meant).map(|topic| (topic, topic.partitions.keys().copied().collect())).collect();
@@ -185,7 +185,7 @@ pub(super) async fn find_hanging(client: &Client, args: &FindHangingArgs, output
         return tally.finish();
     }
     if open.is_empty() {
-        output::line("no transaction hangs")?;
+        output::line("no hanging transactions")?;
         return tally.finish();
     }
     let row = |it: &Producer| {
@@ -200,7 +200,7 @@ pub(super) async fn find_hanging(client: &Client, args: &FindHangingArgs, output
     };
     let rows: Vec<Vec<String>> = open.iter().map(row).collect();
     output::table(&["TOPIC", "PARTITION", "START-OFFSET", "PRODUCER-ID", "EPOCH", "SILENT-FOR"], &rows)?;
-    output::line("`jackdaw txn abort TOPIC PARTITION --start-offset OFFSET` ends one")?;
+    output::line("abort one with `jackdaw txn abort TOPIC PARTITION --start-offset OFFSET`")?;
     tally.finish()
 }
 
@@ -214,11 +214,13 @@ async fn expected(
     let mut untold = Tally::default();
     let listed = super::listed(client, ids.iter().copied().map(ProducerId).collect(), None, &mut untold).await?;
     // A transaction that is not listed hangs, and is aborted by hand next: so the list must be whole.
-    untold.finish().map_err(|_| CliError::Failed("without all coordinators, nobody can say what hangs".to_owned()))?;
+    untold.finish().map_err(|_| {
+        CliError::Failed("cannot check for hanging transactions unless all coordinators are available".to_owned())
+    })?;
     if listed.is_empty() && super::listed(client, Vec::new(), None, tally).await?.is_empty() {
         return Err(CliError::Failed(
-            "transactions are open, and no coordinator lists any transactional id: nobody can say which of them hang; \
-             `jackdaw txn producers TOPIC` shows them"
+            "cannot determine which open transactions are hanging: no coordinator lists any transactional id; \
+             `jackdaw txn producers TOPIC` shows the open ones"
                 .to_owned(),
         ));
     }
@@ -249,7 +251,7 @@ pub(super) async fn abort(client: &Client, args: &AbortArgs, report: &mut Report
     let found = remembered(client, &[(&topic, vec![args.partition])], report.tally()).await?;
     let Some(producer) = found.into_iter().find(|it| it.start_offset == Some(args.start_offset)) else {
         return Err(CliError::Failed(format!(
-            "{what}: no open transaction begins at offset {}; `jackdaw txn producers {}` shows those there are",
+            "{what}: no open transaction starts at offset {}; `jackdaw txn producers {}` shows the open ones",
             args.start_offset,
             escape::last_argument(&args.name)
         )));
@@ -267,7 +269,10 @@ pub(super) async fn abort(client: &Client, args: &AbortArgs, report: &mut Report
         return report.done(line("would abort"), Aborted { producer: &producer, result: "would abort" });
     }
     if !args.yes
-        && !output::confirmed(&format!("{}? Its records are lost to readers of committed ones [y/N] ", line("Abort")))?
+        && !output::confirmed(&format!(
+            "{}? read_committed consumers will never see its records [y/N] ",
+            line("Abort")
+        ))?
     {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }

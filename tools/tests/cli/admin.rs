@@ -68,7 +68,10 @@ fn a_group_with_members_is_neither_reset_nor_deleted_and_the_reason_is_said() {
         [&["group", "reset", "at-work", "--offset", "end", "--yes"][..], &["group", "delete", "at-work", "--yes"]]
     {
         let reason = cli.refused(1, command);
-        assert!(reason.contains("group at-work has 1 members") && reason.contains("stop them first"), "{reason}");
+        assert!(
+            reason.contains("group at-work has 1 active members") && reason.contains("stop them first"),
+            "{reason}"
+        );
     }
     child.kill().unwrap();
     child.wait().unwrap();
@@ -82,7 +85,7 @@ fn groups_and_their_offsets_are_deleted() {
         cli.ok(&["consume", topic, "-g", "leaver", "--from-beginning", "-e"]);
     }
     let forgotten = cli.ok(&["group", "delete-offsets", "leaver", "left", "--yes"]);
-    assert_eq!(forgotten, "forgot the offset of left[0]\n");
+    assert_eq!(forgotten, "deleted the offset of left[0]\n");
     let described = cli.json(&["group", "describe", "leaver"]);
     let topics: Vec<&Value> = described[0]["offsets"].as_array().unwrap().iter().map(|it| &it["topic"]).collect();
     assert_eq!(topics, ["kept"]);
@@ -104,7 +107,7 @@ fn the_oldest_records_of_a_topic_are_trimmed() {
     assert_eq!(cli.ok(&["consume", "trimmed", "-e"]), "4\n5\n6\n7\n8\n9\n");
     trim(&["--offset", "-2"]);
     assert_eq!(cli.ok(&["consume", "trimmed", "-e"]), "8\n9\n");
-    assert!(trim(&["--offset", "0"]).contains("has no record before that"));
+    assert!(trim(&["--offset", "0"]).contains("has no records before that position"));
     assert!(cli.refused(2, &["topic", "trim", "trimmed", "--offset", "end"]).contains("--yes"));
 }
 
@@ -117,7 +120,7 @@ fn a_pattern_means_several_topics() {
     };
     assert_eq!(names(cli.json(&["topic", "list", "wild-*"])), ["wild-a", "wild-b"]);
     assert_eq!(names(cli.json(&["topic", "describe", "wild-?", "wilder"])), ["wild-a", "wild-b", "wilder"]);
-    assert!(cli.refused(1, &["topic", "describe", "wildest*"]).contains("no topic is named so"));
+    assert!(cli.refused(1, &["topic", "describe", "wildest*"]).contains("no topic matches"));
     assert!(cli.refused(2, &["topic", "delete", "wild-*"]).contains("--yes"));
     assert_eq!(cli.ok(&["topic", "delete", "wild-*", "--yes"]), "deleted topic wild-a\ndeleted topic wild-b\n");
     assert_eq!(names(cli.json(&["topic", "list", "wild*"])), ["wilder"]);
@@ -137,7 +140,9 @@ fn a_setting_is_shown_with_its_value_source_and_meaning() {
     assert_eq!(settings[0]["source"], "DEFAULT_CONFIG");
     assert!(settings[0]["meaning"].as_str().is_some_and(|text| !text.is_empty()));
     assert!(cli.ok(&["config", "get"]).lines().any(|line| line.starts_with("log.retention.hours ")));
-    assert!(cli.refused(1, &["config", "get", "retention.mss", "--topic", "set"]).contains("no setting retention.mss"));
+    assert!(
+        cli.refused(1, &["config", "get", "retention.mss", "--topic", "set"]).contains("unknown config retention.mss")
+    );
 }
 
 #[test]
@@ -223,7 +228,7 @@ fn partitions_without_a_committed_offset_are_reported() {
     }
     cli.ok(&["group", "reset", "partial", "partly", "-p", "0", "--offset", "90", "--yes"]);
     let shown = cli.ok(&["group", "describe", "partial"]);
-    assert!(shown.contains("lag       10, and unknown of 1 partitions; at most 110 in total\n"), "{shown}");
+    assert!(shown.contains("lag       10, and unknown for 1 partitions; at most 110 in total\n"), "{shown}");
     let described = cli.json(&["group", "describe", "partial"]);
     let columns = |it: &Value| json!([it["current_offset"], it["log_end_offset"], it["lag"], it["max_lag"]]);
     let rows: Value = described[0]["offsets"].as_array().unwrap().iter().map(columns).collect();

@@ -152,7 +152,7 @@ fn a_topic_that_is_there_is_refused_and_another_comes_beside_it() {
     import(&source, &target, &[]).expect(0);
     let before = contents(&target);
     let refused = import(&source, &target, &[]).expect(2);
-    assert!(refused.err.contains("names or ids already: first"), "{}", refused.err);
+    assert!(refused.err.contains("with these names or ids: first"), "{}", refused.err);
     assert_eq!(contents(&target).keys().collect::<Vec<_>>(), before.keys().collect::<Vec<_>>());
     let (_scratch, second, _) = without_metadata("second");
     import(&second, &target, &["--topic", "sec*"]).expect(0);
@@ -173,7 +173,7 @@ fn a_source_that_runs_or_was_not_stopped_in_order_is_refused() {
     let torn = [std::fs::read(&segment).unwrap(), vec![7; 33]].concat();
     std::fs::write(&segment, &torn).unwrap();
     let told = import(broker.data_dir(), target.path(), &["--unclean"]).expect(0);
-    assert!(told.err.contains("busy-0: a torn end of 33 bytes was cut in the copy"), "{}", told.err);
+    assert!(told.err.contains("busy-0: truncated a torn write of 33 bytes in the copy"), "{}", told.err);
     assert_eq!(std::fs::read(&segment).unwrap(), torn, "not in the source");
     assert_eq!(read_all(&mut serve(target.path()).client(), "busy", 0).len(), 6);
 }
@@ -194,7 +194,7 @@ fn messages_that_nobody_could_read_here_are_refused_by_name() {
     std::fs::write(partition.join("00000000000000000001.log"), "").unwrap();
     let target = scratch.path().join("ours");
     let refused = import(&source, &target, &[]).expect(2);
-    assert!(refused.err.contains("before Kafka 0.11") && refused.err.contains("aged-2"), "{}", refused.err);
+    assert!(refused.err.contains("older than Kafka 0.11") && refused.err.contains("aged-2"), "{}", refused.err);
     assert!(!target.exists());
 }
 
@@ -277,7 +277,7 @@ fn what_was_exported_is_byte_for_byte_what_was_written_and_can_be_imported() {
     let snapshot = std::fs::read(to.join("out-1/00000000000000000003.snapshot")).unwrap();
     assert_eq!(snapshot.len(), 10 + 46, "one producer, and nothing behind it");
     assert!(std::fs::read_to_string(to.join("replication-offset-checkpoint")).unwrap().contains("out 0 15\n"));
-    assert!(log(&arguments).expect(2).err.contains("neither empty nor a log directory"), "a second time");
+    assert!(log(&arguments).expect(2).err.contains("neither empty nor a Kafka log directory"), "a second time");
     let ours = scratch.path().join("ours");
     import(&to, &ours, &["--unclean"]).expect(0);
     assert_eq!(read_all(&mut serve(&ours).client(), "out", 0).len(), 15);
@@ -292,7 +292,7 @@ fn an_export_of_one_of_several_log_directories_says_that_partitions_are_missing(
     let export = || log(&["export", "--data-dir", from, "--to", to.to_str().unwrap(), "--dry-run"]).expect(0).out;
     assert!(!export().contains("note: "), "all are here");
     std::fs::rename(broker.data_dir().join("spread-0"), scratch.path().join("spread-0")).unwrap();
-    assert!(export().contains("note: 1 partitions of topic spread are here, and it has 2 or more"));
+    assert!(export().contains("note: found 1 partitions of topic spread, but it has at least 2"));
 }
 
 #[test]
@@ -310,7 +310,7 @@ fn an_export_says_whose_transactions_nobody_will_end() {
     let (from, to) = (broker.data_dir().to_str().unwrap(), to.path().to_str().unwrap());
     let told = log(&["export", "--data-dir", from, "--to", to, "--dry-run"]).expect(0).out;
     assert!(
-        told.contains(&format!("the transaction of producer {open} in undecided-0, open since offset 2")),
+        told.contains(&format!("the transaction of producer {open} in undecided-0 has been open since offset 2")),
         "{told}"
     );
     assert_eq!(told.matches("note: ").count(), 1, "{told}");
@@ -326,7 +326,7 @@ fn an_export_says_that_groups_do_not_go_on_where_they_stood() {
     let to = TempDir::new().unwrap();
     let (from, to) = (broker.data_dir().to_str().unwrap(), to.path().to_str().unwrap());
     let told = log(&["export", "--data-dir", from, "--to", to, "--dry-run"]).expect(0).out;
-    assert!(told.contains("note: committed offsets stay behind"), "{told}");
+    assert!(told.contains("note: committed offsets are not exported"), "{told}");
 }
 
 #[test]
@@ -338,7 +338,7 @@ fn an_export_from_one_of_several_brokers_says_that_others_may_have_more() {
     let to = TempDir::new().unwrap();
     let (from, to) = (cluster.data_dir(1).to_str().unwrap(), to.path().to_str().unwrap());
     let told = log(&["export", "--data-dir", from, "--to", to, "--dry-run"]).expect(0).out;
-    assert!(told.contains("is one of several"), "{told}");
+    assert!(told.contains("is part of a cluster"), "{told}");
 }
 
 #[test]
@@ -479,7 +479,11 @@ fn an_export_beside_replicas_that_may_lead_without_it_is_asked_about_and_one_int
             log(&[&arguments[..], more].concat())
         };
         let told = export(&["--dry-run"]).expect(0).out;
-        assert_eq!(told.contains("brokers 2 too") && told.contains("--replica-assignment 1,1)"), code == 2, "{told}");
+        assert_eq!(
+            told.contains("also includes brokers 2,") && told.contains("--replica-assignment 1,1)"),
+            code == 2,
+            "{told}"
+        );
         export(&[]).expect(code);
         assert_eq!(kafka.join("pay-0").exists(), code == 0);
         if code == 2 {
@@ -528,7 +532,7 @@ fn import_and_verify_escape_paths_and_the_suggested_command_is_quoted() {
     assert_eq!(read.stdout, target.to_str().unwrap().as_bytes());
 
     let table = log(&[Path::new("verify"), &target]).expect(0).out;
-    assert!(table.contains(&format!("{ODD_NAME_ESCAPED}: sound")), "{table:?}");
+    assert!(table.contains(&format!("{ODD_NAME_ESCAPED}: intact")), "{table:?}");
     let json = verify(&target).expect(0);
     assert!(!json.out.contains('\u{202e}'), "{json:?}");
     assert_eq!(json.of_type("summary")[0]["dir"], target.to_str().unwrap());

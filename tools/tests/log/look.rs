@@ -150,7 +150,7 @@ fn a_torn_end_after_a_crash_is_a_note_and_in_a_closed_directory_damage() {
     append(&[7; 40]);
     let outcome = verify(broker.data_dir()).expect(0);
     let notes = outcome.of_type("note");
-    assert!(notes.iter().any(|note| note["what"].as_str().unwrap().contains("torn end of 40 bytes")), "{notes:?}");
+    assert!(notes.iter().any(|note| note["what"].as_str().unwrap().contains("torn write of 40 bytes")), "{notes:?}");
     std::fs::write(broker.data_dir().join(".kafka_cleanshutdown"), "").unwrap();
     verify(broker.data_dir()).expect(1);
 }
@@ -207,7 +207,7 @@ fn a_missing_segment_is_damage_unless_compaction_was_there() {
         std::fs::remove_file(folder.join(format!("{:020}.{kind}", bases[1]))).unwrap();
     }
     let damages = verify(broker.data_dir()).expect(1).of_type("damage");
-    let told = format!("no segment holds offsets {} to {}, before this one", bases[1], bases[2] - 1);
+    let told = format!("no segment contains offsets {} to {}, before this one", bases[1], bases[2] - 1);
     assert_eq!((damages.len(), damages[0]["what"].as_str().unwrap()), (1, told.as_str()));
     std::fs::write(broker.data_dir().join("cleaner-offset-checkpoint"), "0\n1\ntorn-apart 0 8\n").unwrap();
     let notes = verify(broker.data_dir()).expect(0).of_type("note");
@@ -256,7 +256,10 @@ fn a_checkpoint_that_names_what_is_not_there_says_what() {
     let (broker, _) = with_segments("named");
     std::fs::rename(broker.data_dir().join("named-0"), broker.data_dir().join("other-0")).unwrap();
     let notes = verify(broker.data_dir()).expect(0).of_type("note");
-    assert!(notes.iter().any(|note| note["what"] == "names what is not here: named-0"), "{notes:?}");
+    assert!(
+        notes.iter().any(|note| note["what"] == "lists partitions that are not in this directory: named-0"),
+        "{notes:?}"
+    );
 }
 
 #[test]

@@ -57,17 +57,17 @@ fn a_quorum_that_forgot_or_is_of_another_node_is_damaged() {
     let text = std::fs::read_to_string(&identity).unwrap();
     std::fs::write(&identity, text.replace("\"node\": 1", "\"node\": 2")).unwrap();
     let damages = verify(&dir).expect(1).of_type("damage");
-    assert!(damages[0]["what"].as_str().unwrap().contains("is of node 2 of cluster"), "{damages:?}");
+    assert!(damages[0]["what"].as_str().unwrap().contains("belongs to node 2 of cluster"), "{damages:?}");
     std::fs::write(&identity, text).unwrap();
     let journal = dir.join("quorum/quorum.journal");
     let bytes = std::fs::read(&journal).unwrap();
     // A crash cuts off an entry that nobody has seen.
     std::fs::write(&journal, &bytes[..bytes.len() - 3]).unwrap();
-    assert!(verify(&dir).expect(0).of_type("note")[0]["what"].as_str().unwrap().contains("did not end"));
+    assert!(verify(&dir).expect(0).of_type("note")[0]["what"].as_str().unwrap().contains("a torn write"));
     assert_eq!(dump(&journal).expect(0).of_type("torn").len(), 1);
     std::fs::remove_file(&journal).unwrap();
     let damages = verify(&dir).expect(1).of_type("damage");
-    assert!(damages[0]["what"].as_str().unwrap().contains("how it voted"), "{damages:?}");
+    assert!(damages[0]["what"].as_str().unwrap().contains("vote is lost"), "{damages:?}");
 }
 
 /// A machine with the state that it always has.

@@ -65,7 +65,7 @@ fn a_rule_is_for_an_address_and_not_for_the_name_of_a_host() {
     let check =
         |host: &str| line(&format!("--topic t --deny-principal User:* --deny-host {host}")).entries.check_hosts();
     assert!(["10.0.0.1", "::1", "*"].iter().all(|host| check(host).is_ok()));
-    assert!(check("localhost").is_err_and(|error| error.contains("\"localhost\" is no address")));
+    assert!(check("localhost").is_err_and(|error| error.contains("\"localhost\" is not an IP address")));
 }
 
 #[test]

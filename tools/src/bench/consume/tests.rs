@@ -40,9 +40,9 @@ fn a_changed_byte_a_gap_and_an_empty_answer_are_found() {
     assert!(whole_batches(&[], 0, Verify::Crc).is_err());
     let batch = bytes.len() / 3;
     let gap = [&bytes[..batch], &bytes[2 * batch..]].concat();
-    assert!(whole_batches(&gap, 0, Verify::Headers).unwrap_err().to_string().contains("should follow"));
+    assert!(whole_batches(&gap, 0, Verify::Headers).unwrap_err().to_string().contains("expected offset"));
     let last = bytes.len() - 1;
     bytes[last] ^= 1;
     assert!(whole_batches(&bytes, 0, Verify::Headers).is_ok());
-    assert!(whole_batches(&bytes, 0, Verify::Crc).unwrap_err().to_string().contains("damaged"));
+    assert!(whole_batches(&bytes, 0, Verify::Crc).unwrap_err().to_string().contains("is corrupt"));
 }

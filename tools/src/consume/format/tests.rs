@@ -40,9 +40,13 @@ fn null_has_length_minus_one_and_no_text() {
 #[test]
 fn escapes_stand_for_bytes() {
     assert_eq!(printed(r"\t\x41\\é\r\0", &message()), "\tA\\é\r\0");
-    for (format, reason) in
-        [("%q", "no token %q"), ("50%", "ends after a %"), (r"\q", "no escape"), (r"\x4", "hex"), (r"a\", "ends")]
-    {
+    for (format, reason) in [
+        ("%q", "unknown token %q"),
+        ("50%", "ends after a %"),
+        (r"\q", "unknown escape"),
+        (r"\x4", "hex"),
+        (r"a\", "ends"),
+    ] {
         assert!(parse(format).unwrap_err().contains(reason), "{format}");
     }
 }

@@ -6,8 +6,8 @@ fn an_unknown_lag_is_never_counted_as_zero() {
     let lags = lags.map(|(committed, start, end)| PartitionLag::new(("t".to_owned(), 0), committed, start, end));
     assert_eq!(lags.each_ref().map(|partition| partition.lag), [Some(7), Some(0), None, None]);
     assert_eq!(total(&lags[..2]), "7");
-    assert_eq!(total(&lags[..3]), "7, and unknown of 1 partitions; at most 10 in total");
-    assert_eq!(total(&lags), "7, and unknown of 2 partitions");
+    assert_eq!(total(&lags[..3]), "7, and unknown for 1 partitions; at most 10 in total");
+    assert_eq!(total(&lags), "7, and unknown for 2 partitions");
     assert_eq!(total(&lags[2..]), "unknown (2 partitions)");
     assert_eq!(total(&[]), "unknown (no committed offsets)");
 }

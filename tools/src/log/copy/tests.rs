@@ -24,7 +24,7 @@ fn copies_that_have_no_room_are_refused_with_the_figures() {
     check_room(&to, std::iter::once(&found)).unwrap();
     found.bytes = 1 << 62;
     let refused = check_room(&to, std::iter::once(&found)).unwrap_err().to_string();
-    assert!(refused.contains(&format!("{} are to be copied", bytes(1 << 62))), "{refused}");
+    assert!(refused.contains(&format!("the copy needs {}", bytes(1 << 62))), "{refused}");
     assert!(refused.contains("are free"), "{refused}");
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
 

@@ -27,13 +27,11 @@ fn journal(at: Place, args: &DumpArgs, printer: &mut Printer) -> Printed {
         What::Record { sync, record } => self::record((start, sync), record, args, printer),
         What::Unknown { reason } => printer.damage(Some(start), Some(end), &reason),
         What::Torn => {
-            let text = format!(
-                "{} bytes of a write that a crash cut off, at byte {start}; the next start removes them",
-                end - start
-            );
+            let text =
+                format!("{} bytes of a torn write at byte {start}; the next startup truncates them", end - start);
             printer.entry("torn", json!({"position": start, "end": end}), || text)
         }
-        What::Damaged => printer.damage(Some(start), Some(end), "no record stands here, and others were written later"),
+        What::Damaged => printer.damage(Some(start), Some(end), "invalid record, followed by later writes"),
     }
 }
 
@@ -45,7 +43,7 @@ fn record((position, sync): (u64, u64), record: Record, args: &DumpArgs, printer
     };
     match record {
         Record::Vote { term, node, elected } => {
-            let verb = if elected { "is elected" } else { "has the vote" };
+            let verb = if elected { "is elected" } else { "received the vote" };
             entry(
                 "vote",
                 json!({"term": term, "node": node, "elected": elected}),
@@ -53,11 +51,11 @@ fn record((position, sync): (u64, u64), record: Record, args: &DumpArgs, printer
             )
         }
         Record::Truncate { from } => {
-            entry("truncate", json!({"from": from}), format!("entries from {from} on are gone"))
+            entry("truncate", json!({"from": from}), format!("truncated the entries from {from}"))
         }
         Record::Purge { upto } => {
             let fields = json!({"term": upto.term, "index": upto.index});
-            entry("purge", fields, format!("entries up to {} are gone: a snapshot holds them", place(upto)))
+            entry("purge", fields, format!("purged the entries up to {}: they are in a snapshot", place(upto)))
         }
         Record::Committed { upto } => {
             let fields = json!({"term": upto.map(|at| at.term), "index": upto.map(|at| at.index)});
@@ -66,7 +64,7 @@ fn record((position, sync): (u64, u64), record: Record, args: &DumpArgs, printer
         Record::Entry { at, entry: what } => {
             let fields = json!({"term": at.term, "index": at.index});
             match what {
-                Entry::Blank => entry("entry", fields, format!("{}  a leader's first", place(at))),
+                Entry::Blank => entry("entry", fields, format!("{}  first entry of a new leader", place(at))),
                 Entry::Members(members) => {
                     let mut fields = fields;
                     fields["membership"] = members_json(&members);

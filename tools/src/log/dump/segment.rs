@@ -59,7 +59,7 @@ fn legacy(message: &LegacyMessage, printer: &mut Printer) -> Printed {
     });
     printer.entry("legacy_message", fields, || {
         format!(
-            "{:>10}  {:<21} {:>7} {:>9} {codec:<6} ok   message format {} (of Kafka before 0.11), {}",
+            "{:>10}  {:<21} {:>7} {:>9} {codec:<6} ok   message format {} (before Kafka 0.11), {}",
             message.position,
             message.offset,
             "-",
@@ -177,12 +177,12 @@ fn control_name(record: &Record<'_>) -> String {
 fn all_records(batch: &Batch, position: u64, decode: Decode, args: &DumpArgs, printer: &mut Printer) -> Printed {
     let decoded = match records(batch, UNPACKED_MAX) {
         Ok(decoded) => decoded,
-        Err(error) => return printer.damage(Some(position), None, &format!("its records: {error}")),
+        Err(error) => return printer.damage(Some(position), None, &format!("invalid records: {error}")),
     };
     for record in decoded.iter() {
         match record {
             Ok(record) => one_record(&decoded, &record, decode, args, printer)?,
-            Err(error) => return printer.damage(Some(position), None, &format!("its records: {error}")),
+            Err(error) => return printer.damage(Some(position), None, &format!("invalid records: {error}")),
         }
     }
     Ok(())

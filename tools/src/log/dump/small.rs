@@ -40,7 +40,7 @@ pub(in crate::log) fn each_entry<const N: usize, E: From<FileError>>(
             position += N as u64;
         }
         if !rest.is_empty() {
-            return Ok(Some((position, format!("{} bytes are no whole entry of {N}", rest.len()))));
+            return Ok(Some((position, format!("{} bytes are not a complete entry of {N} bytes", rest.len()))));
         }
         if filled == 0 {
             break;
@@ -52,7 +52,7 @@ pub(in crate::log) fn each_entry<const N: usize, E: From<FileError>>(
 /// The end of an index that was made as large as it may become, and not cut since.
 fn preallocated(position: u64, path: &Path, printer: &mut Printer) -> Printed {
     let zeros = OnDisk::open(path)?.len.saturating_sub(position);
-    let text = format!("zeros from byte {position} on ({zeros} bytes): reserved, not cut by a clean stop");
+    let text = format!("zeros from byte {position} ({zeros} bytes): preallocated, not trimmed by a clean shutdown");
     printer.note(&text, json!({"reserved_from": position, "reserved_bytes": zeros}))
 }
 
@@ -70,7 +70,7 @@ pub(super) fn offset_index(path: &Path, base: i64, printer: &mut Printer) -> Pri
         let fields = json!({"offset": offset, "position": entry.position});
         printer.entry("offset_index_entry", fields, || format!("{offset:>20}  {:>12}", entry.position))?;
         if last.is_some_and(|l| l.relative_offset >= entry.relative_offset || l.position >= entry.position) {
-            printer.damage(Some(at), None, "this entry does not rise above the one before")?;
+            printer.damage(Some(at), None, "this entry is not greater than the previous one")?;
         }
         last = Some(entry);
         Ok(true)
@@ -94,7 +94,7 @@ pub(super) fn time_index(path: &Path, base: i64, printer: &mut Printer) -> Print
         printer.entry("time_index_entry", fields, || format!("{:<24}  {offset:>20}", time(entry.timestamp)))?;
         // Kafka may write the last entry of a segment twice when it seals it.
         if last.is_some_and(|l| l.timestamp > entry.timestamp || l.relative_offset > entry.relative_offset) {
-            printer.damage(Some(at), None, "this entry lies below the one before")?;
+            printer.damage(Some(at), None, "this entry is less than the previous one")?;
         }
         last = Some(entry);
         Ok(true)
@@ -134,7 +134,7 @@ pub(super) fn producers(path: &Path, offset: i64, printer: &mut Printer) -> Prin
         Err(reason) => return printer.damage(None, None, &reason),
     };
     let count = producers.len();
-    let text = format!("{count} producers when the log ended at offset {offset}");
+    let text = format!("{count} producers at log end offset {offset}");
     printer.note(&text, json!({"producers": count, "offset": offset}))?;
     for producer in producers {
         let batches = producer.batches.iter().map(|batch| {
@@ -179,7 +179,7 @@ pub(super) fn epochs(path: &Path, printer: &mut Printer) -> Printed {
         let falls =
             |before: &inspect::EpochStart| before.epoch >= start.epoch || before.start_offset > start.start_offset;
         if i.checked_sub(1).and_then(|i| starts.get(i)).is_some_and(falls) {
-            printer.damage(None, None, &format!("epoch {} does not follow the one before", start.epoch))?;
+            printer.damage(None, None, &format!("epoch {} is out of order", start.epoch))?;
         }
     }
     Ok(())

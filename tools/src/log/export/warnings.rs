@@ -24,9 +24,10 @@ pub(super) fn open_transactions(topics: &Topics<'_>) -> Result<Vec<String>, Expo
             let Some(from) = producer.txn_first_offset else { continue };
             let (topic, partition, id) = (&found.topic, found.partition, producer.producer_id);
             notes.push(format!(
-                "the transaction of producer {id} in {topic}-{partition}, open since offset {from}, is not ended, and readers of \
-                 committed records stop there: start this broker until it has ended, and stop it again; or have Kafka abort it \
-                 (kafka-transactions.sh abort --topic {} --partition {partition} --start-offset {from})",
+                "the transaction of producer {id} in {topic}-{partition} has been open since offset {from} and \
+                 blocks read_committed consumers: run this broker until the transaction completes, then stop it \
+                 again; or abort it in Kafka (kafka-transactions.sh abort --topic {} --partition {partition} \
+                 --start-offset {from})",
                 escape::shell_word(topic)
             ));
         }
@@ -40,8 +41,8 @@ pub(super) fn committed_offsets(all: &[FoundPartition], topics: &Topics<'_>) -> 
     if topics.contains_key(CONSUMER_OFFSETS) || !all.iter().any(has_any) {
         return Vec::new();
     }
-    let note = "committed offsets stay behind: `jackdaw group describe` shows where each group stands here, and \
-                kafka-consumer-groups.sh --reset-offsets lets it go on there in Kafka";
+    let note = "committed offsets are not exported: read them with `jackdaw group describe`, and set them in Kafka \
+         with kafka-consumer-groups.sh --reset-offsets";
     vec![note.to_owned()]
 }
 
@@ -68,8 +69,8 @@ pub(super) fn other_directories(topics: &Topics<'_>, destination: &Destination) 
     let elsewhere: Vec<String> = elsewhere.collect();
     let note = || {
         format!(
-            "this broker of Kafka has {} in another of its log directories, and does not start while a partition is in two: delete \
-             the folders there before it starts",
+            "this Kafka broker has {} in another of its log directories, and does not start if a partition is in \
+             two: delete those partition directories before you start it",
             elsewhere.join(", ")
         )
     };
@@ -82,8 +83,8 @@ pub(super) fn other_brokers(dirs: &[PathBuf]) -> Result<Vec<String>, FileError> 
     for dir in dirs {
         if brokers(&dir.join(QUORUM))?.len() > 1 {
             notes.push(format!(
-                "the broker of {} is one of several: what replicas elsewhere have taken since it stopped is not here. Export \
-                 from the broker that stopped last, or stop them while nobody writes",
+                "the broker of {} is part of a cluster: records written to other replicas since it stopped are \
+                 not exported. Export from the broker that stopped last, or stop the producers before the brokers",
                 dir.display()
             ));
         }

@@ -266,7 +266,7 @@ impl Target {
         drop(dir);
         let undone = undone.and_then(|()| if was_empty { empty(&path, existed) } else { Ok(()) });
         if let Err(error) = undone {
-            crate::output::complain(&format!("the import could not be undone completely: {error}"));
+            crate::output::complain(&format!("the import could not be rolled back completely: {error}"));
         }
         why
     }

@@ -102,7 +102,7 @@ fn append(log: &Log, marker: Bytes, now_ms: i64) -> Result<(), StorageError> {
     let refused = |reason: String| StorageError::Corrupt {
         path: log.path().into(),
         position: 0,
-        reason: format!("an open transaction cannot be ended: {reason}").into(),
+        reason: format!("cannot complete an open transaction: {reason}").into(),
     };
     let batch = Batch::check(marker).map_err(|error| refused(error.to_string()))?;
     let leader_epoch = log.latest_epoch().unwrap_or(0);

@@ -80,7 +80,7 @@ fn without_the_leader_one_that_was_in_sync_is_taken_and_none_that_had_fallen_beh
     let sources = [behind, source(vec![copy("t", 0, 3, 8)], None)];
     assert_eq!(taken(&plan(&sources, &wishes(&[])).unwrap()), [3]);
     let error = plan(&sources[..1], &wishes(&[])).unwrap_err().to_string();
-    assert!(error.contains("t-0 (of broker 1; in sync: 3, 4)"), "{error}");
+    assert!(error.contains("t-0 (on broker 1; ISR: 3, 4)"), "{error}");
     let accepted = plan(&sources[..1], &Wishes { unclean: true, ..wishes(&[]) }).unwrap();
     assert_eq!(taken(&accepted), [1]);
     assert!(accepted.notes.iter().any(|note| note.contains("may be missing")), "{:?}", accepted.notes);

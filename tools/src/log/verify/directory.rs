@@ -82,17 +82,21 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
                 }
             }
             FileKind::Leftover { .. } => {
-                report.found(Kind::Note, &entry.path, "was being written; the next start removes it");
+                report.found(Kind::Note, &entry.path, "left by an interrupted write; the next startup removes it");
             }
             FileKind::UnfinishedImport => {
                 report.found(
                     Kind::Note,
                     &entry.path,
-                    "an import did not end: no broker starts before the next one has settled it",
+                    "an import was interrupted: the broker cannot start until another import has resolved it",
                 );
             }
             FileKind::Journal => {
-                report.found(Kind::Note, &entry.path, "may hold records that segments lack; a start puts them there");
+                report.found(
+                    Kind::Note,
+                    &entry.path,
+                    "may contain records that the segments lack; recovery replays them",
+                );
                 if !files::is_locked(root)?
                     && let Err(error) = journal(&entry.path, report)
                 {
@@ -102,7 +106,7 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
             FileKind::DamageReport if entry.name.starts_with("journal-") => {
                 report.found(Kind::Note, &entry.path, "a journal file with an unreadable frame, kept for inspection");
             }
-            FileKind::DamageReport => report.found(Kind::Note, &entry.path, "tells what starts found damaged"),
+            FileKind::DamageReport => report.found(Kind::Note, &entry.path, "reports corruption found at startup"),
             FileKind::Unknown => report.found(Kind::Note, &entry.path, FOREIGN),
             _ => {}
         }
@@ -122,15 +126,15 @@ fn journal(path: &Path, report: &mut Report) -> Result<(), FileError> {
 }
 
 /// What is in a data directory and none of its files.
-pub(super) const FOREIGN: &str = "is no file of a log; brokers leave it alone";
+pub(super) const FOREIGN: &str = "is not a log file; the broker ignores it";
 
 fn stray(name: &str) -> &'static str {
     match name.rsplit_once('-').map(|(_, fate)| fate) {
         Some("delete") => "a partition that is being deleted",
-        Some("stray") => "a partition that was set aside; no broker uses it",
+        Some("stray") => "a stray partition; the broker does not use it",
         Some("future") => "a partition that is being moved here from another log directory",
-        Some("staging") => "an import that was interrupted; the next one removes it",
-        _ => "no folder of a partition",
+        Some("staging") => "an interrupted import; the next import removes it",
+        _ => "not a partition directory",
     }
 }
 
@@ -197,14 +201,18 @@ fn compare_checkpoints(root: &Path, checkpoints: &[(&str, &str, Offsets)], is_si
             let end = partition.end_offset;
             if offset > end && partition.topic != "@metadata" {
                 let text = format!(
-                    "{what} {offset} of {}-{} lies beyond the end of the log, {end}",
+                    "{what} {offset} of {}-{} is beyond the log end offset {end}",
                     partition.topic, partition.partition
                 );
                 partition.damage(&path, None, text);
             }
         }
         if !elsewhere.is_empty() && !is_single {
-            report.found(Kind::Note, &path, format!("names what is not here: {}", listed(elsewhere)));
+            report.found(
+                Kind::Note,
+                &path,
+                format!("lists partitions that are not in this directory: {}", listed(elsewhere)),
+            );
         }
     }
 }
@@ -227,7 +235,7 @@ fn compare_ids(report: &mut Report) {
         let (first, expected) = *ids.entry(partition.topic.clone()).or_insert((partition.partition, id));
         if id != expected {
             let path = partition.path.join("partition.metadata");
-            let text = format!("topic id {id} is not that of partition {first}, {expected}");
+            let text = format!("topic id {id} differs from that of partition {first}, {expected}");
             report.partitions[at].damage(&path, None, text);
         }
     }

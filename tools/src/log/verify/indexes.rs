@@ -34,7 +34,7 @@ impl<const N: usize> Entries<N> {
             }
         };
         if let Some(left) = file.as_ref().map(|file| file.len % N as u64).filter(|&left| left > 0) {
-            report.damage(&path, None, format!("its last {left} bytes are no whole entry of {N}"));
+            report.damage(&path, None, format!("its last {left} bytes are not a complete entry of {N} bytes"));
         }
         Entries { path, file, buffer: Vec::new(), at: 0, position: 0 }
     }
@@ -166,7 +166,7 @@ impl Indexes {
             if u64::from(entry.position) < position {
                 self.wrong_offset(at, format!("points to byte {}, where no batch begins", entry.position), report);
             } else if offset <= self.last_offset {
-                let text = format!("says that offset {offset} begins at byte {position}, and it lies before");
+                let text = format!("maps offset {offset} to byte {position}, but that offset is in an earlier batch");
                 self.wrong_offset(at, text, report);
             }
             self.advance_offset()?;
@@ -193,7 +193,7 @@ impl Indexes {
                 self.largest = entry.timestamp;
             } else if entry.timestamp != so_far {
                 let text = format!(
-                    "says that {} is the largest timestamp up to offset {offset}, and that is {so_far}",
+                    "records {} as the largest timestamp up to offset {offset}, but it is {so_far}",
                     entry.timestamp
                 );
                 self.wrong_time(at, text, report);
@@ -275,7 +275,7 @@ impl Indexes {
                 report.damage(
                     &self.txns.path,
                     Some(at),
-                    format!("points to offset {}, behind the end", txn.last_offset),
+                    format!("points to offset {}, beyond the end of the segment", txn.last_offset),
                 );
             }
         }
@@ -284,7 +284,7 @@ impl Indexes {
                 [(&self.offsets.path, self.offsets.is_there()), (&self.times.path, self.times.is_there())]
             {
                 if !is_there {
-                    report.note(path, "is missing; the next start makes it again");
+                    report.note(path, "is missing; the next startup rebuilds it");
                 }
             }
             let largest = self.largest;

@@ -96,9 +96,9 @@ fn look(
 
 fn leftover(suffix: &str) -> &'static str {
     match suffix {
-        "deleted" => "was given up, and is removed after a while or at the next start",
-        "swap" => "a compaction was about to take it into use; the next start finishes that",
-        _ => "was not finished; the next start removes it",
+        "deleted" => "is marked for deletion, and is removed after a delay or at the next startup",
+        "swap" => "output of an interrupted compaction; the next startup swaps it in",
+        _ => "left by an interrupted operation; the next startup removes it",
     }
 }
 
@@ -110,7 +110,7 @@ fn read_epochs(dir: &Path, report: &mut PartitionReport) -> Result<Option<Vec<Ep
             let falls =
                 |pair: &[EpochStart]| pair[0].epoch >= pair[1].epoch || pair[0].start_offset > pair[1].start_offset;
             if starts.windows(2).any(falls) {
-                report.damage(&path, None, "its epochs do not rise");
+                report.damage(&path, None, "its epochs are not increasing");
             }
             Ok(Some(starts))
         }
@@ -145,7 +145,7 @@ impl Walk<'_> {
     fn segment(&mut self, base: i64, file: &Entry, next_base: Option<i64>) -> Result<(), FileError> {
         let path = &file.path;
         if base < self.report.end_offset {
-            let text = format!("begins at offset {base}, and the segment before ends at {}", self.report.end_offset);
+            let text = format!("starts at offset {base}, but the previous segment ends at {}", self.report.end_offset);
             self.report.damage(path, None, text);
         }
         if base > self.report.end_offset && self.report.segments > 0 && !self.was_damaged {
@@ -166,7 +166,9 @@ impl Walk<'_> {
                             self.tell(path, batch.position, error.to_string(), damages);
                         }
                         Check::Whole(whole) => self.records(path, batch.position, whole),
-                        Check::TooLargeToHold => self.report.note(path, "a batch too large to look into its records"),
+                        Check::TooLargeToHold => {
+                            self.report.note(path, "a batch is too large for its records to be checked")
+                        }
                     }
                     self.report.batches += 1;
                     self.is_compacted |= header.base_offset() > expected && damages == 0;
@@ -181,7 +183,7 @@ impl Walk<'_> {
                 Item::Legacy(_) => legacy += 1,
                 Item::Damage(damage) if self.is_torn_end(&reader, next_base, damage.end) => {
                     let text = format!(
-                        "a torn end of {} bytes ({}); the next start cuts it",
+                        "a torn write of {} bytes ({}); the next startup truncates it",
                         damage.end - damage.position,
                         damage.reason
                     );
@@ -190,7 +192,7 @@ impl Walk<'_> {
                 Item::Damage(damage) => {
                     self.transactions.forget();
                     damages += 1;
-                    let text = format!("{}; nothing can be read up to byte {}", damage.reason, damage.end);
+                    let text = format!("{}; unreadable up to byte {}", damage.reason, damage.end);
                     self.tell(path, damage.position, text, damages);
                 }
             }
@@ -201,10 +203,11 @@ impl Walk<'_> {
         }
         (self.done)(size - told);
         if damages > TOLD_MAX {
-            self.report.note(path, format!("{} more damages in this file", damages - TOLD_MAX));
+            self.report.note(path, format!("{} more errors in this file", damages - TOLD_MAX));
         }
         if legacy > 0 {
-            let text = format!("{legacy} messages of formats before Kafka 0.11, which no broker from 4.0 on reads");
+            let text =
+                format!("{legacy} messages in formats older than Kafka 0.11, which brokers since 4.0 cannot read");
             self.report.note(path, text);
         }
         indexes.finish(size, next_base.is_some(), self.context.is_settled, self.report)?;
@@ -245,7 +248,7 @@ impl Walk<'_> {
         let mut found = 0;
         let decoded = match records(batch, UNPACKED_MAX) {
             Ok(decoded) => decoded,
-            Err(error) => return self.report.damage(path, Some(position), format!("its records: {error}")),
+            Err(error) => return self.report.damage(path, Some(position), format!("invalid records: {error}")),
         };
         let mut last_delta = -1;
         for record in decoded.iter() {
@@ -258,7 +261,7 @@ impl Walk<'_> {
                     let text = format!("record {found} has offset delta {} after {last_delta}", record.offset_delta);
                     return self.report.damage(path, Some(position), text);
                 }
-                Err(error) => return self.report.damage(path, Some(position), format!("its records: {error}")),
+                Err(error) => return self.report.damage(path, Some(position), format!("invalid records: {error}")),
             }
         }
         self.report.records = Some(count + found);
@@ -280,7 +283,7 @@ impl Walk<'_> {
         if said != Some(epoch) && epoch >= 0 && !may_differ && !std::mem::replace(&mut self.epochs_wrong, true) {
             let said = said.map_or("no epoch".to_owned(), |epoch| format!("epoch {epoch}"));
             let path = path.with_file_name("leader-epoch-checkpoint");
-            let text = format!("says {said} at offset {offset}, the batch there is of epoch {epoch}");
+            let text = format!("has {said} at offset {offset}, but the batch there has epoch {epoch}");
             self.report.damage(&path, None, text);
         }
     }
@@ -288,11 +291,11 @@ impl Walk<'_> {
     fn finish(&mut self, dir: &Path, files: &[Entry], segments: &[(i64, &Entry)]) -> Result<(), FileError> {
         let end = self.report.end_offset;
         if segments.is_empty() {
-            self.report.note(dir, "holds no segment");
+            self.report.note(dir, "contains no segment");
         }
         if let Some(start) = self.epochs.iter().flatten().last().filter(|start| start.start_offset > end) {
             let text = format!(
-                "epoch {} begins at offset {}, beyond the end of the log, {end}",
+                "epoch {} starts at offset {}, beyond the log end offset {end}",
                 start.epoch, start.start_offset
             );
             self.report.damage(&dir.join("leader-epoch-checkpoint"), None, text);
@@ -303,7 +306,7 @@ impl Walk<'_> {
                 FileKind::OffsetIndex { base } | FileKind::TimeIndex { base } | FileKind::TxnIndex { base }
                     if !segments.iter().any(|(known, _)| *known == base) =>
                 {
-                    self.report.note(&file.path, "an index without its segment; the next start removes it");
+                    self.report.note(&file.path, "an index without its segment; the next startup removes it");
                 }
                 _ => {}
             }
@@ -316,9 +319,9 @@ impl Walk<'_> {
     /// Compaction leaves gaps between segments, and others; where it has never been, a segment is lost.
     fn tell_gaps(&mut self) {
         for (from, to, path) in std::mem::take(&mut self.gaps) {
-            let text = format!("no segment holds offsets {from} to {}, before this one", to - 1);
+            let text = format!("no segment contains offsets {from} to {}, before this one", to - 1);
             if self.is_compacted {
-                self.report.note(&path, format!("{text}: compaction may have left none of them"));
+                self.report.note(&path, format!("{text}: compaction may have removed all of them"));
             } else {
                 self.report.damage(&path, None, text);
             }
@@ -337,14 +340,15 @@ impl Walk<'_> {
             let is_there = |file: &Entry| FileKind::of(&file.name) == FileKind::ProducerSnapshot { offset };
             if !files.iter().any(is_there) {
                 let path = dir.join(segment_file_name(offset, "snapshot"));
-                self.report.note(&path, "is missing; a start that needs it reads the producers from the segments");
+                self.report
+                    .note(&path, "is missing; if needed, recovery rebuilds the producer state from the segments");
             }
         }
     }
 
     fn snapshot(&mut self, path: &Path, offset: i64, end: i64) -> Result<(), FileError> {
         if offset > end && self.context.is_settled {
-            self.report.damage(path, None, format!("is of offset {offset}, beyond the end of the log, {end}"));
+            self.report.damage(path, None, format!("is for offset {offset}, beyond the log end offset {end}"));
         }
         match snapshot_producers(&files::small(path)?.unwrap_or_default()) {
             Ok(producers) => {
@@ -353,8 +357,10 @@ impl Walk<'_> {
                 };
                 let beyond = producers.iter().find(|producer| last(producer).is_some_and(|last| last >= offset));
                 if let Some(producer) = beyond {
-                    let text =
-                        format!("knows an offset of producer {} that is not below its own", producer.producer_id);
+                    let text = format!(
+                        "has an offset for producer {} that is not below the snapshot's offset",
+                        producer.producer_id
+                    );
                     self.report.damage(path, None, text);
                 }
             }

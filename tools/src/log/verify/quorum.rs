@@ -47,7 +47,7 @@ pub(super) fn verify(root: &Path, dir: &Path, report: &mut Report) -> Result<(),
                 Err(reason) => report.found(Kind::Damage, path, reason),
             },
             None if entry.name.ends_with(".new") => {
-                report.found(Kind::Note, path, "was being written; the next start removes it");
+                report.found(Kind::Note, path, "left by an interrupted write; the next startup removes it");
             }
             None => report.found(Kind::Note, path, FOREIGN),
         }
@@ -56,7 +56,7 @@ pub(super) fn verify(root: &Path, dir: &Path, report: &mut Report) -> Result<(),
     found.entries = replay.entries.map_or(0, |(first, last)| last.index + 1 - first);
     found.snapshot = snapshot;
     if !found.has_journal {
-        report.found(Kind::Damage, dir, "the journal is missing: this node no longer knows how it voted");
+        report.found(Kind::Damage, dir, "the journal is missing: this node's vote is lost");
     }
     if let Some(purged) = replay.purged.filter(|purged| snapshot.is_none_or(|at| at.index < purged.index)) {
         let has =
@@ -64,13 +64,13 @@ pub(super) fn verify(root: &Path, dir: &Path, report: &mut Report) -> Result<(),
         report.found(
             Kind::Damage,
             dir,
-            format!("entries up to {} are gone from the journal, and {has}", place(purged)),
+            format!("entries up to {} were purged from the journal, and {has}", place(purged)),
         );
     }
     let reaches = replay.last().into_iter().chain(snapshot).map(|at| at.index).max();
     if replay.committed.map(|at| at.index) > reaches {
         let committed = replay.committed.map_or(String::new(), place);
-        report.found(Kind::Damage, dir, format!("{committed} was committed, and the journal does not reach to it"));
+        report.found(Kind::Damage, dir, format!("{committed} was committed, but the journal ends before it"));
     }
     report.quorum = Some(found);
     Ok(())
@@ -83,14 +83,14 @@ fn journal(path: &Path, bytes: &[u8], replay: &mut Replay, report: &mut Report) 
                 Ok(()) => continue,
                 Err(reason) => (Kind::Damage, reason),
             },
-            What::Unknown { reason } => (Kind::Damage, format!("a record that is not understood: {reason}")),
-            What::Damaged => {
-                (Kind::Damage, format!("{} bytes are no record, and others were written later", place.end - place.at))
-            }
-            What::Torn => (
-                Kind::Note,
-                format!("{} bytes of a write that did not end; the next start removes them", place.end - place.at),
+            What::Unknown { reason } => (Kind::Damage, format!("cannot decode a record: {reason}")),
+            What::Damaged => (
+                Kind::Damage,
+                format!("{} bytes are not a valid record, and later writes follow them", place.end - place.at),
             ),
+            What::Torn => {
+                (Kind::Note, format!("{} bytes of a torn write; the next startup truncates them", place.end - place.at))
+            }
         };
         report.findings.push(Finding { kind, file: path.to_path_buf(), position: Some(place.at as u64), what });
     }
@@ -119,7 +119,7 @@ impl Replay {
             Record::Entry { at, entry } => {
                 let next = self.last().map_or(0, |last| last.index + 1);
                 if at.index > next {
-                    let missing = format!("entry {} does not follow: {next} is missing", place(at));
+                    let missing = format!("entry {} is out of sequence: {next} is missing", place(at));
                     self.entries = Some((at.index, at));
                     return Err(missing);
                 }
@@ -127,7 +127,11 @@ impl Replay {
                 let fell = self.last().filter(|last| last.term > at.term);
                 self.entries = Some((self.entries.map_or(at.index, |(first, _)| first), at));
                 if let Some(last) = fell {
-                    return Err(format!("entry {} is of an earlier term than {} before it", place(at), place(last)));
+                    return Err(format!(
+                        "entry {} has an earlier term than the preceding entry {}",
+                        place(at),
+                        place(last)
+                    ));
                 }
                 if let Entry::Command(text) = entry {
                     Command::read(&text).map_err(|reason| format!("entry {}: {reason}", place(at)))?;
@@ -156,7 +160,7 @@ fn whose(root: &Path, path: &Path, identity: &Identity, report: &mut Report) -> 
     let Ok(meta) = directory_meta(&bytes) else { return Ok(()) };
     if meta.cluster_id != identity.cluster || i64::from(meta.node_id) != i64::try_from(identity.node).unwrap_or(-1) {
         let text = format!(
-            "is of node {} of cluster {}, and meta.properties beside it of node {} of cluster {}",
+            "belongs to node {} of cluster {}, but meta.properties belongs to node {} of cluster {}",
             identity.node, identity.cluster, meta.node_id, meta.cluster_id
         );
         report.found(Kind::Damage, path, text);

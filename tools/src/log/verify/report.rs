@@ -155,7 +155,7 @@ fn print_json(dir: &Path, report: &Report) -> io::Result<()> {
 
 fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
     if report.is_in_use {
-        output::write_line(&format!("{} is in use: the findings are of a moving target", dir.display()))?;
+        output::write_line(&format!("{} is in use: its files may change during the check", dir.display()))?;
     }
     for finding in report.all() {
         let kind = match finding.kind {
@@ -177,12 +177,16 @@ fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
         output::write_line(&format!("metadata: {last}; snapshot: {snapshot}; {}", bytes(quorum.bytes)))?;
     }
     let verdict = match (report.damages(), report.unread()) {
-        (0, 0) => "sound".to_owned(),
-        (0, unread) => format!("{unread} file(s) could not be read; the rest is sound"),
-        (1, _) => "1 damage found".to_owned(),
-        (damages, _) => format!("{damages} damages found"),
+        (0, 0) => "intact".to_owned(),
+        (0, unread) => format!("{unread} file(s) could not be read; the rest is intact"),
+        (1, _) => "corrupt: 1 error found".to_owned(),
+        (damages, _) => format!("corrupt: {damages} errors found"),
     };
-    let stop = if report.is_clean || report.is_in_use { "" } else { ", not closed in order: the next start checks it" };
+    let stop = if report.is_clean || report.is_in_use {
+        ""
+    } else {
+        ", not shut down cleanly: the next startup runs recovery"
+    };
     output::write_line(&format!("{}: {verdict}{stop}", dir.display()))
 }
 

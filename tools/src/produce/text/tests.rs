@@ -52,6 +52,6 @@ fn half_a_character_is_an_error_behind_the_whole_ones() {
     for bytes in [lone, cut] {
         let (text, error) = read(&bytes);
         assert_eq!(text, b"ab");
-        assert!(error.unwrap().contains("half a character"));
+        assert!(error.unwrap().contains("an incomplete character"));
     }
 }
