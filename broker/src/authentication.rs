@@ -1,11 +1,13 @@
-//! Who may log in at this broker's listeners.
+//! Authentication on this broker's listeners.
 //!
-//! - [`login`]: how far the login of one connection has got; a pure machine, driven by `api/sasl_handshake.rs`,
-//!   `api/sasl_authenticate.rs` and, for clients of old, by `server/connection.rs`.
-//! - [`scram_users`]: credentials in the metadata; [`tokens`]: delegation tokens.
-//! - [`keys`]: the public keys that sign tokens of OAUTHBEARER; [`key_refresh`] reads them again and again.
+//! - [`login`]: the SASL state of one connection; a pure state machine, driven by `api/sasl_handshake.rs`,
+//!   `api/sasl_authenticate.rs` and, for old clients, by `server/connection.rs`.
+//! - [`scram_users`]: credentials in the metadata; [`tokens`]: delegation tokens; `scram_credentials`: the lookup in
+//!   both.
+//! - [`keys`]: the public keys that verify OAUTHBEARER tokens; `tasks::key_refresh` reloads them.
 //! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded.
-//! - [`upkeep`]: what the active controller does without being asked.
+//!
+//! `tasks::credential_upkeep` maintains users and tokens on the active controller.
 
 mod bootstrap;
 pub(crate) mod confirm;

@@ -1,4 +1,8 @@
-//! The cluster as this node sees it: who it is, what it is part of, who the controllers are and which of them decides.
+//! This node's view of the cluster: its identity, the cluster id, the controllers and the active controller.
+//!
+//! - `preflight`: startup checks against the configured controllers.
+//! - `channel`: the connections to the active controller and to other brokers.
+//! - `state`: the state that `control_plane` works with.
 
 pub mod channel;
 pub(crate) mod preflight;

@@ -1,4 +1,10 @@
-//! This node's exchanges with the active controller, and what it does when it is the active controller.
+//! This node's exchanges with the active controller, and its work as the active controller.
+//!
+//! - `join`, `lifecycle`: startup, registration, heartbeats and controlled shutdown.
+//! - `call`: requests to the active controller.
+//! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
+//!   confirmation.
+//! - `members`, `growth`: on the active controller, broker fencing and growth from one node.
 
 pub(crate) mod auto_create;
 pub(crate) mod call;

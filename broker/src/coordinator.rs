@@ -1,9 +1,10 @@
-//! The coordinators: where pure machines ([`group`](jackdaw_broker_core::group), [`txn`](jackdaw_broker_core::txn)) meet the log and the clock.
+//! The coordinators: they connect the pure state machines ([`group`](jackdaw_broker_core::group),
+//! [`txn`](jackdaw_broker_core::txn)) to the log and the clock.
 //!
-//! Reading order: `machine` (what the runtime asks of a machine), `shards` (its partitions, their locks, the timer task),
-//! `load` (a machine from its partition), `batches` (records to batches), `timers` (deadlines); then `groups` with
-//! `committed` (what groups have consumed) and `transactions`; `topic` (how the internal topics come to be), `placement` (which partition a
-//! group or transaction lives in).
+//! Reading order: `machine` (the interface of a state machine), `shards` (its partitions, their locks, the timer task),
+//! `load` (replays a partition), `batches` (records to batches), `timers` (deadlines); then `groups` with `committed`
+//! (committed offsets) and `transactions`; `topic` (creates the internal topics), `placement` (the partition of a group
+//! or transactional id), `limit_warning` (logs rejections at a limit).
 
 mod batches;
 mod committed;

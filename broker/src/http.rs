@@ -1,4 +1,4 @@
-//! HTTP: the metrics endpoint, and the client that downloads OAUTHBEARER signing keys.
+//! HTTP: `server` serves the text that `metrics` renders, and `client` downloads OAUTHBEARER signing keys.
 
 pub(crate) mod client;
 pub(crate) mod metrics;

@@ -1,13 +1,16 @@
-//! One partition: its log, who waits for its records, who waits for its disk, and its role.
+//! One partition: its log, its role, and the requests that wait for its records or acknowledgements.
 //!
-//! - `leader`, `follower`, `throttle`: pure. What a leader concludes from its followers' fetches, and a follower from its
-//!   leader's answers. `role` joins them to the log.
+//! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
+//!   them to the log.
+//! - `validation`: checks of produced batches.
+//! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
+//! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
-//! - `view`: what partitions know of the cluster, and where they leave what is to be done.
+//! - `view`: the cluster state that partitions read, and the queues for the work that they request.
 //!
-//! Where this broker has the only replica, the high watermark follows the log end; else it follows the replicas (`role`).
-//! acks=all waits for the disk in any case: an append asks the [`Flusher`], which syncs every log that was asked for since
-//! its last sync, so that all appends of a cycle share one.
+//! If this broker has the only replica, the high watermark follows the log end offset; otherwise it follows the ISR
+//! (`role`). acks=all always waits for the disk: an append notifies the [`Flusher`], which syncs every log requested
+//! since its last sync, so all appends of a cycle share one sync.
 
 mod ack_waiters;
 mod fetch_waiters;
@@ -55,19 +58,19 @@ pub enum NotDurable {
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The broker stops.
-    #[error("the broker is stopping")]
+    #[error("the broker is shutting down")]
     Stopping,
     /// Not within the time that the client waits.
-    #[error("the replicas in sync did not have it in time")]
+    #[error("timed out waiting for the ISR to replicate the records")]
     TimedOut,
     /// Neither the controller nor a follower answers this broker: others may lead by now.
-    #[error("this broker is cut off from the others")]
+    #[error("this broker is isolated from the rest of the cluster")]
     CutOff,
     /// Another broker leads now: the appended records may be in its log or not.
-    #[error("this broker does not lead the partition any more")]
+    #[error("this broker is no longer the leader of the partition")]
     NotLeader,
     /// It is on the disk of each replica that is in sync, and those are too few by now.
-    #[error("{in_sync} replicas are in sync, min.insync.replicas is {wanted}")]
+    #[error("the ISR size is {in_sync}, but min.insync.replicas is {wanted}")]
     TooFewReplicas {
         /// How many are in sync.
         in_sync: usize,
@@ -123,7 +126,7 @@ fn tend(log: &Arc<Log>) {
     let work = move || {
         if let Err(error) = log.tend() {
             let (topic, partition) = (log.topic(), log.partition());
-            tracing::debug!(topic, partition, %error, "left to the next roll and the next flush");
+            tracing::debug!(topic, partition, %error, "background segment maintenance failed; deferring it to the next roll or flush");
         }
     };
     match tokio::runtime::Handle::try_current() {

@@ -1,8 +1,11 @@
-//! Another node, as this one calls it: a connection that is made when it is needed, and made again after it ended.
+//! The client for another node: connects on demand, and reconnects after the connection ends.
 //!
-//! Requests are pipelined and answered in their order, so a long poll holds up what is asked behind it: give it a
-//! [`Peer`] of its own. Waiting is bounded everywhere: by the call's own deadline, by the timeout of a connect, by the
-//! number of requests in flight, and by the request timeout, after which a silent connection is given up.
+//! Requests are pipelined and responses arrive in order, so a long poll blocks later requests and needs its own
+//! [`Peer`]. Every wait is bounded: by the call's deadline, the connect timeout, the number of requests in flight, and
+//! the request timeout, after which an unresponsive connection is closed.
+//!
+//! - `connection`: one connection and its task.
+//! - `authentication`: SASL authentication on that connection.
 
 pub(crate) mod authentication;
 pub(crate) mod connection;
@@ -79,7 +82,7 @@ impl PeerConfig {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
     /// Nobody listens there: the process is gone, or not up yet.
-    #[error("{address} refuses connections: nothing listens there")]
+    #[error("{address} refuses connections: no process is listening")]
     Refused {
         /// `host:port`.
         address: String,
@@ -93,7 +96,7 @@ pub enum PeerError {
         reason: String,
     },
     /// No answer in time. The request may have taken effect.
-    #[error("{address} did not answer within {after:?}")]
+    #[error("{address} did not respond within {after:?}")]
     TimedOut {
         /// `host:port`.
         address: String,
@@ -109,7 +112,7 @@ pub enum PeerError {
         reason: String,
     },
     /// The other side does not let this node in.
-    #[error("{address} does not let this node in: {reason}")]
+    #[error("authentication with {address} failed: {reason}")]
     NoEntry {
         /// `host:port`.
         address: String,
@@ -117,7 +120,7 @@ pub enum PeerError {
         reason: String,
     },
     /// One side does not take the other's certificate, or does not speak TLS.
-    #[error("no TLS with {address}: {reason}")]
+    #[error("TLS handshake with {address} failed: {reason}")]
     Insecure {
         /// `host:port`.
         address: String,
@@ -125,7 +128,7 @@ pub enum PeerError {
         reason: String,
     },
     /// The other side does not speak Kafka's protocol, or not this version of it.
-    #[error("{address} answered what cannot be read: {reason}")]
+    #[error("cannot parse the response from {address}: {reason}")]
     Malformed {
         /// `host:port`.
         address: String,
@@ -133,7 +136,7 @@ pub enum PeerError {
         reason: String,
     },
     /// The request was not sent: it has no form in this version.
-    #[error("the request does not fit version {version} of API {key}: {reason}")]
+    #[error("cannot encode the request in version {version} of API {key}: {reason}")]
     Request {
         /// API key.
         key: i16,
@@ -233,7 +236,7 @@ impl Peer {
         async move {
             match closed {
                 Some(closed) => closed.await,
-                None => PeerError::Closed { address, reason: "it was not connected".to_owned() },
+                None => PeerError::Closed { address, reason: "no connection was established".to_owned() },
             }
         }
     }
@@ -288,7 +291,7 @@ impl Peer {
         match dialing.under_way.join_next().await {
             Some(Ok(dialled)) => self.take(&mut dialing, dialled),
             Some(Err(_)) | None => {
-                Err(PeerError::Closed { address: self.address(), reason: "this node is stopping".to_owned() })
+                Err(PeerError::Closed { address: self.address(), reason: "this node is shutting down".to_owned() })
             }
         }
     }
@@ -361,10 +364,10 @@ impl Door {
             _ => PeerError::Unreachable { address: address(), reason: error.to_string() },
         })?;
         if let Err(error) = stream.set_nodelay(true) {
-            tracing::debug!(address = self.address(), %error, "TCP_NODELAY refused");
+            tracing::debug!(address = self.address(), %error, "cannot set TCP_NODELAY");
         }
         if let Err(error) = end_when_unheard(&stream, self.config.unheard) {
-            tracing::debug!(address = self.address(), %error, "TCP_USER_TIMEOUT or SO_KEEPALIVE refused");
+            tracing::debug!(address = self.address(), %error, "cannot set TCP_USER_TIMEOUT or SO_KEEPALIVE");
         }
         let Some(tls) = &self.config.tls else { return Ok(Stream::Plain(stream)) };
         match tokio::time::timeout(after, tls.connect(&self.host, stream)).await {

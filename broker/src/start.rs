@@ -52,7 +52,7 @@ pub enum StartError {
     #[error(transparent)]
     Topics(#[from] crate::topics::OpenError),
     /// Two entries of `log.dirs` are one directory.
-    #[error("{} and {} in log.dirs are the same directory: name it once", first.display(), second.display())]
+    #[error("{} and {} in log.dirs are the same directory: list it once", first.display(), second.display())]
     SameDirectory {
         /// The one.
         first: std::path::PathBuf,
@@ -258,7 +258,7 @@ impl Broker {
     fn join(self: &Arc<Broker>, controllers: Vec<Bound>) -> Vec<JoinHandle<()>> {
         let handle = self.topics.quorum().handle();
         let serve = |bound: Bound| {
-            tracing::info!(name = %bound.name, address = %bound.address, "the controller listener is open");
+            tracing::info!(name = %bound.name, address = %bound.address, "controller listener started");
             handle.spawn(serve(bound, self.clone()))
         };
         let mut tasks: Vec<_> = controllers.into_iter().map(serve).collect();
@@ -336,7 +336,7 @@ impl Running {
         tasks.push(tokio::spawn(replication::run(broker.clone())));
         tasks.push(tokio::spawn(leader_balance::run(broker.clone())));
         if let Some(bound) = metrics {
-            tracing::info!(address = %bound.address, "metrics are served at /metrics");
+            tracing::info!(address = %bound.address, "serving Prometheus metrics at /metrics");
             tasks.push(tokio::spawn(metrics_listener::serve(bound, broker.clone())));
         }
         tasks.push(tokio::spawn(members::run(broker.clone())));

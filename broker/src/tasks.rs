@@ -1,4 +1,10 @@
 //! Background tasks: work that no request starts.
+//!
+//! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
+//!   expiration.
+//! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
+//! - `leader_balance`: automatic leader elections.
+//! - `credential_upkeep`, `key_refresh`: SCRAM users, delegation tokens and OAUTHBEARER keys.
 
 pub(crate) mod cleaner;
 pub(crate) mod credential_upkeep;

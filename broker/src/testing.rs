@@ -1,4 +1,4 @@
-//! A whole broker in a test's hands, asked without a socket.
+//! A complete broker for unit tests, which handles requests without a socket.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 

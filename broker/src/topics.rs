@@ -1,9 +1,10 @@
-//! Topics, their partitions and configs: what exists, and where.
+//! Topics, their partitions and configs, and the replicas hosted on this broker.
 //!
-//! Reading order: `quorum` (this node's part in what is agreed on), `publish` (what was agreed on takes effect here),
-//! `registry` (what is open here), `hosting` (how it is opened), `dynamic` (settings of brokers and groups), `store` (the
-//! metadata log of earlier releases), and this file, which ties them: a command becomes records ([`jackdaw_broker_core::metadata`]), the
-//! quorum agrees on them and every node applies them, and then logs are made or deleted until they match.
+//! Reading order: `quorum` (this node's role in the metadata quorum), `publish` (applies committed metadata),
+//! `registry` (open partitions), `hosting` (opens them), `log_dirs` (log directories at startup), `dynamic` (broker and
+//! group settings), `store` (the metadata log of earlier releases), `command_lock` (serializes commands). This file
+//! connects them: a command becomes records ([`jackdaw_broker_core::metadata`]), the quorum commits them, every node
+//! applies them, and logs are created or deleted to match.
 
 mod command_lock;
 mod dynamic;
@@ -178,7 +179,7 @@ impl Topics {
         if count > 0 {
             tracing::info!(
                 records = count,
-                "the metadata log of an earlier release is taken over, and is not written any more"
+                "migrated the metadata log of an earlier release; the old log is no longer written"
             );
         }
         Ok(())
@@ -191,7 +192,7 @@ impl Topics {
             let adopted = found.adopted(self.node_id);
             tracing::warn!(
                 topics = adopted.len(),
-                "there is no metadata: topics are taken over as found, with default configs"
+                "no metadata found: recovering the topics from the log directories, with default configs"
             );
             return self.commit_unlimited(&mut writer, &adopted).map_err(in_store);
         }
@@ -321,7 +322,7 @@ impl Topics {
         {
             return Ok(());
         }
-        Err("every log directory is full or offline: free some space, then try again".to_owned())
+        Err("every log directory is full or offline: free some disk space, then retry".to_owned())
     }
 
     /// Whether a new partition has no other replica than this broker's.
@@ -343,7 +344,7 @@ impl Topics {
         }
         let records: Vec<Record> = failed.keys().map(|id| Record::TopicRemoved { id: *id }).collect();
         if let Err(error) = self.commit(writer, &records) {
-            tracing::error!(%error, "a topic without logs stays, its partitions offline");
+            tracing::error!(%error, "cannot roll back a topic whose logs could not be created: its partitions are offline");
         }
         for result in results {
             if let Ok(Record::TopicCreated { id, .. }) = result
@@ -361,7 +362,9 @@ impl Topics {
         let registry = self.registry.load();
         let topic = |(result, name): (Result<_, CreateTopicError>, &String)| match (result, registry.topic(name)) {
             (Ok(_) | Err(CreateTopicError::AlreadyExists { .. }), Some(topic)) => Ok(topic.clone()),
-            (Ok(_), None) => Err(CreateTopicError::Storage(format!("topic {name} was deleted at once").into())),
+            (Ok(_), None) => Err(CreateTopicError::Storage(
+                format!("topic {name} was deleted immediately after its creation").into(),
+            )),
             (Err(error), _) => Err(error),
         };
         results.into_iter().zip(topics).map(topic).collect()
@@ -547,7 +550,7 @@ fn created(record: &Record, config: &Config) -> CreatedTopic {
         Record::TopicCreated { id, .. } if applied.is_ok() => preview.image().topic_by_id(*id).cloned(),
         _ => None,
     };
-    let image = image.expect("creating a topic gives the record of one");
+    let image = image.expect("creating a topic produces a topic record");
     let config = Arc::new(TopicConfig::resolve(&image.configs, config));
     CreatedTopic { image, config }
 }

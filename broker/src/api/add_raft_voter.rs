@@ -31,7 +31,7 @@ impl Handler for AddRaftVoterRequest {
             };
             match added {
                 Ok(()) => {
-                    tracing::info!(voter = id, %address, "a voter was added to the metadata quorum");
+                    tracing::info!(voter = id, %address, "added a voter to the metadata quorum");
                     answer(None)
                 }
                 Err(error) => answer(Some(&errors::membership(&error))),
@@ -49,14 +49,13 @@ impl Forwarded for AddRaftVoterRequest {
 fn check(request: &AddRaftVoterRequest, ctx: &Context<'_>) -> Result<(u64, String), Failure> {
     check_cluster(request.cluster_id.as_deref(), ctx)?;
     let id = u64::try_from(request.voter_id).map_err(|_| {
-        Failure::with(ResponseError::InvalidRequest, format!("{} is no node id of a voter", request.voter_id))
+        Failure::with(ResponseError::InvalidRequest, format!("{} is not a valid voter id", request.voter_id))
     })?;
     let config = ctx.broker.config();
     let ours = |name: &str| config.controller_listener_names.iter().any(|known| known.eq_ignore_ascii_case(name));
     let listener = request.listeners.iter().find(|listener| ours(&listener.name)).ok_or_else(|| {
         let names = config.controller_listener_names.join(", ");
-        let message =
-            format!("The listeners of the voter have none that is called {names}, as controllers are reached");
+        let message = format!("The voter's listeners must include the controller listener {names}");
         Failure::with(ResponseError::InvalidRequest, message)
     })?;
     let host = listener.host.as_str();
@@ -68,7 +67,10 @@ fn check(request: &AddRaftVoterRequest, ctx: &Context<'_>) -> Result<(u64, Strin
 pub(super) fn check_cluster(given: Option<&str>, ctx: &Context<'_>) -> Result<(), Failure> {
     match given {
         Some(given) if given != ctx.broker.cluster_id() => {
-            let message = format!("This is cluster {}, and not {given}", ctx.broker.cluster_id());
+            let message = format!(
+                "Cluster id mismatch: this cluster is {}, but the request has {given}",
+                ctx.broker.cluster_id()
+            );
             Err(Failure::with(ResponseError::InconsistentClusterId, message))
         }
         _ => Ok(()),

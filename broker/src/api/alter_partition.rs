@@ -36,7 +36,7 @@ impl Handler for AlterPartitionRequest {
         Reply::Now(changed.unwrap_or_else(|error| {
             let code = errors::change(&error).error;
             if code != ResponseError::NotController {
-                tracing::error!(%error, "in-sync replicas are not changed");
+                tracing::error!(%error, "cannot commit ISR changes");
             }
             AlterPartitionResponse::default().with_error_code(code.code())
         }))
@@ -72,7 +72,7 @@ fn decide(
                     told(answer, image, id, &done.after)
                 }
                 Err(error) => {
-                    tracing::debug!(topic = %id, partition = asked.partition_index, leader, %error, "in-sync replicas not changed");
+                    tracing::debug!(topic = %id, partition = asked.partition_index, leader, %error, "ISR change not applied");
                     answer.with_error_code(code(&error).code())
                 }
             }

@@ -34,7 +34,7 @@ impl Handler for BrokerRegistrationRequest {
                 return Reply::Now(response.with_broker_epoch(epoch));
             }
             Ok(Err(refused)) => {
-                tracing::warn!(broker = wish.broker, reason = %refused, "registration of a broker refused");
+                tracing::warn!(broker = wish.broker, reason = %refused, "rejected a broker registration");
                 errors::registration(&refused)
             }
             Err(error) => errors::change(&error),
@@ -51,9 +51,9 @@ fn tell_of_orphans(image: &Image, broker: i32) {
             topic,
             partitions,
             broker,
-            "partitions have no leader: this broker was the last in sync, and has come back without what it held. If its old disk \
-             can be had, stop the broker and put it back; else have another replica lead, with what it has: \
-             kafka-leader-election --election-type unclean"
+            "partitions have no leader: this broker was the last ISR member and restarted without its data. If its \
+             old disk is available, stop the broker and restore the disk; otherwise elect an out-of-sync replica, \
+             which can lose records: kafka-leader-election --election-type unclean"
         );
     }
 }

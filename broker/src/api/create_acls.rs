@@ -72,7 +72,8 @@ pub(super) fn may_change(ctx: &Context<'_>, count: usize) -> Result<(), Failure>
 /// Rejects a request with too many entries, before any work is done for them.
 pub(super) fn check_count(count: usize) -> Result<(), Failure> {
     if count > MOST {
-        let message = format!("The request has {count} entries, {MOST} are allowed: send several requests.");
+        let message =
+            format!("The request has {count} entries, but the limit is {MOST}: split it into several requests.");
         return Err(Failure::with(ResponseError::PolicyViolation, message));
     }
     Ok(())

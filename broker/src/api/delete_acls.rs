@@ -68,7 +68,7 @@ fn find(acls: &BTreeMap<Uuid, Acl>, filters: &[Result<Filter, Failure>]) -> (BTr
         let filter = filter.as_ref().map_err(Failure::clone)?;
         let found: Vec<_> = acls.iter().filter(|(_, acl)| filter.matches(acl)).take(left + 1).collect();
         let Some(after) = left.checked_sub(found.len()) else {
-            let message = format!("More than {MOST} rules would go with one request: name fewer.");
+            let message = format!("The request would delete more than {MOST} ACLs: use narrower filters.");
             return Err(Failure::with(ResponseError::PolicyViolation, message));
         };
         left = after;

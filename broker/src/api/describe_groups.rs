@@ -68,7 +68,7 @@ fn describe_one(answer: Result<Option<shard::DescribedGroup>, GroupError>, versi
                 return dead;
             }
             dead.with_error_code(ResponseError::GroupIdNotFound.code())
-                .with_error_message(Some(StrBytes::from_static_str("there is no such group")))
+                .with_error_message(Some(StrBytes::from_static_str("the group does not exist")))
         }
         Err(error) => {
             let failure = errors::group(&error);

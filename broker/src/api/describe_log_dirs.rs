@@ -96,7 +96,7 @@ fn facts_of(partition: &Partition, read_left: &mut u64, now_ms: i64) -> LogFacts
             }
         }
         Err(error) => {
-            tracing::debug!(topic = %partition.topic(), partition = partition.index(), %error, "keys are not counted");
+            tracing::debug!(topic = %partition.topic(), partition = partition.index(), %error, "cannot estimate the key count");
             facts
         }
     }
@@ -122,7 +122,7 @@ fn describe(
     let (total, usable) = match log_dir.total_and_usable_bytes() {
         Ok(bytes) => bytes,
         Err(error) => {
-            tracing::warn!(dir = %log_dir.path().display(), %error, "cannot tell the size of the disk");
+            tracing::warn!(dir = %log_dir.path().display(), %error, "cannot read the disk capacity of the log directory");
             return result.with_error_code(offline());
         }
     };

@@ -62,7 +62,7 @@ fn begin(envelope: &EnvelopeRequest, ctx: &Context<'_>) -> Result<Reply<Envelope
             Ok(answer) if (row.gave_way)(version, &answer) => refused(ResponseError::NotController),
             Ok(answer) => EnvelopeResponse::default().with_response_data(Some(answer)),
             Err(reason) => {
-                tracing::warn!(reason, "a forwarded request has no answer");
+                tracing::warn!(reason, "a forwarded request produced no response");
                 refused(ResponseError::InvalidRequest)
             }
         }
@@ -75,7 +75,7 @@ fn principal(envelope: &EnvelopeRequest) -> Result<Authenticated, String> {
         return Ok(Authenticated { principal: Principal::anonymous(), by_token: false });
     };
     if bytes.try_get_i16() != Ok(0) {
-        return Err("a principal of another version than 0".to_owned());
+        return Err("unsupported principal version: expected 0".to_owned());
     }
     let data = DefaultPrincipalData::decode(&mut bytes, 0).map_err(|error| error.to_string())?;
     let principal = Principal { kind: data._type.to_string(), name: data.name.to_string() };

@@ -67,7 +67,9 @@ fn coordinates(ctx: &Context<'_>, key_type: i8, key: &str) -> Result<Node, Failu
         TRANSACTION => {
             ctx.check(Operation::Describe, ResourceType::TransactionalId, key).and_then(|()| transaction(ctx, key))
         }
-        SHARE => Err(Failure::with(ResponseError::UnsupportedVersion, "share groups are not served by this version")),
+        SHARE => {
+            Err(Failure::with(ResponseError::UnsupportedVersion, "share groups are not supported by this version"))
+        }
         other => {
             let message =
                 format!("coordinator key type {other} is unknown; 0 is a group, 1 a transaction, 2 a share group");
@@ -119,13 +121,13 @@ fn this(ctx: &Context<'_>) -> Node {
 fn leader(ctx: &Context<'_>, topic: &str, key: &str) -> Result<Option<Node>, Failure> {
     let registry = ctx.broker.topics.registry();
     let unavailable = |why: String| Failure::with(ResponseError::CoordinatorNotAvailable, why);
-    let known = registry.topic(topic).ok_or_else(|| unavailable(format!("{topic} is gone")))?;
+    let known = registry.topic(topic).ok_or_else(|| unavailable(format!("{topic} does not exist")))?;
     let index = partition_for(key, known.image.partitions.len());
     let leader = known.image.partitions.get(index).map_or(PartitionImage::NO_LEADER, |partition| partition.leader);
     let brokers = Brokers::of(ctx, &registry.image);
     if leader == brokers.this().id {
         return Ok(None);
     }
-    let led = |_| unavailable(format!("partition {index} of {topic} has no leader that can be reached"));
+    let led = |_| unavailable(format!("partition {index} of {topic} has no reachable leader"));
     brokers.node(leader).map(Some).map_err(led)
 }

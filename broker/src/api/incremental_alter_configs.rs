@@ -266,7 +266,7 @@ fn alter_one(broker: &Broker, resource: &ResourceChanges, mode: Mode, validate_o
         // AlterConfigs of old never knew loggers.
         Some(Resource::BrokerLogger) if mode == Mode::Incremental => Err(Failure::with(
             ResponseError::InvalidConfig,
-            "Log levels are chosen when the broker starts, by its environment variable JACKDAW_LOG, and cannot change at run time.",
+            "Log levels are set at startup by the environment variable JACKDAW_LOG and cannot be changed dynamically.",
         )),
         Some(Resource::ClientMetrics) => {
             alter_client_metrics(broker, name, validate_only, |before| changed(Kind::ClientMetrics, before))

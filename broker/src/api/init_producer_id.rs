@@ -74,7 +74,7 @@ fn given(id: i64, epoch: i16) -> InitProducerIdResponse {
 
 /// With the code that every client takes for a reason to try again.
 fn unavailable(error: &dyn std::fmt::Display) -> InitProducerIdResponse {
-    tracing::warn!(%error, "no producer id can be had");
+    tracing::warn!(%error, "cannot allocate a producer id");
     refused(ResponseError::CoordinatorLoadInProgress)
 }
 

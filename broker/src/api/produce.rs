@@ -152,7 +152,7 @@ impl ProduceRun {
                 };
                 match admitted {
                     Ok((batch, _)) if batch.header().is_transactional() && transactional_id.is_none() => {
-                        let reason = "a batch of a transaction came without its transactional_id";
+                        let reason = "the request has a transactional batch but no transactional_id";
                         fail(&mut outcome, Failure::with(ResponseError::TransactionalIdAuthorizationFailed, reason));
                     }
                     Ok((batch, partition)) => {
@@ -360,14 +360,17 @@ fn admit(
     partition.check_leader(-1).map_err(|error| Failure::from(errors::not_served(&error)))?;
     if acks == ALL && !partition.has_min_isr() {
         let (wanted, in_sync) = partition.in_sync();
-        let reason = format!("{in_sync} replicas are in sync, min.insync.replicas is {wanted}: nothing was appended");
+        let reason =
+            format!("the ISR size is {in_sync}, but min.insync.replicas is {wanted}: no records were appended");
         return Err(Failure::with(ResponseError::NotEnoughReplicas, reason));
     }
     let invalid = |reason: &str| Failure::with(ResponseError::InvalidRecord, reason.to_owned());
     if partition.topic().starts_with("__") && is_internal(partition.topic()) && ctx.client_id() != ADMIN_CLIENT_ID {
         return Err(Failure::from(ResponseError::InvalidTopicException));
     }
-    let records = records.filter(|records| !records.is_empty()).ok_or_else(|| invalid("there is no record batch"))?;
+    let records = records
+        .filter(|records| !records.is_empty())
+        .ok_or_else(|| invalid("the request has no record batch for the partition"))?;
     let size = records.len();
     let batch = Batch::check(records).map_err(|error| errors::batch(&error))?;
     let header = batch.header();
@@ -378,14 +381,17 @@ fn admit(
         return Err(invalid("clients may not write control records"));
     }
     if header.is_log_append_time() {
-        let reason = "the batch claims LogAppendTime, which only the broker may set";
+        let reason = "the batch has timestamp type LogAppendTime, which only the broker may set";
         return Err(Failure::with(ResponseError::InvalidTimestamp, reason));
     }
     if header.is_transactional() && header.producer_id() < 0 {
-        return Err(invalid("a batch of a transaction needs a producer id"));
+        return Err(invalid("a transactional batch requires a producer id"));
     }
     if ctx.api_version < ZSTD_SINCE && header.codec().is_ok_and(|codec| codec == Codec::Zstd) {
-        return Err(Failure::with(ResponseError::UnsupportedCompressionType, "zstd needs Produce version 7"));
+        return Err(Failure::with(
+            ResponseError::UnsupportedCompressionType,
+            "zstd requires Produce version 7 or later",
+        ));
     }
     let now = *now_ms.get_or_insert_with(|| ctx.broker.clock.now_ms());
     let taken = partition.with_config(|config| {
@@ -435,7 +441,7 @@ fn close_on_error(outcomes: &[PartitionResponse]) -> Result<(), String> {
     match outcomes.iter().find(|outcome| outcome.error_code != 0) {
         None => Ok(()),
         Some(outcome) => Err(format!(
-            "a batch sent with acks=0 was refused with error {} {}",
+            "a batch sent with acks=0 was rejected with error {} {}",
             outcome.error_code,
             outcome.error_message.as_deref().unwrap_or_default()
         )),

@@ -40,7 +40,9 @@ fn who(broker: &Broker) -> Bytes {
 /// Answers one request.
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Served {
     if ctx.check_cluster(Operation::ClusterAction).is_err() {
-        return Served::Close("the rules do not allow the principal CLUSTER_ACTION: name it in super.users".to_owned());
+        return Served::Close(
+            "authorization failed: no ACL allows the principal CLUSTER_ACTION; add it to super.users".to_owned(),
+        );
     }
     match QuorumRequest::of(ctx.api_version, body) {
         QuorumRequest::Who => {
@@ -53,7 +55,7 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
             let quorum = ctx.broker.topics.quorum().clone();
             Served::Later(Box::pin(async move {
                 let Some(answer) = quorum.answer(message).await else {
-                    return Outgoing::broken("this node is no controller".to_owned());
+                    return Outgoing::broken("this node is not a controller".to_owned());
                 };
                 let (mut out, len) = (Outgoing::default(), answer.len());
                 out.frame_of_parts(correlation_id, false, [answer], len);

@@ -34,7 +34,7 @@ impl Handler for RemoveRaftVoterRequest {
             }
             match quorum.remove(id).await {
                 Ok(()) => {
-                    tracing::info!(voter = id, "a voter was removed from the metadata quorum");
+                    tracing::info!(voter = id, "removed a voter from the metadata quorum");
                     answer(None)
                 }
                 Err(error) => answer(Some(&errors::membership(&error))),

@@ -1,4 +1,10 @@
 //! Code that the handlers of several APIs share.
+//!
+//! - `context`, `authorization`, `throttle`, `response_budget`: the state, ACL checks, quotas and size limits of a
+//!   request.
+//! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
+//! - `topology`, `leader_hints`: brokers, partitions and leaders in responses.
+//! - `group`, `txn`, `token`: code common to the group, transaction and delegation token APIs.
 
 pub(super) mod authorization;
 pub(super) mod context;

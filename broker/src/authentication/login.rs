@@ -156,7 +156,11 @@ impl Login {
     pub fn begin(&self, mechanism: &str, is_raw: bool, now_ms: u64) -> Result<(), NotBegun> {
         let mut progress = self.progress.lock();
         if !matches!(progress.state, State::Idle) {
-            Login::bar(&mut progress, "handshake out of turn", "a second SaslHandshake came within a login");
+            Login::bar(
+                &mut progress,
+                "unexpected SaslHandshake",
+                "received a second SaslHandshake during authentication",
+            );
             return Err(NotBegun::State);
         }
         if let Some((_, earliest_ms)) = progress.before
@@ -169,7 +173,7 @@ impl Login {
             Login::bar(
                 &mut progress,
                 "mechanism not enabled",
-                format!("it asks for {shown:?}: see sasl.enabled.mechanisms"),
+                format!("the client requested {shown:?}: see sasl.enabled.mechanisms"),
             );
             return Err(NotBegun::Mechanism);
         };
@@ -221,7 +225,7 @@ impl Login {
         if self.has_been_open() {
             return NotTaken::State("SaslAuthenticate request received after successful authentication");
         }
-        Login::bar(progress, "token out of turn", "a SaslAuthenticate came without a SaslHandshake before it");
+        Login::bar(progress, "unexpected SaslAuthenticate", "received SaslAuthenticate before SaslHandshake");
         NotTaken::State("SaslAuthenticate request received without a SaslHandshake before it")
     }
 
@@ -325,7 +329,7 @@ impl Way {
                 checked
             }
             (TokenRules::Unsecured(rules), _) => rules.check(text, now_ms),
-            (TokenRules::Signed { .. }, None) => Err(Invalid::Other("there are no keys".to_owned())),
+            (TokenRules::Signed { .. }, None) => Err(Invalid::Other("no signing keys are loaded".to_owned())),
         };
         match checked {
             Ok(jwt::Token { name, until_ms }) => {
@@ -342,7 +346,7 @@ impl Way {
             Err(invalid) => {
                 let status = if invalid == Invalid::Scope { "insufficient_scope" } else { "invalid_token" };
                 let told = format!("{{\"status\":\"{status}\"}}");
-                let refusal = Refusal { told: Some(told.clone()), why: format!("the token is not taken: {invalid}") };
+                let refusal = Refusal { told: Some(told.clone()), why: format!("invalid token: {invalid}") };
                 Ok(Step::Goes(State::Told(refusal), told.into_bytes()))
             }
         }

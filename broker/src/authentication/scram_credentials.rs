@@ -1,4 +1,4 @@
-//! What proves that a client by SCRAM is who he says: the credential of a user or of a delegation token.
+//! Looks up the credential for SCRAM authentication, which belongs to a user or to a delegation token.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Questions about transactions, and those that are under way.
+//! The queued and in-flight verifications of transactions.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Whether a node that starts fits to the controllers that its configuration names, as they answer before it touches its data:
-//! a directory of another cluster, a node id that is in use, voters that are listed differently. Pure.
+//! Startup checks of this node against the responses of its configured controllers, before it touches its data. They
+//! detect a directory of another cluster, a node id that is in use, and differing voter lists. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ pub(crate) struct Who {
 
 impl Who {
     pub(crate) fn encode(&self) -> Bytes {
-        serde_json::to_vec(self).expect("it is numbers and text").into()
+        serde_json::to_vec(self).expect("numbers and strings always serialize").into()
     }
 }
 
@@ -46,9 +46,9 @@ impl Who {
 pub enum Misfit {
     /// Its directory is another cluster's.
     #[error(
-        "{} is of cluster {ours}, and the controller at {address} is of cluster {theirs}: one of the two is not this node's. Point \
-         log.dirs at this cluster's directory or an empty one, or correct the addresses in controller.quorum.voters and \
-         controller.quorum.bootstrap.servers",
+        "cluster id mismatch: {} belongs to cluster {ours}, but the controller at {address} belongs to cluster \
+         {theirs}. Point log.dirs at this cluster's directory or an empty one, or correct the addresses in \
+         controller.quorum.voters and controller.quorum.bootstrap.servers",
         dir.display()
     )]
     OtherCluster {
@@ -63,8 +63,8 @@ pub enum Misfit {
     },
     /// Another process is this node.
     #[error(
-        "node id {node} is in use: another process, which is alive, answers under it at {address}. Give this one a node.id of its own, \
-         or stop the other one first"
+        "node id {node} is in use by another running process at {address}. Set a unique node.id, or stop the other \
+         process first"
     )]
     NodeIdInUse {
         /// `node.id`
@@ -74,8 +74,8 @@ pub enum Misfit {
     },
     /// Somebody else is where a voter should be.
     #[error(
-        "controller.quorum.voters says that node {named} is at {address}, and node {there} answers there: correct the address, or the \
-         node.id of that node"
+        "controller.quorum.voters lists node {named} at {address}, but the node at that address is node {there}: \
+         correct the address, or the node.id of that node"
     )]
     OtherNode {
         /// As listed.
@@ -87,7 +87,7 @@ pub enum Misfit {
     },
     /// Voters that start with different lists could elect two leaders.
     #[error(
-        "controller.quorum.voters names nodes {} here, and the node at {address} is started with {}: all voters need the same list",
+        "controller.quorum.voters lists nodes {} on this node, but {} on the node at {address}: all voters need the same list",
         ids(ours),
         ids(theirs)
     )]
@@ -101,8 +101,8 @@ pub enum Misfit {
     },
     /// All are new, and nobody says who makes the cluster.
     #[error(
-        "all controllers that are named are new, and none is told who the voters are, so that none would ever make the cluster: write \
-         controller.quorum.voters={} in the configuration of each",
+        "cannot form a cluster: all configured controllers are new and none has a list of voters; set \
+         controller.quorum.voters={} on each of them",
         voters(.0)
     )]
     Unfounded(BTreeMap<i32, String>),
@@ -175,24 +175,26 @@ pub(crate) fn why_unheard(own: &Who, is_led: bool, address: &str, there: &Who) -
         && ours != theirs
     {
         return Some(format!(
-            "the controller at {address} is of cluster {theirs}, and this node's log.dirs are of cluster {ours}: correct one of the two"
+            "cluster id mismatch: the controller at {address} belongs to cluster {theirs}, but this node's log.dirs \
+             belong to cluster {ours}; correct the controller address or log.dirs"
         ));
     }
     if !there.active || there.node == node {
         return None;
     }
     if let Some(why) = there.refused.get(&node) {
-        return Some(format!("the active controller at {address} refuses this node: {why}"));
+        return Some(format!("the active controller at {address} rejects this node: {why}"));
     }
     match there.voters.get(&node) {
         _ if is_led => None,
         Some(at) => Some(format!(
-            "the active controller at {address} looks for voter {node} at {at}, and does not reach this node. If its controller listener \
-             is elsewhere, correct controller.quorum.voters there; where that is not set, run jackdaw cluster remove-voter {node}, and \
-             jackdaw cluster add-voter {node} HOST:PORT with the new address"
+            "the active controller at {address} expects voter {node} at {at} and cannot reach this node. If this \
+             node's controller listener has another address, correct controller.quorum.voters on that controller; if \
+             that is not set, run jackdaw cluster remove-voter {node}, then jackdaw cluster add-voter {node} \
+             HOST:PORT with the new address"
         )),
         None if own.listed.contains(&node) => {
-            Some(format!("node {node} has no vote: jackdaw cluster add-voter {node} HOST:PORT gives it one"))
+            Some(format!("node {node} is not a voter: add it with jackdaw cluster add-voter {node} HOST:PORT"))
         }
         None => None,
     }

@@ -1,4 +1,5 @@
-//! What the broker remembers of its dealings with the cluster. `lifecycle`, `members`, `creation` and `producer_ids` work with it.
+//! The state of the exchanges between this broker and the cluster. `lifecycle`, `members`, `auto_create` and
+//! `producer_ids` in `control_plane` use it.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
@@ -12,7 +13,7 @@ use tokio::sync::{Notify, watch};
 
 /// Why the broker cannot be part of the cluster. It must end.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this broker cannot be part of the cluster: {reason}")]
+#[error("this broker cannot join or stay in the cluster: {reason}")]
 pub struct Refused {
     /// In the controller's words, where it says so.
     pub reason: String,

@@ -1,4 +1,4 @@
-//! Names that programs of earlier releases use.
+//! Former method names, kept for programs written against earlier releases.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,7 @@
-//! Topics that clients mention, made through the active controller by brokers that are not it.
+//! Automatic topic creation on brokers that are not the active controller: they send the request to the controller.
 //!
-//! Nobody waits for it: the client is told that the topic is not there (yet) and asks again, as with Kafka.
+//! Creation is asynchronous. As in Kafka, the response reports that the topic does not exist yet, and the client
+//! retries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub fn tell_not_made(broker: &Broker, topic: &str, why: &dyn std::fmt::Display) 
     let what = format!("{topic}: {why}");
     let mut told = broker.creations.told.lock();
     if *told != what {
-        tracing::warn!(topic, error = %why, "a topic that a client asked for is not made");
+        tracing::warn!(topic, error = %why, "cannot auto-create a topic");
         *told = what;
     }
 }
@@ -117,11 +118,11 @@ fn log_failures(response: Result<CreateTopicsResponse, String>) {
                 if !is_fine {
                     let words = topic.error_message.map(|words| Bytes::copy_from_slice(words.as_bytes()));
                     let reason = reason(topic.error_code, words.as_ref());
-                    tracing::warn!(topic = %topic.name.as_str(), reason, "a topic that clients asked for is not made");
+                    tracing::warn!(topic = %topic.name.as_str(), reason, "the controller rejected the auto-creation of a topic");
                 }
             }
         }
-        Err(error) => tracing::warn!(%error, "topics that clients asked for are not made"),
+        Err(error) => tracing::warn!(%error, "cannot auto-create topics"),
     }
 }
 

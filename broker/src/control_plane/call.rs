@@ -1,5 +1,5 @@
-//! Calls the active controller: in this process, or at the other end of a connection. Tries again until its deadline while there is
-//! none, or while the node that it asked is not the controller any more.
+//! Sends a request to the active controller, in this process or over a connection. Retries until the deadline while
+//! there is no active controller, or while the contacted node is no longer the controller.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::peer::PeerError;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChannelError {
     /// None was found in time.
-    #[error("no active controller answered within {within:?}: {last}")]
+    #[error("no active controller responded within {within:?}: {last}")]
     NoController {
         /// How long was tried.
         within: Duration,
@@ -160,7 +160,7 @@ async fn attempt<R: ControllerRequest>(
 ) -> Result<Attempt<R::Response>, ChannelError> {
     let version = <R as Message>::VERSIONS.max;
     let answer = match controller {
-        Active::Unknown => return Ok(Attempt::Again("no controller is known".to_owned())),
+        Active::Unknown => return Ok(Attempt::Again("the active controller is unknown".to_owned())),
         Active::Here => call_here(broker, request, version).await.map_err(ChannelError::Here)?,
         Active::At(node) => {
             let peer = broker.channel.controller(&node.host, node.port);
@@ -176,7 +176,7 @@ async fn attempt<R: ControllerRequest>(
         }
     };
     if R::error_code(&answer) == ResponseError::NotController.code() {
-        return Ok(Attempt::Again("the node asked is not the active controller".to_owned()));
+        return Ok(Attempt::Again("the contacted node is not the active controller".to_owned()));
     }
     Ok(Attempt::Answered(answer))
 }

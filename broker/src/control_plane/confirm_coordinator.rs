@@ -1,8 +1,8 @@
-//! Whether this broker still coordinates a group, asked of the cluster where no recent sign says so.
+//! Confirms with the cluster that this broker is still a group's coordinator, when there is no recent evidence of that.
 //!
-//! Another one may have been made coordinator while this one was frozen or cut off, and have taken commits that this one does
-//! not know of. So it answers with offsets only after a heartbeat that the controller took, or, where it is the controller
-//! itself, after a majority of the voters confirmed that.
+//! While this broker was paused or partitioned, another may have become the coordinator and accepted newer commits. So
+//! this broker returns offsets only after the controller has accepted a heartbeat or, if it is the controller itself,
+//! after a majority of the voters has confirmed its leadership.
 
 use std::sync::Arc;
 use std::time::Duration;

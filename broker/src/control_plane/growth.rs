@@ -1,5 +1,5 @@
-//! What the active controller does when a cluster grows from one node: it adds the other voters after an import, and replicas
-//! to the internal topics.
+//! Grows a cluster from one node, on the active controller: adds the other voters after an import, and adds replicas to
+//! the internal topics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             if *checks == CHECKS_BEFORE_WARNING {
                 let Required { topic, setting, replicas, .. } = required;
                 tracing::warn!(
-                    "{topic} has fewer replicas than {setting}={replicas}: it grows when that many brokers are active"
+                    "{topic} has fewer replicas than {setting}={replicas}: replicas will be added when that many brokers are active"
                 );
             }
             if !internal_topics::grow(&image, &required, election_defaults(&broker.config())).is_empty() {

@@ -1,5 +1,5 @@
-//! How this node becomes part of a cluster: the id of the cluster that it is of, its part in the quorum, and what it has to
-//! know before it serves.
+//! Joins the cluster at startup: determines the cluster id and this node's role in the quorum, and waits for the
+//! metadata that the node needs before it serves requests.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -46,7 +46,7 @@ const PULL: Duration = Duration::from_secs(60);
 const SILENCE: Duration = Duration::from_millis(1500);
 
 async fn ask(tls: &Tls, address: &str, from: &Config, within: Duration) -> Result<Who, String> {
-    let (host, port) = host_and_port(address).ok_or_else(|| format!("{address} is no host:port"))?;
+    let (host, port) = host_and_port(address).ok_or_else(|| format!("{address} is not a valid host:port"))?;
     let config = PeerConfig {
         connect_timeout: within,
         request_timeout: within,
@@ -60,7 +60,8 @@ async fn ask(tls: &Tls, address: &str, from: &Config, within: Duration) -> Resul
 async fn who(peer: &Peer, within: Duration) -> Result<Who, String> {
     let answer = peer.call_raw(QUORUM_KEY, QUORUM_WHO, Bytes::new(), within).await;
     let answer = answer.map_err(|error| error.to_string())?;
-    serde_json::from_slice(&answer).map_err(|error| format!("{} says what is not understood: {error}", peer.address()))
+    serde_json::from_slice(&answer)
+        .map_err(|error| format!("cannot parse the response from {}: {error}", peer.address()))
 }
 
 /// All controllers but this node that the configuration names.
@@ -145,7 +146,7 @@ async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option
         }
         let silent: Vec<String> = answers.iter().filter_map(|answer| answer.clone().err()).collect();
         if silent.is_empty() && lowest == Some(&config.node_id) {
-            tracing::info!("all voters are new: a new cluster is made");
+            tracing::info!("bootstrapping a new cluster: no voter has metadata");
             return Ok(None);
         }
         if silent.is_empty() && config.process_roles.controller {
@@ -158,13 +159,13 @@ async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option
         }
         if round % ROUNDS_A_REPORT == ROUNDS_A_REPORT / 5 {
             let waits_for = match silent.is_empty() {
-                true => "the voter with the lowest id, which makes the cluster".to_owned(),
+                true => "the voter with the lowest id, which bootstraps the cluster".to_owned(),
                 false => silent.join("; "),
             };
-            tracing::info!(waits_for, "the data directory is new, and no controller has named the cluster yet");
+            tracing::info!(waits_for, "the data directory is new: waiting for the cluster id from a controller");
             if own.listed.is_empty() && config.process_roles.controller {
                 tracing::warn!(
-                    "nobody will make a new cluster: if it is to be one, name its controllers in controller.quorum.voters=ID@HOST:PORT,..."
+                    "this node will not bootstrap a new cluster: to create one, list its controllers in controller.quorum.voters=ID@HOST:PORT,..."
                 );
             }
         }
@@ -293,7 +294,7 @@ pub(crate) async fn observe(broker: Arc<Broker>) {
                 return broker.lifecycle.give_up(reason.to_owned());
             }
             if let Err(error) = taken {
-                tracing::debug!(address, error, "a controller does not tell of the metadata");
+                tracing::debug!(address, error, "cannot fetch metadata from a controller");
                 break;
             }
         }
@@ -315,7 +316,7 @@ pub(crate) async fn watch_leader(broker: Arc<Broker>) {
         let watch = async {
             let (Some(leader), Some(peer)) = (leader, peer) else { return std::future::pending().await };
             let gone = || {
-                tracing::info!(leader, "the controller that led is gone: another is elected");
+                tracing::info!(leader, "the active controller is down: electing a new one");
                 quorum.leader_connection_lost(leader);
             };
             tell_when_gone(&peer, gone).await;
@@ -361,9 +362,12 @@ async fn tell_when_gone(peer: &Peer, gone: impl Fn()) {
 /// do it better. Alone, it serves what it has.
 fn without_vote(broker: &Broker, why: &str) {
     if broker.cluster.is_alone() {
-        tracing::error!(why, "nothing but records can be written until this broker is started again on a sound disk");
+        tracing::error!(
+            why,
+            "the metadata log failed: records can still be produced, but metadata cannot change until this broker restarts on a healthy disk"
+        );
     } else {
-        broker.lifecycle.give_up(format!("its log of the metadata is broken: {why}"));
+        broker.lifecycle.give_up(format!("its metadata log failed: {why}"));
     }
 }
 
@@ -395,10 +399,12 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
         if round % ROUNDS_A_REPORT == ROUNDS_A_REPORT / 5 {
             match target {
                 None if broker.cluster.quorum().is_stranger() && !is_forming(broker) => tracing::info!(
-                    "this controller waits to be added to the quorum: jackdaw cluster add-voter, asked of one that is in it"
+                    "waiting to be added to the metadata quorum: run jackdaw cluster add-voter against a current voter"
                 ),
-                None => tracing::info!("waits for a majority of the controllers to elect one that decides"),
-                Some(version) => tracing::info!(version, "waits for the metadata"),
+                None => tracing::info!(
+                    "waiting for the metadata quorum to elect an active controller, which needs a majority of the voters"
+                ),
+                Some(version) => tracing::info!(version, "waiting to catch up with the metadata log"),
             }
         }
         if round % ROUNDS_A_REPORT == ROUNDS_A_REPORT - 1 {
@@ -425,7 +431,7 @@ async fn tell_why_unheard(broker: Arc<Broker>) {
     let reasons = join_all(servers.iter().map(|address| why_unheard(&broker, &own, address))).await;
     let reasons: Vec<String> = reasons.into_iter().flatten().collect();
     if !reasons.is_empty() {
-        tracing::warn!(reasons = reasons.join("; "), "still waits for the metadata, maybe in vain");
+        tracing::warn!(reasons = reasons.join("; "), "still waiting for the metadata; startup may be blocked");
     }
 }
 
@@ -448,7 +454,7 @@ async fn ask_to_learn(broker: &Arc<Broker>) {
         .with_unknown_tagged_field(CONTROLLER_TAG, Bytes::from(address));
     // As a heartbeat it is refused: this life of the broker is not registered yet.
     if let Err(error) = call_controller(broker, &request, ASK).await {
-        tracing::debug!(%error, "no controller was told that this one waits for the metadata");
+        tracing::debug!(%error, "cannot notify a controller that this node is waiting for the metadata");
     }
 }
 

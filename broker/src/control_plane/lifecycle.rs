@@ -1,7 +1,7 @@
-//! This broker's life in the cluster: it registers with the active controller, is heard by it every few seconds, and asks
-//! it before it stops, so that others lead its partitions first.
+//! The broker lifecycle: registration with the active controller, periodic heartbeats, and controlled shutdown, which
+//! moves partition leadership away first.
 //!
-//! The controller may be in this process: then the same requests take the short way, without a socket.
+//! If the controller is in this process, the same requests are dispatched without a socket.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
             Err(error) => error.to_string(),
         };
         if trouble != told {
-            tracing::warn!(reason = %trouble, "not registered with the cluster yet; trying again");
+            tracing::warn!(reason = %trouble, "cannot register with the active controller; retrying");
             told = trouble;
         }
         tokio::time::sleep(PAUSE).await;
@@ -75,7 +75,7 @@ fn registered(broker: &Broker, epoch: i64) {
     for flusher in broker.flushers() {
         flusher.dir().set_broker_epoch(epoch);
     }
-    tracing::debug!(epoch, "registered with the cluster");
+    tracing::debug!(epoch, "registered with the active controller");
 }
 
 /// The controller's own words, else the error's name and code.
@@ -168,7 +168,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 Some(ResponseError::StaleBrokerEpoch | ResponseError::BrokerIdNotRegistered)
                     if !broker.lifecycle.is_stopping() =>
                 {
-                    tracing::warn!("the cluster knows this broker no more, or in another life: registering again");
+                    tracing::warn!("this broker is not registered, or its broker epoch is stale; registering again");
                     if let Err(refused) = join(&broker).await {
                         broker.lifecycle.refused.send_replace(Some(refused));
                         return;
@@ -221,14 +221,14 @@ struct Trouble(Option<String>);
 impl Trouble {
     fn tell(&mut self, what: &str) {
         if self.0.as_deref() != Some(what) {
-            tracing::warn!(reason = what, "the cluster's controller does not hear this broker");
+            tracing::warn!(reason = what, "heartbeats to the active controller are failing");
             self.0 = Some(what.to_owned());
         }
     }
 
     fn over(&mut self) {
         if self.0.take().is_some() {
-            tracing::info!("the cluster's controller hears this broker again");
+            tracing::info!("heartbeats to the active controller resumed");
         }
     }
 }
@@ -360,10 +360,10 @@ pub(crate) async fn leave(broker: &Arc<Broker>) {
             match beat(broker, &heartbeat(broker, true)).await {
                 Ok(answer) if answer.error_code == 0 && answer.should_shut_down => break,
                 Ok(answer) if answer.error_code != 0 => {
-                    tracing::debug!(error = %reason(answer.error_code, None), "the controller does not take the leave yet");
+                    tracing::debug!(error = %reason(answer.error_code, None), "the controller has not accepted the controlled shutdown yet");
                 }
                 Ok(_) => {}
-                Err(error) => tracing::debug!(%error, "the controller does not take the leave yet"),
+                Err(error) => tracing::debug!(%error, "the controller has not accepted the controlled shutdown yet"),
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -374,7 +374,7 @@ pub(crate) async fn leave(broker: &Arc<Broker>) {
     };
     if tokio::time::timeout(limits::HANDOVER_DEADLINE, handed_over).await.is_err() {
         tracing::warn!(
-            "no controller took over this broker's partitions in time: it stops, and others take them when it is missed"
+            "controlled shutdown timed out: shutting down anyway; this broker's partitions get new leaders when it is fenced"
         );
     }
 }

@@ -1,6 +1,6 @@
-//! The brokers of the cluster, as the active controller looks after them: it takes their registrations and heartbeats,
-//! and fences those that are not there any more. The decisions stand in `controller::{registration, liveness}`; here
-//! are the clock, the dials and the metadata.
+//! Broker membership on the active controller: handles registrations and heartbeats, and fences unresponsive brokers.
+//! The decisions are in `controller::{registration, liveness}`; this module adds the clock, the connection probes and
+//! the metadata writes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,7 +151,7 @@ fn change_learner(broker: &Arc<Broker>, id: i32, address: Option<String>, hears_
             None => quorum.remove_learner(node).await,
         };
         if let Err(error) = changed {
-            tracing::debug!(node, %error, "the learners of the metadata quorum are not changed yet");
+            tracing::debug!(node, %error, "cannot update the observers of the metadata quorum yet");
         }
         broker.members.learners.lock().remove(&id);
     });
@@ -297,7 +297,7 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
         });
         match fenced.await {
             Ok(Ok(true)) => {
-                tracing::warn!(brokers = ?gone, "brokers are not heard any more: others lead their partitions");
+                tracing::warn!(brokers = ?gone, "fenced brokers that stopped sending heartbeats; moving leadership of their partitions");
                 // One that comes back asks for it again, maybe with another disk or address.
                 gone.iter().for_each(|(id, _)| learns(&broker, *id, None));
                 return;
@@ -325,7 +325,7 @@ async fn ask(broker: Arc<Broker>, id: i32, epoch: i64) {
         None => Dialed::Unknown,
         Some((host, port)) => question(&host, port, &broker.channel.peer_config()).await,
     };
-    tracing::debug!(broker = id, ?found, "a broker that is missed was asked whether it is there");
+    tracing::debug!(broker = id, ?found, "probed a broker whose heartbeats stopped");
     let due = broker.members.liveness.lock().asked(broker.clock.monotonic(), id, epoch, found);
     act(&broker, due);
     broker.members.news.notify_one();

@@ -1,4 +1,4 @@
-//! Producer ids, of which the active controller gives each broker a block at a time.
+//! Allocates producer ids from blocks that the active controller assigns to each broker.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub enum ProducerIdError {
     #[error(transparent)]
     Channel(#[from] ChannelError),
     /// The controller refuses.
-    #[error("the controller gives no producer ids: {error:?} (this broker is of epoch {epoch})")]
+    #[error("the controller did not allocate producer ids: {error:?} (broker epoch {epoch})")]
     Refused {
         /// Kafka's error.
         error: Option<ResponseError>,

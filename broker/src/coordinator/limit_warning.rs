@@ -1,4 +1,4 @@
-//! Why new groups or transactional ids are refused, once a minute in the log: their clients are told to come again, and do.
+//! Logs why new groups or transactional ids are rejected, at most once a minute, because their clients keep retrying.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ impl Full {
         let now_ms = self.now_ms();
         if now_ms >= self.again_at_ms.load(Ordering::Relaxed) {
             self.again_at_ms.store(now_ms + EVERY_MS, Ordering::Relaxed);
-            tracing::warn!(name = shortened(name), %error, "{} is refused", self.what);
+            tracing::warn!(name = shortened(name), %error, "rejected {}", self.what);
         }
     }
 }

@@ -17,7 +17,7 @@ pub(super) enum LoadError {
     #[error(transparent)]
     Read(#[from] ReadError),
     /// A batch is damaged.
-    #[error("the batch at or behind offset {offset} is damaged: {reason}")]
+    #[error("the batch at or after offset {offset} is corrupt: {reason}")]
     Batch {
         /// The first offset not applied.
         offset: i64,

@@ -372,7 +372,7 @@ impl<M: Machine> Cell<M> {
         }
         let (wanted, in_sync) = self.partition.in_sync();
         Err(Unserved::Unavailable(format!(
-            "{in_sync} replicas of its partition of {} are in sync, min.insync.replicas is {wanted}",
+            "the ISR size of the {} partition is {in_sync}, but min.insync.replicas is {wanted}",
             M::TOPIC
         )))
     }
@@ -407,9 +407,13 @@ impl<M: Machine> Cell<M> {
     fn fail(&self, inner: &mut Inner<M>, error: &dyn std::fmt::Display) -> Unserved {
         let (partition, topic) = (self.partition.index(), M::TOPIC);
         if self.partition.is_leader() {
-            tracing::error!(topic, partition, %error, "the partition cannot be written; its groups or transactions stop");
+            tracing::error!(topic, partition, %error, "cannot write to the coordinator partition: its groups or transactions are unavailable");
         } else {
-            tracing::info!(topic, partition, "another broker leads the partition; its groups or transactions go there");
+            tracing::info!(
+                topic,
+                partition,
+                "resigned as coordinator: another broker is now the leader of the partition"
+            );
         }
         let stopped = inner.status == Status::Stopped;
         inner.stop();

@@ -1,4 +1,4 @@
-//! What is read from the web: the public keys that sign tokens.
+//! The HTTP client that downloads the public keys for OAUTHBEARER tokens.
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty, Limited};
@@ -17,11 +17,11 @@ use tokio_rustls::rustls::pki_types::ServerName;
 pub async fn fetch(url: &str, tls: &Settings) -> Result<Vec<u8>, String> {
     let uri: Uri = url.parse().map_err(|error| format!("the URL is invalid: {error}"))?;
     let fetched = tokio::time::timeout(limits::FETCH, get(&uri, tls)).await;
-    fetched.unwrap_or_else(|_| Err(format!("it did not come within {:?}", limits::FETCH)))
+    fetched.unwrap_or_else(|_| Err(format!("the request timed out after {:?}", limits::FETCH)))
 }
 
 async fn get(uri: &Uri, tls: &Settings) -> Result<Vec<u8>, String> {
-    let host = uri.host().ok_or("the URL names no host")?.trim_matches(['[', ']']);
+    let host = uri.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
     let is_secure = uri.scheme_str() == Some("https");
     let port = uri.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
     let stream = TcpStream::connect((host, port)).await.map_err(|error| error.to_string())?;
@@ -29,7 +29,7 @@ async fn get(uri: &Uri, tls: &Settings) -> Result<Vec<u8>, String> {
         return get_over(stream, uri).await;
     }
     let dialer = tls.dialer().map_err(|error| error.to_string())?;
-    let name = ServerName::try_from(host.to_owned()).map_err(|_| format!("{host} is no name of a host"))?;
+    let name = ServerName::try_from(host.to_owned()).map_err(|_| format!("{host} is not a valid host name"))?;
     let stream = TlsConnector::from(dialer.config).connect(name, stream).await.map_err(|error| error.to_string())?;
     get_over(stream, uri).await
 }
@@ -45,7 +45,7 @@ async fn get_over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, 
         let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
         let answer = sender.send_request(request).await.map_err(say)?;
         if !answer.status().is_success() {
-            return Err(format!("the answer is {}", answer.status()));
+            return Err(format!("the HTTP status is {}", answer.status()));
         }
         let body = Limited::new(answer.into_body(), limits::FETCHED_BYTES).collect().await;
         Ok(body.map_err(|error| error.to_string())?.to_bytes().to_vec())

@@ -1,4 +1,4 @@
-//! The HTTP listener of `metrics.listener`: `GET /metrics`, and nothing else.
+//! The HTTP listener of `metrics.listener`. It serves only `/metrics`.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "metrics: cannot accept a connection; trying again");
+                tracing::warn!(%error, "metrics: cannot accept a connection; retrying");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
@@ -82,7 +82,7 @@ fn answer(method: &Method, path: &str, accepted: &str, broker: &Broker) -> Respo
             Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, PLAIN, error.to_string()),
         },
         (_, "/metrics") => (StatusCode::METHOD_NOT_ALLOWED, PLAIN, "GET only\n".to_owned()),
-        _ => (StatusCode::NOT_FOUND, PLAIN, "there is only /metrics\n".to_owned()),
+        _ => (StatusCode::NOT_FOUND, PLAIN, "not found: the only path is /metrics\n".to_owned()),
     };
     let mut response = Response::new(Full::new(Bytes::from(body)));
     *response.status_mut() = status;

@@ -24,7 +24,7 @@ pub fn is_at(host: &str, address: IpAddr) -> bool {
     let known = KNOWN.lock().get(host).map(|known| known.contains(&address));
     known.unwrap_or_else(|| {
         let found = tokio::task::block_in_place(|| look_up(host)).unwrap_or_else(|error| {
-            tracing::warn!(host, %error, "a host of max.connections.per.ip.overrides or of a quota has no address: its limit is not in effect");
+            tracing::warn!(host, %error, "cannot resolve a host in max.connections.per.ip.overrides or in a quota: its limit is not in effect");
             look_again(host.to_owned(), LOOK_AGAIN);
             Vec::new()
         });
@@ -47,7 +47,7 @@ fn look_again(host: String, pause: Duration) {
         KNOWN.lock().insert(host, found);
     };
     if let Err(error) = thread::Builder::new().name("names".to_owned()).spawn(look) {
-        tracing::warn!(%error, "no thread to look host names up again");
+        tracing::warn!(%error, "cannot start the thread that refreshes host name resolution");
     }
 }
 

@@ -1,8 +1,8 @@
-//! Memory for frames larger than a read buffer, shared by all connections.
+//! The memory budget for frames larger than a read buffer, shared by all connections.
 //!
-//! A frame takes its share as its bytes arrive, never by the length that it claims. So all of it can be held by frames that each
-//! want more: then one of them goes on beyond the budget, up to its end, and gives back what it held. Together they hold the budget
-//! and one frame.
+//! A frame reserves memory as its bytes arrive, never by its declared length. Incomplete frames can therefore exhaust
+//! the budget. One of them is then allowed to exceed it, complete, and release its memory, so total use is at most the
+//! budget plus one frame.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -216,7 +216,7 @@ impl Tls {
             let Some(server) = endpoint.server() else { continue };
             if let Some((_, until)) = server.validity().filter(|(_, until)| *until < now_s + ENDS_SOON.as_secs()) {
                 let (subject, hours) = (server.subject(), until.saturating_sub(now_s) / 3600);
-                tracing::warn!(%listener, subject, hours, "the certificate ends soon, or has ended: replace its file");
+                tracing::warn!(%listener, subject, hours, "the TLS certificate expires soon or has expired: replace its file");
             }
         }
     }
@@ -238,7 +238,7 @@ impl Tls {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(Failure::of(&error)),
             Err(_) => {
-                let reason = format!("it did not finish the TLS handshake within {:?}", limits::LOGIN);
+                let reason = format!("the TLS handshake timed out after {:?}", limits::LOGIN);
                 return Err(Failure::Refused(reason));
             }
         };
@@ -260,11 +260,11 @@ impl Tls {
         match self.take(stream, listener, deadline).await {
             Ok(admitted) => Some(admitted),
             Err(Failure::Refused(reason)) if self.complaints.is_new(&peer.ip().to_string(), &reason) => {
-                tracing::warn!(%peer, listener, reason, "connection refused; the next ones of this peer for this reason are not logged");
+                tracing::warn!(%peer, listener, reason, "connection refused: TLS handshake failed; repeats from this peer for this reason are not logged");
                 None
             }
             Err(Failure::Refused(reason) | Failure::Ended(reason)) => {
-                tracing::debug!(%peer, listener, reason, "no TLS");
+                tracing::debug!(%peer, listener, reason, "TLS handshake failed");
                 None
             }
         }
@@ -277,7 +277,7 @@ impl Dial {
     /// # Errors
     /// Why it does not trust this node, or this node it.
     pub(crate) async fn connect(&self, host: &str, stream: TcpStream) -> Result<Stream, Failure> {
-        let unnamed = |_| Failure::Refused(format!("{host:?} is no name of a host"));
+        let unnamed = |_| Failure::Refused(format!("{host:?} is not a valid host name"));
         let name = ServerName::try_from(host.to_owned()).map_err(unnamed)?;
         let config = self.endpoint.active().and_then(|active| Some(active.dialer()?.config.clone()));
         let connector = TlsConnector::from(config.ok_or_else(|| Failure::Ended(NOT_LOADED.to_owned()))?);
@@ -289,7 +289,7 @@ impl Dial {
     /// Says once what keeps this node from another one.
     pub(crate) fn complain(&self, address: &str, reason: &str) {
         if self.complaints.is_new(address, reason) {
-            tracing::warn!(address, reason, "no TLS with another node");
+            tracing::warn!(address, reason, "TLS handshake with another node failed");
         }
     }
 }
@@ -306,7 +306,7 @@ impl Greeters {
     }
 
     async fn shake_hands(&self, stream: TcpStream, server: Arc<Server>) -> io::Result<server::TlsStream<ReadAhead>> {
-        let stopping = || io::Error::other("the broker stops");
+        let stopping = || io::Error::other("the broker is shutting down");
         let shaking = async move {
             let hello = LazyConfigAcceptor::new(Acceptor::default(), ReadAhead::taken(stream)).await?;
             let config = server.config_for(&hello.client_hello());

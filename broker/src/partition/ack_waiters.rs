@@ -1,4 +1,4 @@
-//! Who waits for an acknowledgement: for the disk of this broker, and for the replicas that are in sync.
+//! Appends that wait for acknowledgement: for the local fsync, and for replication to the ISR.
 
 use std::future::Future;
 use std::sync::Arc;

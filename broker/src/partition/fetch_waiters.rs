@@ -1,4 +1,4 @@
-//! Fetches that wait for records: objects that appends feed, not loops that poll.
+//! Fetch requests that wait for records. Appends notify them; they do not poll.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};

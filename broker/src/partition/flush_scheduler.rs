@@ -1,4 +1,4 @@
-//! What the sync threads of a log directory do next. Pure: logs that wait in, turns out.
+//! Selects the next job for the sync threads of a log directory from the waiting logs. No I/O.
 
 use std::collections::VecDeque;
 

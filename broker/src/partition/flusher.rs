@@ -136,7 +136,9 @@ impl Flusher {
         } else if ready > 0 && !asked.stopping && asked.threads.len() < asked.turns.under_way() + ready {
             match self.start_thread() {
                 Ok(thread) => asked.threads.push(thread),
-                Err(error) => tracing::warn!(%error, "no further sync thread; those that run do its work"),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot start another fsync thread; continuing with the existing threads")
+                }
             }
         }
     }
@@ -221,7 +223,7 @@ impl Flusher {
     fn tend(&self) {
         if let Err(error) = self.dir.tend_journal() {
             // A failed disk has told by itself.
-            tracing::debug!(dir = %self.dir.path().display(), %error, "no room in the journal: logs are synced by themselves");
+            tracing::debug!(dir = %self.dir.path().display(), %error, "no space in the journal: syncing each log separately");
         }
     }
 

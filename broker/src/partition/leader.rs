@@ -156,10 +156,10 @@ pub enum Answer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FetchRefused {
     /// No such replica.
-    #[error("broker {0} is no replica of the partition")]
+    #[error("broker {0} is not a replica of the partition")]
     NotAReplica(i32),
     /// The broker was restarted since.
-    #[error("broker epoch {epoch} of the fetch is older than {known}, from which a fetch came before")]
+    #[error("the fetch has stale broker epoch {epoch}: an earlier fetch had broker epoch {known}")]
     StaleBroker {
         /// Of the fetch.
         epoch: i64,

@@ -19,7 +19,7 @@ use super::{Followed, NotDurable, Partition, View, follower};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotServed {
     /// Another broker leads, or none (-1).
-    #[error("broker {leader} leads in epoch {epoch}")]
+    #[error("broker {leader} is the leader in leader epoch {epoch}")]
     NotLeader {
         /// By what this broker knows.
         leader: i32,
@@ -27,7 +27,7 @@ pub enum NotServed {
         epoch: i32,
     },
     /// The one who asks knows an older epoch.
-    #[error("leader epoch {known} has ended: the partition is in epoch {epoch}")]
+    #[error("leader epoch {known} is fenced: the current leader epoch is {epoch}")]
     FencedEpoch {
         /// That of the request.
         known: i32,
@@ -35,7 +35,7 @@ pub enum NotServed {
         epoch: i32,
     },
     /// The one who asks knows a newer epoch.
-    #[error("leader epoch {known} is not known here yet: this broker knows of {epoch}")]
+    #[error("leader epoch {known} is newer than this broker's leader epoch {epoch}")]
     UnknownEpoch {
         /// That of the request.
         known: i32,
@@ -43,7 +43,7 @@ pub enum NotServed {
         epoch: i32,
     },
     /// It leads, and does not know yet what is committed (KIP-207).
-    #[error("the leader of epoch {epoch} does not know the high watermark yet")]
+    #[error("the high watermark is not yet known in leader epoch {epoch}")]
     OffsetNotAvailable {
         /// The leader epoch.
         epoch: i32,
@@ -456,7 +456,7 @@ impl Partition {
         let proposal = self.around(leading, |around| leading.state.lock().propose_without_stuck(around));
         if let Some(proposal) = proposal {
             let (topic, partition, stopped) = (self.topic(), self.index(), &proposal.removed);
-            tracing::warn!(%topic, partition, ?stopped, "writers wait for replicas that take nothing: going on without them");
+            tracing::warn!(%topic, partition, ?stopped, "shrinking the ISR: stalled followers are blocking acks=all");
             leading.view.ask(self, proposal);
         }
         true

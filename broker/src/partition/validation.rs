@@ -1,9 +1,9 @@
-//! What is asked of the records inside of a produced batch, and the codec that a topic's settings ask for.
+//! Validates the records of a produced batch, and applies the topic's compression codec.
 //!
-//! Every batch is walked over, as in Kafka: one that consumers cannot read would stop them all. The walk looks at lengths
-//! and unpacks piece by piece; the batch is stored as it came, but for a head that names a wrong largest timestamp. It is
-//! unpacked as a whole only where `compression.type` names another codec than its own, or where its records do not
-//! count from 0.
+//! As in Kafka, every batch is scanned, because one unreadable batch would block all consumers. The scan checks lengths
+//! and decompresses incrementally. The batch is stored unchanged, except that a wrong maximum timestamp in its header
+//! is corrected. It is fully decompressed only if `compression.type` names another codec, or if its offset deltas do
+//! not count from 0.
 
 use std::ops::ControlFlow;
 
@@ -48,7 +48,7 @@ pub enum IntakeError {
     #[error(transparent)]
     Codec(CompressionError),
     /// Some records are refused, and the batch with them. The faults are the first of `count`, in order.
-    #[error("{count} records of the batch are refused; the first: {}", faults.first().map_or("", |fault| fault.reason.as_str()))]
+    #[error("{count} records of the batch are invalid; the first: {}", faults.first().map_or("", |fault| fault.reason.as_str()))]
     Records {
         /// The first of them.
         faults: Vec<RecordFault>,

@@ -1,4 +1,5 @@
-//! This node logs in at another one, before anything else is asked on a connection, and again before that login ends.
+//! Authenticates this node to another before the first request on a connection, and re-authenticates before the session
+//! expires.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -32,7 +33,7 @@ struct Fresh<'a, S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Way for Fresh<'_, S> {
     async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
-        let gone = |error: std::io::Error| format!("the connection ended during the login: {error}");
+        let gone = |error: std::io::Error| format!("the connection ended during authentication: {error}");
         self.asked += 1;
         self.stream.write_all(&ask.frame(self.asked, self.client_id)).await.map_err(gone)?;
         self.stream.flush().await.map_err(gone)?;
@@ -42,7 +43,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Way for Fresh<'_, S> {
                 return Ok(answer);
             }
             if self.stream.read_buf(&mut self.input).await.map_err(gone)? == 0 {
-                return Err("the other side closed the connection during the login".to_owned());
+                return Err("the peer closed the connection during authentication".to_owned());
             }
         }
     }
@@ -89,10 +90,7 @@ pub(crate) async fn renew(link: Weak<Link>, login: NodeLogin, mut session: Durat
             Ok(Some(next)) => session = next,
             Ok(None) => return,
             Err(error) => {
-                tracing::debug!(
-                    error,
-                    "another login on a connection to another node failed: a new connection is made"
-                );
+                tracing::debug!(error, "re-authentication with another node failed; reconnecting");
                 return link.close();
             }
         }

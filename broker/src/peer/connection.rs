@@ -1,7 +1,7 @@
-//! One connection that this node made to another: requests are pipelined on it, answers come back in their order.
+//! One outbound connection to another node. Requests are pipelined, and responses arrive in request order.
 //!
-//! One task owns the socket. It ends with the first fault, or when nobody can call any more; then everyone who waits is
-//! told why, and the link is never used again. [`Peer`](crate::peer::Peer) makes the next one.
+//! One task owns the socket. It ends at the first error, or when no caller remains. All pending calls then fail with
+//! the reason, and the connection is not reused: [`Peer`](crate::peer::Peer) opens the next one.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -123,7 +123,7 @@ impl Link {
                 Ok(why) => why.clone(),
                 Err(_) => None,
             };
-            why.unwrap_or(PeerError::Closed { address, reason: "this node is stopping".to_owned() })
+            why.unwrap_or(PeerError::Closed { address, reason: "this node is shutting down".to_owned() })
         }
     }
 }
@@ -149,16 +149,18 @@ impl Flight {
     fn take_answer(&self, mut frame: Bytes) -> Result<(), PeerError> {
         let pending = self.pending.lock().pop_front();
         let Some(pending) = pending else {
-            return Err(self.malformed("it answered although nothing was asked"));
+            return Err(self.malformed("received a response with no request in flight"));
         };
-        let correlation_id = frame.try_get_i32().map_err(|_| self.malformed("an answer ends within its header"))?;
+        let correlation_id = frame.try_get_i32().map_err(|_| self.malformed("the response header is truncated"))?;
         if correlation_id != pending.correlation_id {
             let expected = pending.correlation_id;
-            return Err(self.malformed(format!("it answered request {correlation_id} instead of {expected}")));
+            return Err(
+                self.malformed(format!("the response has correlation id {correlation_id}, expected {expected}"))
+            );
         }
         if pending.has_tags {
             let tags = wire::tags_len(&frame);
-            frame.advance(tags.map_err(|_| self.malformed("the tags of an answer's header do not fit into it"))?);
+            frame.advance(tags.map_err(|_| self.malformed("the tagged fields of the response header are truncated"))?);
         }
         // The caller may have stopped waiting.
         let _ = pending.answer.send(frame);
@@ -197,7 +199,7 @@ async fn write_requests(
             return flight.failed(&error);
         }
     }
-    flight.closed("it is not needed any more")
+    flight.closed("it is no longer needed")
 }
 
 /// Length and header of a request. A key that Kafka does not know, one of our own, has a header without tags.
@@ -230,7 +232,7 @@ async fn read_answers(
         let at_most = buffers::room_for_frame(&mut input, frame_bytes);
         match read_some(flight, &mut from, &mut input, at_most, timeout).await {
             Err(why) => return why,
-            Ok(0) => return flight.closed("the other side closed it"),
+            Ok(0) => return flight.closed("the peer closed it"),
             Ok(_) => {}
         }
         frame_bytes = loop {

@@ -215,7 +215,7 @@ impl Fetcher {
             Answered::Interrupted => {}
             Answered::Failed(error) => {
                 let (leader, partitions) = (self.leader, wanted.len());
-                tracing::debug!(leader, partitions, %error, "the leader does not answer");
+                tracing::debug!(leader, partitions, %error, "replica fetch from the leader failed");
                 self.session.forget();
                 self.peer = None;
                 self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause());
@@ -298,7 +298,7 @@ impl Fetcher {
             // Was it this process that stood still? Then the answer is there, and is read now.
             tokio::time::sleep(READ_WITHIN).await;
             if broker.topics.view().miss(leader, true) {
-                tracing::warn!(leader, "the leader does not answer");
+                tracing::warn!(leader, "replica fetch from the leader failed");
                 broker.lifecycle.hurry();
             }
             std::future::pending().await
@@ -345,7 +345,7 @@ impl Fetcher {
     async fn take(&mut self, followed: Arc<HashMap<Key, Followed>>, response: FetchResponse) {
         if response.error_code != 0 {
             let (leader, code) = (self.leader, response.error_code);
-            tracing::debug!(leader, error = %reason(code, None), "the fetch session starts again");
+            tracing::debug!(leader, error = %reason(code, None), "resetting the fetch session");
             self.session.forget();
             let is_session = matches!(
                 ResponseError::try_from_code(code),

@@ -48,11 +48,11 @@ pub(super) async fn run(broker: Arc<Broker>) {
             }
             Ok(response) => {
                 // Of an earlier registration of this broker, most likely: the metadata will tell.
-                tracing::debug!(error = %reason(response.error_code, None), "the controller does not change in-sync replicas");
+                tracing::debug!(error = %reason(response.error_code, None), "the controller rejected an AlterPartition request to change the ISR");
                 tokio::time::sleep(PAUSE).await;
             }
             Err(error) => {
-                tracing::debug!(%error, partitions = waiting.len(), "in-sync replicas wait for the controller");
+                tracing::debug!(%error, partitions = waiting.len(), "ISR changes are waiting for the active controller");
                 tokio::time::sleep(PAUSE).await;
             }
         }
@@ -114,11 +114,11 @@ fn answer(waiting: &mut Waiting, response: &AlterPartitionResponse) {
             match &answer {
                 Answer::Committed { isr, partition_epoch } => tracing::info!(
                     topic = %name, partition = index, ?isr, partition_epoch,
-                    joined = ?proposal.added, left = ?proposal.removed, "in-sync replicas changed"
+                    joined = ?proposal.added, left = ?proposal.removed, "ISR updated"
                 ),
                 _ => tracing::info!(
                     topic = %name, partition = index, reason = reason(data.error_code, None),
-                    joining = ?proposal.added, leaving = ?proposal.removed, "in-sync replicas not changed"
+                    joining = ?proposal.added, leaving = ?proposal.removed, "ISR change not applied"
                 ),
             }
             partition.isr_answered(&proposal, answer);

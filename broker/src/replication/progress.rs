@@ -56,7 +56,13 @@ impl Progress {
         {
             let (replica, records) = (behind.name, partition.log().log_end_offset() - behind.from);
             let seconds = (now - behind.since).as_secs();
-            tracing::info!(replica, leader = self.leader, records, seconds, "the replica has caught up");
+            tracing::info!(
+                replica,
+                leader = self.leader,
+                records,
+                seconds,
+                "the replica has caught up with the leader"
+            );
         }
     }
 

@@ -123,7 +123,7 @@ pub(super) fn sync(followed: &HashMap<Key, Followed>) {
                 Ok(_) | Err(StorageError::Moved { .. } | StorageError::Deleted { .. }) => {}
                 Err(error) if is_news(owners[at], &error) => {
                     let (topic, partition) = (logs[at].topic(), logs[at].partition());
-                    tracing::error!(topic, partition, %error, "a replica cannot be synced, and does not follow");
+                    tracing::error!(topic, partition, %error, "cannot fsync the replica's log: it is not fetching from the leader");
                 }
                 Err(_) => {}
             }
@@ -193,18 +193,18 @@ pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> Rou
                 let high_watermark = log.high_watermark();
                 tracing::warn!(
                     %topic, partition = index, offset, high_watermark, leader_epoch, leaders_end,
-                    "the leader lacks records that were committed: an unclean election; they are cut off"
+                    "truncating below the high watermark: the leader lacks committed records after an unclean leader election"
                 );
             }
-            tracing::info!(%topic, partition = index, end, offset, leader_epoch, leaders_end, "cut where the leader's log parts");
+            tracing::info!(%topic, partition = index, end, offset, leader_epoch, leaders_end, "truncating to the offset where the log diverges from the leader's");
             partition.truncate(*epoch, offset)
         }
         NextStep::RestartAt(offset) => {
-            tracing::info!(%topic, partition = index, end, offset, "the leader has deleted what this replica has or lacks: it goes on where the leader's log starts");
+            tracing::info!(%topic, partition = index, end, offset, "truncating the whole log and resuming at the leader's log start offset: the leader has deleted the records before it");
             partition.restart_at(*epoch, offset)
         }
         NextStep::BackOff | NextStep::AwaitMetadata => {
-            tracing::debug!(%topic, partition = index, epoch, error = %reason(data.error_code, None), "the leader has no records for us now");
+            tracing::debug!(%topic, partition = index, epoch, error = %reason(data.error_code, None), "the leader returned a fetch error for the partition");
             return RoundResult::BackOff;
         }
     };
@@ -216,7 +216,7 @@ pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> Rou
         Ok(false) | Err(StorageError::Deleted { .. }) => RoundResult::Gone,
         Err(error) => {
             if is_news(followed, &error) {
-                tracing::error!(%topic, partition = index, %error, "a replica cannot be cut");
+                tracing::error!(%topic, partition = index, %error, "truncating the replica's log failed");
             }
             RoundResult::BackOff
         }
@@ -248,14 +248,14 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     let batches = match batches {
         Ok(batches) if bytes == 0 || !batches.is_empty() => batches,
         Ok(_) => {
-            if is_news(followed, &"half a batch") {
-                tracing::error!(%topic, partition = index, bytes, "the leader sent half a batch");
+            if is_news(followed, &"incomplete batch") {
+                tracing::error!(%topic, partition = index, bytes, "the leader sent an incomplete record batch");
             }
             return RoundResult::BackOff;
         }
         Err(error) => {
             if is_news(followed, &error) {
-                tracing::error!(%topic, partition = index, %error, "the leader sent damaged records");
+                tracing::error!(%topic, partition = index, %error, "the leader sent corrupt records");
             }
             return RoundResult::BackOff;
         }
@@ -279,7 +279,7 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
         Err(AppendError::Storage(StorageError::Moved { .. })) => RoundResult::Fine { bytes: 0, lag: 0 },
         Err(error) => {
             if is_news(followed, &error) {
-                tracing::error!(%topic, partition = index, %error, "the leader's records are not appended");
+                tracing::error!(%topic, partition = index, %error, "cannot append the records fetched from the leader");
             }
             match error {
                 AppendError::Storage(error) if error.is_full_disk() => RoundResult::Full,
@@ -304,7 +304,7 @@ fn has_disk(partition: &Partition) -> bool {
 pub(super) fn follow(followed: &Followed, high_watermark: i64, log_start: i64) {
     let Followed { partition, epoch, .. } = followed;
     if let Err(error) = partition.follow(*epoch, high_watermark, log_start) {
-        tracing::warn!(topic = %partition.topic(), partition = partition.index(), %error, "the log start stays behind the leader's");
+        tracing::warn!(topic = %partition.topic(), partition = partition.index(), %error, "cannot advance the log start offset to the leader's");
     }
 }
 

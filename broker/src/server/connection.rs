@@ -1,8 +1,8 @@
-//! One client connection: one task that reads, works and writes.
+//! One client connection: a single task that reads requests, handles them and writes responses.
 //!
-//! Frames are cut from one read buffer; Produce requests that arrived together are appended together; answers leave in
-//! request order, as Kafka's protocol guide promises clients, coalesced into one vectored write. An answer that is not ready (a
-//! long poll, a join, a durable ack) becomes a slot; requests behind it are worked on meanwhile, up to a bound.
+//! Frames are split from one read buffer, and Produce requests that arrived together are appended together. Responses
+//! are sent in request order, as Kafka's protocol guide requires, coalesced into one vectored write. A pending response
+//! (a long poll, a join, a durable ack) holds a slot while a bounded number of later requests are handled.
 
 use std::future::poll_fn;
 use std::io;
@@ -57,7 +57,7 @@ impl Closing {
         match self {
             Closing::Frame(FrameError::TlsHello) => "TLS instead of a request",
             Closing::Frame(FrameError::Http) => "HTTP instead of a request",
-            _ => "no request",
+            _ => "invalid request",
         }
     }
 }
@@ -245,10 +245,10 @@ impl Connection {
             self.is_known = true;
         }
         let Some(row) = api::find(frame.api_key) else {
-            return Err(Closing::Request(format!("API key {} is not served", frame.api_key)));
+            return Err(Closing::Request(format!("API key {} is not supported", frame.api_key)));
         };
         if !row.scope.is_served(self.info.serving) {
-            return Err(Closing::Request(format!("{} is not served on this listener", row.name)));
+            return Err(Closing::Request(format!("{} is not enabled on this listener", row.name)));
         }
         if let Some(login) = &self.info.login {
             pre_auth::check(login, row, self.broker.clock.coarse_ms())?;
@@ -317,7 +317,7 @@ impl Connection {
     fn refuse_version(&mut self, row: &api::Row, frame: &Frame) -> Result<(), Closing> {
         if row.key != api::api_versions::KEY || frame.api_version < 0 {
             return Err(Closing::Request(format!(
-                "{} version {} is not served, only {} to {}",
+                "{} version {} is not supported: supported versions are {} to {}",
                 row.name, frame.api_version, row.min, row.max
             )));
         }
@@ -491,19 +491,19 @@ impl Connection {
             Closing::Refused(refused) => tracing::warn!(peer = %address, %refused, "connection refused"),
             Closing::Watch(reason) => tracing::info!(%peer, reason, "connection closed by the broker"),
             Closing::Barred(Barred { kind, .. }) if !self.broker.authentication.is_news(address, kind) => {
-                tracing::debug!(%peer, %closing, "connection closed again");
+                tracing::debug!(%peer, %closing, "connection closed for a reason that was already logged");
             }
             Closing::Barred(barred) => {
-                tracing::warn!(%peer, listener = %self.info.listener, reason = %barred, "login refused; the next of this kind from this address is told in ten minutes at the earliest");
+                tracing::warn!(%peer, listener = %self.info.listener, reason = %barred, "authentication failed; repeats of this kind from this address are not logged for ten minutes");
             }
             // Before a login somebody may say anything, each time something else.
             Closing::Frame(_) | Closing::Request(_)
                 if self.entry.is_some() && !self.broker.authentication.is_news(address, closing.kind()) =>
             {
-                tracing::debug!(%peer, %closing, "connection closed again");
+                tracing::debug!(%peer, %closing, "connection closed for a reason that was already logged");
             }
             Closing::Frame(_) | Closing::Request(_) => {
-                tracing::warn!(peer = %address, listener = %self.info.listener, reason = %closing, "connection closed: it does not speak Kafka's protocol as served here");
+                tracing::warn!(peer = %address, listener = %self.info.listener, reason = %closing, "connection closed: invalid or unsupported Kafka request");
             }
         }
     }

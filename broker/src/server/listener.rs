@@ -1,4 +1,4 @@
-//! Listening sockets, and the door at which connections are counted.
+//! Listening sockets, and the accept loop that enforces the connection limits.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -23,7 +23,7 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
     // The system takes another length of the queue of a socket that listens already.
     let backlog = i32::try_from(broker.config().socket_listen_backlog_size).unwrap_or(i32::MAX);
     if let Err(error) = SockRef::from(&bound.listener).listen(backlog) {
-        tracing::warn!(listener = %bound.name, backlog, %error, "socket.listen.backlog.size is not taken");
+        tracing::warn!(listener = %bound.name, backlog, %error, "cannot apply socket.listen.backlog.size");
     }
     let turned_away = Arc::new(Semaphore::new(limits::CONNECTIONS_TURNED_AWAY));
     loop {
@@ -39,7 +39,7 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
             },
             Err(error) => {
                 // Out of descriptors, most often: the connections that are open go on, new ones wait in the backlog.
-                tracing::warn!(listener = %bound.name, %error, "cannot accept a connection; trying again");
+                tracing::warn!(listener = %bound.name, %error, "cannot accept a connection; retrying");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
@@ -97,7 +97,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     };
     // Answers are small and complete: waiting for more to fill a packet only delays them.
     if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%peer, %error, "TCP_NODELAY refused");
+        tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
     }
     let serving = broker.serving(listener);
     let (local, listener, authenticated) = (plain(local), listener.clone(), OnceLock::new());

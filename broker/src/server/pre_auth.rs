@@ -1,4 +1,4 @@
-//! The time before a login, on a listener that speaks SASL: short, and with little memory.
+//! Time and memory limits for connections to a SASL listener that have not authenticated yet.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -24,8 +24,11 @@ impl Entry {
     /// Ready when it has taken too long.
     pub(crate) fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Barred> {
         self.deadline.as_mut().poll(cx).map(|()| Barred {
-            kind: "no login",
-            why: format!("nobody has logged in within {:?}: the client may not speak SASL", limits::LOGIN),
+            kind: "authentication timed out",
+            why: format!(
+                "the client did not authenticate within {:?}: it may not be configured for SASL",
+                limits::LOGIN
+            ),
         })
     }
 
@@ -59,19 +62,19 @@ pub(crate) fn check(login: &Login, row: &Row, coarse_ms: u64) -> Result<(), Barr
         true => Barred {
             kind: "session expired",
             why: format!(
-                "{} came after the time of the last login (connections.max.reauth.ms, or that of its token)",
+                "received {} after the SASL session expired (connections.max.reauth.ms, or the token's lifetime)",
                 row.name
             ),
         },
         false => Barred {
-            kind: "request before the login",
-            why: format!("{} came first: set the client's security.protocol and sasl.mechanism", row.name),
+            kind: "request before authentication",
+            why: format!("received {} first: set the client's security.protocol and sasl.mechanism", row.name),
         },
     })
 }
 
 /// A request longer than any login needs.
 pub(crate) fn too_large(size: u32, limit: usize) -> Barred {
-    let why = format!("{size} bytes were announced before the login; sasl.server.max.receive.size lets {limit} in");
+    let why = format!("a request of {size} bytes before authentication exceeds sasl.server.max.receive.size={limit}");
     Barred { kind: "request too large", why }
 }

@@ -1,4 +1,4 @@
-//! Answers in the order of their requests.
+//! Keeps the responses of a connection in request order.
 
 use std::collections::VecDeque;
 use std::pin::Pin;

@@ -1,5 +1,5 @@
-//! What a listener answers before there is a broker behind it: one kind of request, one for each connection, after a login where
-//! the listener asks for one.
+//! Serves a listener before the broker has started: one request of one type per connection, after authentication if the
+//! listener requires it.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};

@@ -1,5 +1,5 @@
-//! What the active controller does for logins without being asked: it writes the users of the first start into the metadata, and
-//! ends delegation tokens whose time is over.
+//! Credential maintenance on the active controller: writes the bootstrap SCRAM users to the metadata, and removes
+//! expired delegation tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +38,7 @@ fn keep_up(broker: &Broker) -> bool {
     }
     let changed = broker.blocking(|| broker.topics.change(|catalog| (due(&catalog.image().access), ())));
     if let Err(error) = &changed {
-        tracing::debug!(%error, "users or delegation tokens are not brought up to date yet");
+        tracing::debug!(%error, "cannot update SCRAM users or delegation tokens yet");
     }
     changed.is_ok()
 }

@@ -1,7 +1,6 @@
-//! What happens without a request: the coarse clock, the watch over connections, the watch over full disks, and
-//! checkpoints.
+//! Periodic work: the coarse clock, checks for idle connections and full disks, and checkpoints.
 //!
-//! Files that were deleted `file.delete.delay.ms` ago are removed here; which ones are deleted, `retention` decides.
+//! This task also removes files `file.delete.delay.ms` after their deletion; `retention` selects the files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,7 +37,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         if takes_writes && !broker.topics.takes_writes() {
             takes_writes = false;
             tracing::error!(
-                "every log directory is offline: producers are refused, readers served; repair the disks, then restart the broker"
+                "every log directory is offline: produce requests are rejected, fetches are still served; repair the disks, then restart the broker"
             );
         }
         broker.pause(limits::CONNECTION_CHECK).await;
@@ -81,10 +80,10 @@ impl Upkeep {
             }
             // Its logs hold their descriptors, and their recovery points stand still.
             if sweep || (checkpoint && dir.is_journal_idle()) {
-                warn_unless_told(&dir, dir.empty_journal(), "journal not emptied");
+                warn_unless_told(&dir, dir.empty_journal(), "cannot empty the journal");
             }
             if checkpoint {
-                warn_unless_told(&dir, dir.checkpoint(), "checkpoint not written");
+                warn_unless_told(&dir, dir.checkpoint(), "cannot write the checkpoint");
             }
             if has_deleted {
                 dir.purge(now_ms);

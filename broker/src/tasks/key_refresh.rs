@@ -1,5 +1,5 @@
-//! Reads the public keys that sign tokens of OAUTHBEARER: at start, again after a while, and when a token names one that is not
-//! known.
+//! Loads the public keys that verify OAUTHBEARER tokens: at startup, periodically, and when a token names an unknown
+//! key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +45,7 @@ fn complain(set: &KeySet, error: &str) {
         KeySource::File(path) => path.display().to_string(),
         KeySource::Url { url, .. } => redacted_url(url),
     };
-    tracing::warn!(source, error, "the keys that sign tokens cannot be read (sasl.oauthbearer.jwks.endpoint.url)");
+    tracing::warn!(source, error, "cannot load the OAUTHBEARER signing keys (sasl.oauthbearer.jwks.endpoint.url)");
 }
 
 /// When a set is read again.

@@ -1,5 +1,5 @@
-//! Leaders that are due without a request: preferred ones (`auto.leader.rebalance.enable`), and any at all where a topic would
-//! rather lose records than wait (`unclean.leader.election.enable`). Only the active controller does anything here.
+//! Automatic leader elections on the active controller: preferred (`auto.leader.rebalance.enable`), and unclean for
+//! topics that favor availability over durability (`unclean.leader.election.enable`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +49,7 @@ fn store_settings_alike(broker: &Broker) {
     }
     match broker.topics.change(|catalog| (written_otherwise(catalog.image()), ())) {
         Ok(()) | Err(ChangeError::NotController { .. }) => {}
-        Err(error) => tracing::warn!(%error, "settings are not rewritten now: trying again later"),
+        Err(error) => tracing::warn!(%error, "cannot rewrite the dynamic settings; retrying later"),
     }
 }
 
@@ -74,9 +74,9 @@ fn passes(broker: &Broker, due: fn(&Image, ElectionDefaults) -> Vec<Record>) {
         });
         match changed {
             Ok(count) if count == leaders::ELECTIONS_PER_PASS => {}
-            Ok(count) => return tracing::info!(partitions = count, "leaders were elected that were due"),
+            Ok(count) => return tracing::info!(partitions = count, "completed automatic leader election"),
             Err(ChangeError::NotController { .. }) => return,
-            Err(error) => return tracing::warn!(%error, "no leaders are elected now: trying again later"),
+            Err(error) => return tracing::warn!(%error, "automatic leader election failed; retrying later"),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Every `producer.id.expiration.check.interval.ms` the partitions forget producers that have been idle for
-//! `producer.id.expiration.ms`. Each idempotent producer has an id of its own, and most live shortly.
+//! Every `producer.id.expiration.check.interval.ms`, expires the producers that have been idle for
+//! `producer.id.expiration.ms`. Each idempotent producer has its own id, and most are short-lived.
 
 mod eviction;
 
@@ -18,7 +18,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 async fn expire(broker: &Arc<Broker>) {
     each_log(broker, |log, now_ms| {
         if let Err(error) = log.expire_producers_at_start(now_ms) {
-            tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "its producers are looked at later");
+            tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot expire the partition's producer ids; retrying later");
         }
     })
     .await;

@@ -1,10 +1,13 @@
-//! Retention: every `log.retention.check.interval.ms` the logs drop what is past their policy, and the groups that lose
-//! records by that are named.
+//! Retention: every `log.retention.check.interval.ms`, deletes the segments that are past their policy, and reports the
+//! groups that lose unconsumed records.
 //!
-//! A log in which nothing is due or near (80 % of the way) is not looked at before its time, unless something happens
-//! to it: `storage` keeps that agenda. The groups' committed offsets are asked for only where something is due or near:
-//! groups in `retention.hold.groups` keep segments; a warning and the metrics name all others, before the records go
-//! and when they went. Each replica drops the same: the leader's broker tells of it for all.
+//! `storage` schedules the checks: a log with nothing due or nearly due (80 % of its retention) is skipped until that
+//! time, unless it changes. Committed offsets are fetched only for logs with something due or nearly due. Groups in
+//! `retention.hold.groups` hold segments back; all other groups are reported in a warning and in the metrics, before
+//! and after the deletion. All replicas delete the same records, so only the leader reports.
+//!
+//! - `remote_offsets`: committed offsets from other coordinators.
+//! - `unread_loss`: the records that each group loses.
 
 mod remote_offsets;
 mod unread_loss;
@@ -81,7 +84,10 @@ impl<'a> Round<'a> {
             }
         }
         if self.silent > 0 {
-            tracing::warn!(more = self.silent, "further losses to retention are in the metrics only");
+            tracing::warn!(
+                more = self.silent,
+                "further unconsumed records lost to retention are reported only in the metrics"
+            );
         }
         self.warned.end_round();
         self.broker.metrics.retention_round(self.at_risk, self.held);
@@ -105,7 +111,7 @@ impl<'a> Round<'a> {
 
     fn failed(&self, partition: &Partition, error: &jackdaw_storage::StorageError) {
         let (topic, partition) = (partition.topic(), partition.index());
-        tracing::warn!(%topic, partition, %error, "retention cannot be enforced");
+        tracing::warn!(%topic, partition, %error, "cannot enforce retention");
     }
 
     fn enforce(&mut self, partition: &Arc<Partition>, outlook: Outlook, committed: &[CommittedOffset]) {
@@ -162,7 +168,7 @@ impl<'a> Round<'a> {
             topic = %partition.topic(), partition = partition.index(), segments = dropped.len(),
             from = first.base_offset, until = last.end_offset,
             bytes = dropped.iter().map(|segment| u64::from(segment.bytes)).sum::<u64>(),
-            reason = ?last.reason, "retention dropped segments"
+            reason = ?last.reason, "retention deleted segments"
         );
         // The client that moved the log start had given up the records below it.
         let taken = dropped.iter().filter(|segment| segment.reason != Reason::LogStart);

@@ -1,6 +1,6 @@
-//! Makes the sketches of keys that sealed segments lack: in the background, at a bounded rate, one segment at a time.
+//! Builds the missing key sketches of sealed segments in the background, one segment at a time and at a bounded rate.
 //!
-//! A directory tells which of its logs have something to do; while none has, a round costs a look at an empty queue.
+//! Each log directory queues the logs that need work, so an idle pass only checks an empty queue.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,7 +31,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 let work = move || {
                     if let Err(error) = log.make_sketches(&mut pace(&stopping)) {
                         // The writers of a full or failing disk report it; a sketch can be made later.
-                        tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "no sketch of keys");
+                        tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot build the key sketch");
                     }
                 };
                 // A panic in there has been reported by the panic hook; that log is asked again after its next roll.

@@ -1,5 +1,5 @@
-//! Commands on the metadata take turns, and each may wait for disks. Who judges others by their silence has to know for how
-//! long what they say waits here.
+//! Serializes metadata commands, each of which may wait for disks. The liveness check needs the age of the oldest
+//! queued command, because heartbeats wait in this queue.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

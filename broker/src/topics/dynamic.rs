@@ -112,7 +112,7 @@ impl Topics {
         if !all.is_empty() || !own.is_empty() {
             let (config, dropped) = self.config.load().with_stored_dynamic(all, own);
             for error in dropped {
-                tracing::warn!(%error, "a setting made at run time does not hold any more and is not in effect");
+                tracing::warn!(%error, "ignoring a dynamic setting that is no longer valid");
             }
             self.config.store(Arc::new(config));
         }
@@ -129,8 +129,9 @@ impl Topics {
         let file = config.values.fixed.get(MIN_ISR).map(|given| given.value.trim());
         if let (Some(file), Some(all)) = (file, all.get(MIN_ISR).filter(|all| Some(all.trim()) != file)) {
             tracing::warn!(
-                "{MIN_ISR}={file} of this broker's own configuration does not hold: the cluster has {all}, set for all brokers. \
-                 Change it there: kafka-configs.sh --entity-type brokers --entity-default --alter --add-config {MIN_ISR}={file}"
+                "{MIN_ISR}={file} in this broker's configuration is overridden by the cluster-wide value {all}. To \
+                 change that: kafka-configs.sh --entity-type brokers --entity-default --alter --add-config \
+                 {MIN_ISR}={file}"
             );
         }
     }
@@ -169,10 +170,13 @@ fn of_broker(id: i32, is_away: bool, change: &Configs, errors: Vec<ConfigError>)
     if dynamic::check_for_any(change, &Configs::new()).is_err() {
         return ConfigErrors(errors);
     }
-    let hint =
-        if is_away { format!(" If it will not come back: jackdaw cluster unregister {id}") } else { String::new() };
+    let hint = if is_away {
+        format!(" If it is permanently removed, run: jackdaw cluster unregister {id}")
+    } else {
+        String::new()
+    };
     let named = |error: ConfigError| {
-        let message = format!("Broker {id} could not take this beside its other settings: {error}{hint}");
+        let message = format!("Broker {id} cannot combine this change with its other settings: {error}{hint}");
         ConfigError::new(&error.key, error.value.as_deref(), message)
     };
     ConfigErrors(errors.into_iter().map(named).collect())

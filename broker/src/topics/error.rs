@@ -20,7 +20,7 @@ pub enum DeleteTopicError {
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeError {
     /// Another node decides, or nobody at the moment.
-    #[error("this node is not the active controller{}", leader.map_or(String::new(), |id| format!("; node {id} is")))]
+    #[error("this node is not the active controller{}", leader.map_or(String::new(), |id| format!("; the active controller is node {id}")))]
     NotController {
         /// Who is, if that is known.
         leader: Option<i32>,

@@ -91,7 +91,7 @@ impl Opener<'_> {
             }
             None if !self.found.absent.is_empty() && !is_held_by_others => {
                 let topic = &self.topic.name;
-                tracing::error!(%topic, partition = index, "offline: it is in none of the log directories that are here");
+                tracing::error!(%topic, partition = index, "the partition is offline: it is not in any available log directory");
                 self.found.offline += 1;
                 return Ok(None);
             }
@@ -271,8 +271,10 @@ fn is_covered(log: &Log, kept: &Log) -> bool {
 fn remove_copy(log: &Arc<Log>, dir: &LogDir) {
     let (topic, partition, path) = (log.topic(), log.partition(), log.path().display());
     match dir.detach(std::slice::from_ref(log)) {
-        Ok(_) => tracing::warn!(topic, partition, %path, "the second copy of a partition, left by a move, is removed"),
-        Err(error) => tracing::error!(topic, partition, %path, %error, "cannot remove the second copy of a partition"),
+        Ok(_) => {
+            tracing::warn!(topic, partition, %path, "removed a duplicate copy of a partition, left by a move between log directories")
+        }
+        Err(error) => tracing::error!(topic, partition, %path, %error, "cannot remove a duplicate copy of a partition"),
     }
 }
 
@@ -286,7 +288,7 @@ fn set_aside(log: &Arc<Log>, dir: &LogDir) {
     match dir.set_aside(log) {
         Ok(path) => tracing::warn!(
             topic, partition, %id, path = %path.display(),
-            "a partition on disk belongs to no topic, or another copy of it is served: its directory was set aside; \
+            "found a stray partition (its topic is unknown, or another copy is in use): its directory was set aside; \
              delete it if it is not needed"
         ),
         Err(error) => tracing::error!(topic, partition, %id, %error, "cannot set a stray partition aside"),

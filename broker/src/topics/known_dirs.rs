@@ -48,9 +48,9 @@ impl Topics {
         if found.offline > 0 {
             tracing::error!(
                 partitions = found.offline, absent = %found.absent.join(", "),
-                "partitions are offline because log directories are not here; mount or repair these and restart the broker. Else \
-                 have other replicas lead, with what they have: kafka-leader-election --election-type unclean; or delete the \
-                 topics to give up what they held"
+                "partitions are offline because log directories are missing; mount or repair them and restart the \
+                 broker. Otherwise elect out-of-sync replicas, which can lose records: kafka-leader-election \
+                 --election-type unclean; or delete the topics to discard their data"
             );
         }
     }

@@ -1,4 +1,4 @@
-//! The log directories at start: which can be opened, which cannot, and whether they belong together.
+//! Opens the log directories at startup, records those that fail, and checks that they belong together.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub struct FailedDir {
 pub(crate) enum DirsError {
     #[error(transparent)]
     Open(#[from] OpenError),
-    #[error("{} and {} in log.dirs are the same directory: name it once", first.display(), second.display())]
+    #[error("{} and {} in log.dirs are the same directory: list it once", first.display(), second.display())]
     Same { first: PathBuf, second: PathBuf },
     #[error(transparent)]
     Thread(#[from] std::io::Error),
@@ -76,7 +76,7 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
     }
     let has_kafkas = failed.iter().any(|(_, error)| matches!(error, OpenError::KafkasMetadata { .. }));
     let report = |(path, error): (&PathBuf, OpenError)| {
-        tracing::error!(dir = %path.display(), %error, "a log directory cannot be opened: its partitions are offline");
+        tracing::error!(dir = %path.display(), %error, "cannot open a log directory: its partitions are offline");
         FailedDir { path: path.clone(), reason: error.to_string() }
     };
     let failed = failed.into_iter().map(report).collect();
@@ -111,7 +111,7 @@ pub(crate) fn close(flushers: &[Arc<Flusher>]) {
     for flusher in flushers {
         flusher.stop();
         if let Err(error) = flusher.dir().close() {
-            tracing::error!(dir = %flusher.dir().path().display(), %error, "not closed cleanly; the next start recovers it");
+            tracing::error!(dir = %flusher.dir().path().display(), %error, "cannot close the log directory cleanly; it will be recovered at the next startup");
         }
     }
 }
@@ -150,7 +150,7 @@ fn is_mistake(error: &OpenError) -> bool {
 /// Syncs what the last run had not, while requests are served.
 pub(crate) fn finish_recovery(flusher: &Flusher) {
     if let Err(error) = flusher.dir().finish_recovery() {
-        tracing::warn!(dir = %flusher.dir().path().display(), %error, "the recovered logs are not synced");
+        tracing::warn!(dir = %flusher.dir().path().display(), %error, "cannot fsync the recovered logs");
     }
 }
 
@@ -171,7 +171,7 @@ impl<'a> RecoveryReport<'a> {
         let RecoveryProgress { loaded, total, bytes_done, bytes_total, log } = progress;
         if let Some(LoadedLog { topic, partition, checked_bytes, cut_bytes }) = log {
             if *cut_bytes > 0 {
-                tracing::warn!(%topic, partition, cut_bytes, "cut what the last run had not finished writing");
+                tracing::warn!(%topic, partition, cut_bytes, "recovery: truncating an incomplete write left by an unclean shutdown");
             }
             tracing::debug!(%topic, partition, loaded, total, checked_bytes, "log loaded");
         }

@@ -164,7 +164,7 @@ impl Topics {
             let (all, own) = layers(image, self.node_id);
             let (config, dropped) = self.config.load().with_stored_dynamic(all, own);
             for error in dropped {
-                tracing::warn!(%error, "a setting made at run time does not hold here and is not in effect");
+                tracing::warn!(%error, "ignoring a dynamic setting that is invalid on this node");
             }
             self.config.store(Arc::new(config));
             return image.topics().chain(before.topics()).map(|topic| topic.id).collect();
@@ -222,7 +222,7 @@ impl Topics {
             let hosted = (0..topic.partitions.len()).map(|index| {
                 opener.settle(index, before.as_deref()).unwrap_or_else(|error| {
                     if !before.as_ref().is_some_and(|before| before.unmade.contains(&index)) {
-                        tracing::error!(topic = %topic.name, partition = index, %error, "cannot open a partition; trying again");
+                        tracing::error!(topic = %topic.name, partition = index, %error, "cannot open a partition; retrying");
                     }
                     unmade.push(index);
                     if index >= known {
@@ -282,7 +282,7 @@ impl Topics {
         for (flusher, logs) in self.dirs.iter().zip(&by_dir).filter(|(_, logs)| !logs.is_empty()) {
             if let Err(error) = flusher.dir().detach(logs) {
                 let dir = flusher.dir().path().display();
-                tracing::error!(%dir, %error, "cannot delete logs that are not needed any more");
+                tracing::error!(%dir, %error, "cannot delete obsolete logs");
             }
         }
         partitions.iter().for_each(|partition| partition.gone(&self.view));

@@ -30,7 +30,7 @@ pub struct Topic {
 /// Why a partition cannot be had.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FindError {
-    #[error("there is no such topic")]
+    #[error("the topic does not exist")]
     UnknownTopic,
     #[error("the topic has no such partition")]
     UnknownPartition,

@@ -41,41 +41,42 @@ pub enum MetadataError {
     Read(#[from] ReadError),
     #[error("cannot append to the metadata log: {0}")]
     Append(#[from] AppendError),
-    #[error("metadata log is damaged at offset {offset}: {source}")]
+    #[error("metadata log is corrupt at offset {offset}: {source}")]
     Batch { offset: i64, source: BatchError },
-    #[error("metadata log is damaged at offset {offset}: {source}")]
+    #[error("metadata log is corrupt at offset {offset}: {source}")]
     Records { offset: i64, source: records::DecodeError },
-    #[error("metadata log gives nothing at offset {offset}, below its end {end}")]
+    #[error("metadata log has no record at offset {offset}, below its end offset {end}")]
     Nothing { offset: i64, end: i64 },
     #[error(
-        "the metadata log's record at offset {offset} was not written by this broker ({source}); \
-         if the data directory is Apache Kafka's, take its topics over with jackdaw log import"
+        "the metadata log's record at offset {offset} was not written by this broker ({source}); if the data \
+         directory is Apache Kafka's, import its topics with jackdaw log import"
     )]
     Decode { offset: i64, source: DecodeError },
     #[error(
-        "both {} and {} hold a metadata log, so they are of two brokers: take one out of log.dirs",
+        "both {} and {} contain a metadata log, so they belong to different brokers: remove one from log.dirs",
         first.display(), second.display()
     )]
     TwoLogs { first: PathBuf, second: PathBuf },
     /// Making a new one would make the topics of the old one again, without their records.
     #[error(
-        "the metadata log is in none of the log directories that can be read: {reasons}. It is in the directory that came first in \
-         log.dirs when the data was made: make that one readable again, or start without it on other directories"
+        "the metadata log is not in any readable log directory: {reasons}. It is stored in the directory that was \
+         first in log.dirs at the first startup: make that directory readable again, or start without it on other \
+         directories"
     )]
     Absent { reasons: String },
     /// A new quorum would know nothing of what is in the old one.
     #[error(
-        "the metadata are in {}, and metadata.log.dir asks for them in {}: move that folder there, or set metadata.log.dir as it was",
+        "the metadata is stored in {}, but metadata.log.dir expects it in {}: move the directory there, or restore the previous metadata.log.dir",
         found.display(), configured.display()
     )]
     Elsewhere { found: PathBuf, configured: PathBuf },
     /// The topics would get default settings, and users and access rules would be gone.
     #[error(
-        "{} is not there, and log.dirs hold partitions: mount the disk that metadata.log.dir names. If it is lost, start without \
-         metadata.log.dir: topics are taken over as found, with default settings", folder.display()
+        "{} is missing, but log.dirs contain partitions: mount the disk of metadata.log.dir. If it is lost, start \
+         without metadata.log.dir: topics are recovered from the log directories, with default settings", folder.display()
     )]
     NotMounted { folder: PathBuf },
-    #[error("metadata log does not add up at offset {offset}: {source}")]
+    #[error("metadata log is inconsistent at offset {offset}: {source}")]
     Apply { offset: i64, source: ApplyError },
     /// This node's part in the metadata quorum cannot begin.
     #[error(transparent)]
@@ -83,11 +84,11 @@ pub enum MetadataError {
     /// The quorum did not carry out a change, or may not have.
     #[error(transparent)]
     Propose(jackdaw_quorum::ProposeError),
-    #[error("the change was not carried out: {0}")]
+    #[error("the metadata change was not applied: {0}")]
     Refused(String),
-    #[error("this node is stopping")]
+    #[error("this node is shutting down")]
     Stopped,
-    #[error("this node, alone in its quorum, does not lead it after {} s: its disk may be stuck", within.as_secs())]
+    #[error("this node is the only voter but has not become the active controller after {} s: its disk may be stuck", within.as_secs())]
     NoLeader { within: std::time::Duration },
     #[error("cannot start a thread: {0}")]
     Thread(std::io::Error),

@@ -1,7 +1,9 @@
-//! Asks the coordinators of transactions whether partitions that this broker leads belong to them, or adds them (KIP-890).
+//! Verifies with the transaction coordinator that a partition led by this broker belongs to a transaction, or adds it
+//! (KIP-890).
 //!
-//! A partition takes the first batch of a transaction only then: no record can come into the log after its transaction has
-//! ended, which nobody would ever end again. Questions for one broker go together, and one request at a time.
+//! A partition accepts the first batch of a transaction only after that. Otherwise a record could be appended after its
+//! transaction ended, and leave a hanging transaction. Verifications for one broker are batched, with one request in
+//! flight.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -158,7 +160,7 @@ async fn call(
     let request = request(questions);
     let answer = broker.topics.call_while(coordinates_all, peer.call(&request, VERSION, within)).await;
     let response = answer.ok_or(ResponseError::NotCoordinator)?.map_err(|error| {
-        tracing::debug!(node, %error, "a transaction's coordinator cannot be asked");
+        tracing::debug!(node, %error, "cannot reach a transaction coordinator to verify partitions");
         ResponseError::NetworkException
     })?;
     match ResponseError::try_from_code(response.error_code) {

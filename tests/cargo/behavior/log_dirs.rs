@@ -159,7 +159,7 @@ fn one_directory_that_cannot_be_opened_leaves_the_others_serving() {
     std::fs::write(dirs.path("b"), "not a directory").unwrap();
     broker.start_again();
     let mut client = broker.client();
-    broker.wait_for_log("cannot be opened");
+    broker.wait_for_log("cannot open a log directory");
     assert!(broker.said().contains(dirs.path("b").to_str().unwrap()));
     assert_eq!(errors(&mut client), BTreeMap::from([("a".to_owned(), 0), ("b".to_owned(), STORAGE_ERROR)]));
     assert_eq!((produce_error(&mut client, "t", kept), fetch_error(&mut client, "t", kept)), (0, 0));
@@ -205,7 +205,7 @@ fn a_directory_of_apache_kafka_beside_the_own_ones_leaves_them_serving() {
     std::fs::create_dir_all(&metadata).unwrap();
     std::fs::write(metadata.join("quorum-state"), "{}").unwrap();
     let broker = dirs.start(&["a", "b"]);
-    broker.wait_for_log("cannot be opened");
+    broker.wait_for_log("cannot open a log directory");
     assert_eq!(produce_error(&mut broker.client(), "t", 0), 0);
 }
 
@@ -224,7 +224,7 @@ fn a_disk_that_is_not_mounted_does_not_make_its_partitions_again() {
         let mut client = broker.client();
         assert_eq!(produce_error(&mut client, "t", lost), STORAGE_ERROR);
         assert!(
-            broker.said().contains("partitions are offline because log directories are not here"),
+            broker.said().contains("partitions are offline because log directories are missing"),
             "{}",
             broker.said()
         );
@@ -268,7 +268,7 @@ fn the_metadata_are_not_begun_anew_where_their_own_folder_is_another_one_or_not_
     std::fs::rename(&within, &apart).unwrap();
     options().start().stop();
     std::fs::rename(&apart, dirs.path("unmounted")).unwrap();
-    says(&options().refused(), &["mount the disk that metadata.log.dir names", apart.to_str().unwrap()]);
+    says(&options().refused(), &["mount the disk of metadata.log.dir", apart.to_str().unwrap()]);
     std::fs::rename(dirs.path("unmounted"), &apart).unwrap();
     let broker = options().start();
     assert_eq!(produce_error(&mut broker.client(), "t", 0), 0);

@@ -289,7 +289,7 @@ fn a_hundred_losses_are_told_in_a_round_and_all_are_in_the_metrics() {
     let said = broker.said();
     let told = said.lines().filter(|line| line.contains("retention deleted records")).count();
     assert!(told <= 100, "{told}");
-    assert!(said.contains("further losses to retention are in the metrics only"), "{said}");
+    assert!(said.contains("lost to retention are reported only in the metrics"), "{said}");
     let metrics = metrics(&broker);
     let lost = metrics.lines().filter(|line| line.starts_with("jackdaw_retention_lost_records_total{")).count();
     assert_eq!(lost, 130);
@@ -386,12 +386,12 @@ fn metrics_are_served_where_asked_for_and_nowhere_else() {
     assert!(answer.contains("jackdaw_connections ") && answer.contains("jackdaw_cleaner_rounds_total "), "{answer}");
     assert!(answer.contains("jackdaw_log_dirs_offline 0\n") && answer.trim_end().ends_with("# EOF"), "{answer}");
     let said = broker.said();
-    let address = said.lines().find(|line| line.contains("metrics are served")).unwrap();
+    let address = said.lines().find(|line| line.contains("serving Prometheus metrics")).unwrap();
     let address: String = address.split("address=").nth(1).unwrap().split_whitespace().next().unwrap().to_owned();
     let address: String = address.chars().filter(|c| c.is_ascii_digit() || ".:".contains(*c)).collect();
     assert!(get(&address, "GET / HTTP/1.1").starts_with("HTTP/1.1 404 "));
     assert!(get(&address, "POST /metrics HTTP/1.1").starts_with("HTTP/1.1 405 "));
-    assert!(!Broker::start().said().contains("metrics are served"));
+    assert!(!Broker::start().said().contains("serving Prometheus metrics"));
     let refused = Options::new().set("metrics.listener", "here").refused();
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(said.contains("metrics.listener=here must be HOST:PORT"), "{said}");

@@ -68,8 +68,8 @@ fn a_node_that_does_not_fit_to_the_cluster_is_refused_with_the_reason_and_its_di
     let away = cluster.data_dir(3).with_extension("away");
     std::fs::rename(cluster.data_dir(3), &away).unwrap();
     let said = cluster.refused(3);
-    assert!(said.contains("controller.quorum.voters names nodes 1, 3 here"), "{said}");
-    assert!(said.contains("is started with 1, 2, 3"), "{said}");
+    assert!(said.contains("controller.quorum.voters lists nodes 1, 3 on this node"), "{said}");
+    assert!(said.contains("but 1, 2, 3 on the node at"), "{said}");
     assert!(!cluster.data_dir(3).exists(), "nothing is made by a node that is refused");
     cluster.configure(3, "controller.quorum.voters", &all);
 
@@ -81,7 +81,7 @@ fn a_node_that_does_not_fit_to_the_cluster_is_refused_with_the_reason_and_its_di
     let before = contents(cluster.data_dir(3));
     let said = cluster.refused(3);
     let ours = cluster.metadata(None).unwrap().cluster_id.unwrap().to_string();
-    assert!(said.contains(" is of cluster ") && said.contains(&ours), "{said}");
+    assert!(said.contains(" belongs to cluster ") && said.contains(&ours), "{said}");
     assert!(said.contains(&cluster.data_dir(3).display().to_string()), "{said}");
     assert_same(&before, cluster.data_dir(3));
     std::fs::remove_dir_all(cluster.data_dir(3)).unwrap();
@@ -105,14 +105,14 @@ fn a_node_that_does_not_fit_to_the_cluster_is_refused_with_the_reason_and_its_di
         cluster.configure(4, &format!("controller.quorum.{key}"), value);
     }
     let said = cluster.refused(4);
-    assert!(said.contains("node id 1 is in use: another process, which is alive"), "{said}");
+    assert!(said.contains("node id 1 is in use by another running process"), "{said}");
     assert!(said.contains(&cluster.controller_address(1).to_string()), "{said}");
     // The same where no voters are listed.
     for (key, value) in [("voters", String::new()), ("bootstrap.servers", cluster.controller_address(2).to_string())] {
         cluster.configure(4, &format!("controller.quorum.{key}"), value);
     }
     let said = cluster.refused(4);
-    assert!(said.contains("node id 1 is in use: another process, which is alive"), "{said}");
+    assert!(said.contains("node id 1 is in use by another running process"), "{said}");
     assert!(!cluster.data_dir(4).exists(), "nothing is made by a node that is refused");
     assert_eq!(cluster.metadata(None).unwrap().brokers.len(), 3);
 }

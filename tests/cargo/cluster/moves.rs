@@ -175,7 +175,7 @@ fn a_broker_hands_over_what_it_leads_when_it_stops_right_after_its_vote_was_take
         cluster.jackdaw(&["cluster", "remove-voter", &out.to_string(), "--yes"]);
         assert!(cluster.stop(out).success());
         let said = cluster.said(out);
-        assert!(!said.contains("no controller took over"), "{said}");
+        assert!(!said.contains("controlled shutdown timed out"), "{said}");
     }
 }
 

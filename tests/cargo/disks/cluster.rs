@@ -83,7 +83,7 @@ fn a_node_ends_and_says_why_when_the_disk_of_its_metadata_fails_and_the_others_g
     let change = requests::create_request("meanwhile", 1, &[]);
     cluster.wait_for("the node to say why it ends", |cluster| {
         cluster.ask(1, 7, &change);
-        cluster.said(3).contains("its log of the metadata is broken: ").then_some(())
+        cluster.said(3).contains("its metadata log failed: ").then_some(())
     });
     assert!(!cluster.stop(3).success(), "it ended by itself, which is no clean stop");
     cluster.wait_for("the others to do without it", |cluster| {

@@ -119,7 +119,7 @@ fn a_disk_that_turns_read_only_goes_offline_alone_and_what_it_holds_can_be_saved
     // The disk is read-only at the start, too.
     pair.broker.start_again();
     let mut client = pair.broker.client();
-    assert!(pair.broker.said().contains("a log directory cannot be opened"), "{}", pair.broker.said());
+    assert!(pair.broker.said().contains("cannot open a log directory"), "{}", pair.broker.said());
     assert_eq!(errors(&mut client)["failing"], STORAGE_ERROR);
     for partition in 0..2 {
         assert_eq!(produce(&mut client, partition), 0, "both are in the sound directory");
@@ -179,7 +179,7 @@ fn a_full_disk_refuses_only_its_own_partitions_and_a_move_into_it_is_given_up() 
     std::fs::write(&ballast, vec![7; 24 << 20]).unwrap();
     // 36 MB do not fit beside the ballast.
     assert_eq!(move_to(&mut client, TOPIC, pair.sound, &pair.dir("failing")), 0);
-    pair.broker.wait_for_log("given up");
+    pair.broker.wait_for_log("cancelled the move");
     assert_eq!(place(&mut client, TOPIC, pair.sound), "sound");
     let deadline = Instant::now() + Duration::from_secs(10);
     while produce(&mut client, pair.failing) != 0 {

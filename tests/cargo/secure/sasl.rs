@@ -150,7 +150,7 @@ fn a_thousand_wrong_passwords_are_told_once_and_keep_nobody_out() {
     }
     assert!(enter(&broker, &password(Mechanism::Plain, "alice", "auch geheim")).is_ok());
     let said = broker.said();
-    assert_eq!(said.matches("login refused").count(), 1, "{said}");
+    assert_eq!(said.matches("authentication failed; repeats").count(), 1, "{said}");
     assert!(!said.contains("geheim") && !said.contains("beinahe"), "{said}");
 }
 
@@ -165,7 +165,7 @@ fn unknown_requests_before_a_login_are_logged_once_and_hide_no_client_with_wrong
     handshake(address_of(&broker, LISTENER), &Authority::new("test").client(None)).unwrap_err();
     assert!(broker.stop().success());
     let said = broker.said();
-    assert_eq!(said.matches("it does not speak Kafka's protocol").count(), 2, "{said}");
+    assert_eq!(said.matches("invalid or unsupported Kafka request").count(), 2, "{said}");
     assert_eq!(said.matches("the peer speaks TLS").count(), 1, "{said}");
 }
 
@@ -184,7 +184,7 @@ fn who_says_too_much_or_nothing_is_disconnected() {
     for client in [&mut silent, &mut slow] {
         assert!(client.try_recv_frame().is_none());
     }
-    broker.wait_for_log("no login");
+    broker.wait_for_log("authentication timed out");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn a_request_before_the_login_may_be_as_long_as_is_set() {
     let mut long = connect(&broker);
     long.offer_bytes(&1001u32.to_be_bytes());
     assert!(long.try_recv_frame().is_none());
-    broker.wait_for_log("sasl.server.max.receive.size lets 1000 in");
+    broker.wait_for_log("sasl.server.max.receive.size=1000");
     assert!(enter(&broker, &password(Mechanism::Plain, "alice", "auch geheim")).is_ok());
 }
 
@@ -217,7 +217,7 @@ fn who_has_not_logged_in_holds_little_memory_whatever_he_sends_and_leaves_unread
     let mut most = before;
     broker.wait_for("the end of their time", || {
         most = most.max(memory(&broker));
-        broker.said().contains("no login")
+        broker.said().contains("authentication timed out")
     });
     assert!(most - before <= peers.len() * 64 + 4096, "{} peers hold {} KiB", peers.len(), most - before);
 }
@@ -274,7 +274,7 @@ fn who_stops_within_a_long_login_over_tls_holds_little_memory() {
     let mut most = before;
     broker.wait_for("the end of their time", || {
         most = most.max(memory(&broker));
-        broker.said().contains("no login")
+        broker.said().contains("authentication timed out")
     });
     assert!(most - before <= PEERS * 64 + 4096, "{} peers hold {} KiB", peers.len(), most - before);
 }
@@ -341,7 +341,7 @@ fn keys_are_read_over_tls_from_who_is_trusted() {
     let broker = start(&[url, ("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config", &trust), AUDIENCE]);
     assert!(is_taken(&broker, TOKEN));
     let wary = start(&[url, AUDIENCE]);
-    wary.wait_for_log("the keys that sign tokens cannot be read");
+    wary.wait_for_log("cannot load the OAUTHBEARER signing keys");
 }
 
 #[test]
@@ -455,7 +455,7 @@ fn reauthentication_with_a_token_loses_the_permissions_of_the_password() {
 fn jwks_url_is_logged_without_its_secrets() {
     let url = format!("http://user:geheim@{}/keys.json?key=geheim", serve_keys(None, "no keys"));
     let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE]);
-    broker.wait_for_log("the keys that sign tokens cannot be read");
+    broker.wait_for_log("cannot load the OAUTHBEARER signing keys");
     assert!(broker.said().contains("/keys.json") && !broker.said().contains("geheim"), "{}", broker.said());
 }
 

@@ -145,7 +145,7 @@ fn a_client_may_show_a_long_certificate_but_not_go_on_and_on() {
     let mut endless = Client::connect(address);
     endless.offer_bytes(&begun_hello().repeat(2));
     endless.expect_closed();
-    broker.wait_for_log("it sends more than the 24 KiB of a TLS handshake");
+    broker.wait_for_log("exceeded the size limit of the TLS handshake (24 KiB)");
 }
 
 #[test]
@@ -162,12 +162,12 @@ fn who_does_not_finish_the_handshake_holds_little_memory_and_goes_after_ten_seco
     let mut peers: Vec<Client> = (0..PEERS).map(|_| Client::connect(address)).collect();
     peers.iter_mut().for_each(|peer| peer.offer_bytes(&hello));
     let mut silent = Client::connect(address);
-    broker.wait_for_log("it did not finish the TLS handshake within 10s");
+    broker.wait_for_log("the TLS handshake timed out after 10s");
     assert!(begun.elapsed() >= Duration::from_secs(9));
     let grown = memory(&broker).saturating_sub(before);
     assert!(grown <= PEERS * 64 + 4096, "{PEERS} peers hold {grown} KiB");
     peers.iter_mut().chain([&mut silent]).for_each(Client::drain);
-    assert_eq!(count(&broker, "it did not finish the TLS handshake"), 1);
+    assert_eq!(count(&broker, "the TLS handshake timed out"), 1);
 }
 
 #[test]

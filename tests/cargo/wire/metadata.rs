@@ -193,7 +193,7 @@ fn a_topic_that_cannot_be_made_now_is_one_that_is_not_there_and_the_log_says_why
     for version in [1, 12, 13] {
         assert_eq!(ask(&mut client, version, &["wanted"], true).topics[0].error_code, 3, "version {version}");
     }
-    broker.wait_for_log("a topic that a client asked for is not made");
-    assert_eq!(broker.said().matches("is not made").count(), 1, "{}", broker.said());
+    broker.wait_for_log("cannot auto-create a topic");
+    assert_eq!(broker.said().matches("auto-creat").count(), 1, "{}", broker.said());
     assert!(broker.said().contains("replication"), "{}", broker.said());
 }

@@ -117,7 +117,7 @@ fn metric_labels_have_no_control_characters() {
     let options = Options::new().set("metrics.listener", "127.0.0.1:0").set("log.retention.check.interval.ms", 10);
     let cli = Cli { broker: Arc::new(options.start()) };
     let log = cli.broker.said();
-    let address = log.lines().find(|line| line.contains("metrics are served")).unwrap();
+    let address = log.lines().find(|line| line.contains("serving Prometheus metrics")).unwrap();
     let address = address.split("address=").nth(1).unwrap().split_whitespace().next().unwrap();
     let scrape = || {
         let (mut stream, mut text) = (TcpStream::connect(address).unwrap(), String::new());

@@ -1,4 +1,4 @@
-//! What is particular about a Fetch of another broker, and about one that may be served by a replica near the consumer.
+//! The replica-specific parts of Fetch: requests from followers, and consumer fetches that a nearby replica can serve.
 
 use std::sync::Arc;
 

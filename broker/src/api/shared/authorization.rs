@@ -1,6 +1,6 @@
-//! What a client may do: handlers ask here before they do it, and before they look whether anything is there.
+//! Authorization checks. A handler calls them before it acts, and before it checks whether the resource exists.
 //!
-//! Without an authorizer everybody may do everything, and nothing is looked up.
+//! Without an authorizer every operation is allowed and no ACL is looked up.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a handler may touch.
+//! The context of a request: the broker and connection state that a handler can use.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock, OnceLock};

@@ -1,7 +1,7 @@
-//! Requests that only the active controller decides: a broker that is not it passes them on, and the answer back.
+//! Forwards requests that only the active controller can handle, and relays its responses.
 //!
-//! The one mechanism for all of them: a row made with [`forwarded_row`](crate::api::forwarded_row). The request's bytes go as
-//! they came, in an Envelope with the client's address and principal, to the controller's listener.
+//! An API is forwarded if its row is built with [`forwarded_row`](crate::api::forwarded_row). The request is sent
+//! unchanged to the controller's listener, in an Envelope with the client's address and principal.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -118,11 +118,11 @@ async fn pass_on<H: Forwarded>(broker: Arc<Broker>, envelope: EnvelopeRequest, r
             }
             (_, error) => {
                 let error = error.unwrap_or(ResponseError::UnknownServerError);
-                request.refuse(to.version, error, "The controller did not take the request.")
+                request.refuse(to.version, error, "The controller did not accept the request.")
             }
         },
         Err(error) => {
-            tracing::warn!(%error, api_key = H::KEY, "a request that only the controller decides is not answered");
+            tracing::warn!(%error, api_key = H::KEY, "cannot forward a request to the active controller");
             request.refuse(to.version, ResponseError::RequestTimedOut, &error.to_string())
         }
     };

@@ -1,4 +1,4 @@
-//! Between the words of the wire and those of the group coordinator.
+//! Conversions between the wire types and the types of the group coordinator.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Who leads a partition that is not led here: a client that is told need not ask for the metadata first (KIP-951).
+//! Adds the current leader to responses for partitions that another broker leads, which saves the client a Metadata
+//! request (KIP-951).
 
 use std::sync::Arc;
 

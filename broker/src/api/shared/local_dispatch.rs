@@ -1,4 +1,4 @@
-//! Requests handled in this process that came on no connection: from this node itself, or in an Envelope.
+//! Dispatches requests that have no connection of their own: those from this node, and those inside an Envelope.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -43,7 +43,7 @@ pub(crate) struct Begun {
 
 /// Does the work of a request of a served version.
 pub(crate) fn begin(ctx: &Context<'_>, key: i16, body: Bytes) -> Result<Begun, String> {
-    let serve = find(key).and_then(|row| row.each()).ok_or_else(|| format!("API key {key} is not served"))?;
+    let serve = find(key).and_then(|row| row.each()).ok_or_else(|| format!("API key {key} is not supported"))?;
     let mut out = Outgoing::default();
     let served = serve(ctx, 0, body, &mut out);
     let has_tags = messages::response_header_version(key, ctx.api_version) == Some(1);
@@ -56,7 +56,7 @@ impl Begun {
         let mut out = match self.served {
             Served::Answered => self.out,
             Served::Later(coming) => coming.await,
-            Served::Silent => return Err("the request has no answer".to_owned()),
+            Served::Silent => return Err("the request produced no response".to_owned()),
             Served::Close(reason) => return Err(reason),
         };
         if let Some(reason) = out.take_broken() {
@@ -66,7 +66,7 @@ impl Begun {
         // Length and header, which the caller replaces by its own.
         let head = 8 + usize::from(self.has_tags);
         if frame.len() < head {
-            return Err("the answer has no header".to_owned());
+            return Err("the response has no header".to_owned());
         }
         frame.advance(head);
         Ok(frame)

@@ -1,7 +1,8 @@
-//! What quotas ask of a request: the throttle time in its answer, for which the connection is not read (KIP-219).
+//! Applies quotas to a request: sets the throttle time of the response, during which the connection is not read
+//! (KIP-219).
 //!
-//! The answer goes out at once in every version, as Kafka sends it: a client that does not know to wait finds that its next request
-//! is not read.
+//! As in Kafka, the response is sent immediately in every version. A client that ignores the throttle time is still
+//! delayed, because its next request is not read.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What the four APIs of delegation tokens share.
+//! Code shared by the four delegation token APIs.
 
 use jackdaw_broker_core::metadata::access::AccessChange;
 use jackdaw_broker_core::metadata::record::Record;

@@ -1,4 +1,5 @@
-//! What Metadata, DescribeCluster and DescribeTopicPartitions tell alike: brokers, partitions, allowed operations.
+//! Response data common to Metadata, DescribeCluster and DescribeTopicPartitions: brokers, partitions and authorized
+//! operations.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Between the words of the wire and those of the transaction coordinator.
+//! Conversions between the wire types and the types of the transaction coordinator.
 
 use std::sync::Arc;
 

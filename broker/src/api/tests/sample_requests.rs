@@ -1,4 +1,4 @@
-//! A well-formed request of each API in each version, about things of one name: for tests that walk over the table.
+//! A well-formed request for each API and version, using one resource name, for tests that iterate over the API table.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 

@@ -25,8 +25,8 @@ fn a_directory_of_another_cluster_is_told_by_any_controller() {
     assert_eq!(check_at(&own, Some(1), &starting(1, None, &[1, 2, 3])), Ok(()));
     let refused = check_at(&own, Some(1), &running(1, "B", &[1, 2, 3], &[1, 2, 3]));
     let text = refused.map_err(|misfit| misfit.to_string());
-    assert!(text.as_ref().is_err_and(|text| text.contains("data is of cluster A")), "{text:?}");
-    assert!(text.as_ref().is_err_and(|text| text.contains("there:9093 is of cluster B")), "{text:?}");
+    assert!(text.as_ref().is_err_and(|text| text.contains("data belongs to cluster A")), "{text:?}");
+    assert!(text.as_ref().is_err_and(|text| text.contains("there:9093 belongs to cluster B")), "{text:?}");
 }
 
 #[test]
@@ -82,10 +82,10 @@ fn a_node_that_waits_in_vain_is_told_why_by_those_who_know() {
     let own = Who { start: 0, ..starting(3, Some("A"), &[1, 2, 3]) };
     let active = Who { active: true, ..running(1, "A", &[1, 2, 3], &[1, 2, 3]) };
     let why = |is_led, there: &Who| why_unheard(&own, is_led, "there:9093", there).unwrap_or_default();
-    assert!(why(true, &running(1, "B", &[], &[1])).contains("is of cluster B"));
+    assert!(why(true, &running(1, "B", &[], &[1])).contains("belongs to cluster B"));
     let refuses = Who { refused: [(3, "its disk is another".to_owned())].into(), ..active.clone() };
-    assert!(why(true, &refuses).contains("refuses this node: its disk is another"));
-    assert!(why(false, &active).contains("looks for voter 3 at host3:9093"));
+    assert!(why(true, &refuses).contains("rejects this node: its disk is another"));
+    assert!(why(false, &active).contains("expects voter 3 at host3:9093"));
     assert!(why(false, &Who { voters: BTreeMap::new(), ..active.clone() }).contains("add-voter 3"));
     // It hears who decides, and the rest is on its way; others know nothing of it; and it may ask itself.
     assert_eq!(why(true, &active), "");

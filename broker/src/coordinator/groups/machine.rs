@@ -81,7 +81,7 @@ impl Machine for Shard {
                 }
                 Ok(None) => {}
                 Err(error) => {
-                    tracing::warn!(offset, %error, "a record of __consumer_offsets cannot be read and is left out");
+                    tracing::warn!(offset, %error, "skipping an unreadable record in __consumer_offsets");
                 }
             },
         })

@@ -26,7 +26,7 @@ pub enum TransactionalError {
     #[error(transparent)]
     Group(#[from] GroupError),
     /// The coordinator of the transaction does not know it, or not with this partition.
-    #[error("the transaction's coordinator refuses the partition of the group: {0}")]
+    #[error("the transaction coordinator rejected the group's offsets partition: {0}")]
     Transaction(ResponseError),
     /// The log refuses it: the producer or the coordinator is fenced.
     #[error(transparent)]

@@ -86,7 +86,7 @@ impl<M: Machine> Shards<M> {
         if serves {
             return Ok(());
         }
-        Err(Unserved::Unavailable(format!("the partition of {} that it belongs to cannot be written", M::TOPIC)))
+        Err(Unserved::Unavailable(format!("cannot write to the coordinator's partition of {}", M::TOPIC)))
     }
 
     /// Reads the partition that holds the key again if it could not be written or read and can be again, and shows it
@@ -187,11 +187,11 @@ impl<M: Machine> Cell<M> {
         let (partition, topic) = (self.partition.index(), M::TOPIC);
         if error.is_damage() {
             inner.status = Status::Broken;
-            tracing::error!(topic, partition, %error, "the partition cannot be read; its groups or transactions are not served");
+            tracing::error!(topic, partition, %error, "cannot load the coordinator partition: its groups or transactions are unavailable");
             return;
         }
         if inner.pause_ms == 0 {
-            tracing::error!(topic, partition, %error, "the partition cannot be read now; its groups or transactions wait for that");
+            tracing::error!(topic, partition, %error, "cannot load the coordinator partition; retrying, and its groups or transactions are unavailable until then");
         }
         inner.status = Status::Failed;
         inner.pause_ms = (2 * inner.pause_ms).clamp(RESUME_EVERY_MS, LONGEST_PAUSE_MS);

@@ -91,7 +91,7 @@ fn an_idle_connection_is_closed_and_an_active_one_is_not() {
     let enter = |now_ms| registry.enter(from(10, 10, 10), Comers::Clients, now_ms).unwrap().1;
     let (idle, active) = (enter(0), enter(900));
     registry.check(1_001, 1_000);
-    assert_eq!(idle.closing(), Some("it was idle for connections.max.idle.ms"));
+    assert_eq!(idle.closing(), Some("the connection was idle for connections.max.idle.ms"));
     assert_eq!(active.closing(), None);
 }
 

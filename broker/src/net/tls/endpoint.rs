@@ -85,7 +85,7 @@ impl Endpoint {
         let subject = active.server().map(|server| server.subject());
         self.active.store(Some(Arc::new(active)));
         if let Some(subject) = subject {
-            tracing::info!(listener = &*self.listener, subject, "key and certificate are read");
+            tracing::info!(listener = &*self.listener, subject, "loaded the TLS key and certificate");
         }
     }
 }

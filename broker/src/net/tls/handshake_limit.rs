@@ -1,7 +1,8 @@
-//! A peer over TLS whom nobody knows yet: how much it may send, and when rustls gets it.
+//! Limits the bytes that an unauthenticated TLS peer can send, and controls when rustls receives them.
 //!
-//! Rustls reserves up to twice what it has of a record, and keeps the parts of a handshake message for as long as more of them come. So
-//! it gets whole records only, and no more bytes than a handshake or a login needs: what a peer has sent bounds what it holds.
+//! Rustls reserves up to twice the received size of a record, and buffers the fragments of a handshake message for as
+//! long as more arrive. It is therefore given only whole records, and no more bytes than a handshake or authentication
+//! needs, so a peer's memory use is bounded by the bytes it has sent.
 
 use jackdaw_broker_core::limits;
 
@@ -15,8 +16,8 @@ const MUTE_BYTES: usize = 2048;
 /// It sends more than it needs to say who it is.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "it sends more than the {} KiB of a TLS handshake, or than a login needs: give it fewer certificates to show, or raise \
-     sasl.server.max.receive.size",
+    "the peer exceeded the size limit of the TLS handshake ({} KiB) or of authentication: shorten its certificate \
+     chain, or raise sasl.server.max.receive.size",
     limits::TLS_HANDSHAKE_BYTES / 1024
 )]
 pub(crate) struct TooMuch;

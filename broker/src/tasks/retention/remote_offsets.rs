@@ -1,4 +1,4 @@
-//! What groups have committed that other brokers coordinate: asked of these, as any client would ask.
+//! Fetches the committed offsets of groups that other brokers coordinate, with ordinary client requests.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(super) async fn committed(broker: &Broker, topics: &HashSet<Arc<str>>) -> Co
         others.filter_map(|(id, _)| Some((*id, broker.channel.broker(&image, *id)?))).collect();
     let asked = peers.iter().map(|(id, peer)| async move {
         ask(peer, topics).await.unwrap_or_else(|error| {
-            tracing::debug!(broker = id, %error, "retention does not know what the groups of a broker have read");
+            tracing::debug!(broker = id, %error, "retention cannot fetch the committed offsets of the groups on another broker");
             CommittedOffsets::new()
         })
     });

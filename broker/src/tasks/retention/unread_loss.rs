@@ -1,7 +1,7 @@
-//! What retention takes from groups that have not read it. Pure: what is about to go or went, and what groups committed,
-//! in; who loses how much, out. Each loss is told once ahead of time and once when it happens.
+//! Computes how many unconsumed records each group loses to retention, from the deleted or expiring offsets and the
+//! committed offsets. No I/O. Each loss is reported once in advance and once when it happens.
 //!
-//! Numbers of records are differences of offsets: exact, but for what compaction or aborted transactions left out.
+//! Record counts are offset differences, so they include records that were compacted away or aborted.
 
 use std::collections::HashMap;
 use std::sync::Arc;

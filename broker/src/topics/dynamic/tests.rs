@@ -117,7 +117,10 @@ fn a_change_for_all_brokers_is_refused_by_the_name_of_the_one_whose_file_contrad
     let change = one("log.cleaner.min.compaction.lag.ms", "2000");
     for whose in [None, Some(2)] {
         let refused = set(&topics, whose, change.clone()).unwrap_err().to_string();
-        assert!(refused.contains("Broker 2 could not take this") && !refused.contains("unregister"), "{refused}");
+        assert!(
+            refused.contains("Broker 2 cannot combine this change") && !refused.contains("unregister"),
+            "{refused}"
+        );
     }
     set(&topics, Some(1), change.clone()).unwrap();
     let fenced = Record::BrokerFenced { broker: 2, epoch: far_epoch(2), defaults: DEFAULTS };
