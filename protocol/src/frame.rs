@@ -22,22 +22,20 @@ const FIXED_HEADER_LEN: usize = 8;
 pub enum FrameError {
     /// A TLS client hello on a plaintext listener.
     #[error(
-        "the peer speaks TLS, but this listener is plaintext: set the client's security.protocol to PLAINTEXT, \
-         or connect to a TLS listener"
+        "the peer sent a TLS handshake, but this listener is plaintext: set the client's security.protocol to \
+         PLAINTEXT, or connect to a TLS listener"
     )]
     TlsHello,
     /// An HTTP request on a Kafka listener.
-    #[error("the peer sent an HTTP request, but this port speaks Kafka's protocol: point a Kafka client at it")]
+    #[error("the peer sent an HTTP request, but this port uses the Kafka protocol: connect with a Kafka client")]
     Http,
     /// A frame length below zero.
-    #[error(
-        "a frame of length {0} was announced; lengths are never negative: the peer does not speak Kafka's protocol"
-    )]
+    #[error("invalid negative frame length {0}: the peer does not use the Kafka protocol")]
     Negative(i32),
     /// A frame longer than the limit.
     #[error(
-        "a frame of {size} bytes was announced, above the limit of {limit}: \
-         raise socket.request.max.bytes if the peer is a Kafka client"
+        "a frame of {size} bytes exceeds the limit of {limit}: raise socket.request.max.bytes if the peer is a Kafka \
+         client"
     )]
     TooLarge {
         /// The announced length.

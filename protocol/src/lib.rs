@@ -1,22 +1,22 @@
-//! Kafka's wire protocol: bytes to values and back.
+//! Kafka's wire protocol: encoding and decoding.
 //!
-//! No sockets, files, async or clock in here. Bytes from a peer are never trusted: every length is compared with the
-//! bytes that are there before anything is allocated or indexed by it.
+//! This crate has no sockets, files, async code or clock. Bytes from a peer are never trusted: every length is checked
+//! against the available bytes before it is used to allocate or index.
 //!
 //! Reading order:
 //!
-//! 1. [`frame`]: cuts a byte stream into frames and reads request headers.
-//! 2. [`guard`]: walks a body before it is decoded, so that no claimed count can exhaust memory.
+//! 1. [`frame`]: splits a byte stream into frames and reads request headers.
+//! 2. [`guard`]: validates a body before it is decoded, so that no claimed count can exhaust memory.
 //! 3. [`messages`]: Kafka's messages, from the `kafka-protocol` crate. Decode guarded [`bytes::Bytes`] only.
-//! 4. [`produce`]: the one message that is read and written by hand.
+//! 4. [`produce`]: the only message that is decoded and encoded by hand.
 //! 5. [`splice`]: encodes a response around record bytes without copying them.
-//! 6. [`records`]: batches: a checked view, patching, iteration, compression, building.
-//! 7. [`wire`]: the primitives of headers and of the records of internal topics.
-//! 8. [`extensions`]: what our nodes and tools say to each other beyond Kafka's protocol.
-//! 9. [`login`]: a client's login, whoever sends it.
-//! 10. [`crc`]: the checksum of batches. [`log_facts`]: what our own tools may ask of a log.
+//! 6. [`records`]: record batches: a validated view, patching, iteration, compression, building.
+//! 7. [`wire`]: the primitive types of headers and of the records of internal topics.
+//! 8. [`extensions`]: Jackdaw's additions to Kafka's protocol, used between its nodes and tools.
+//! 9. [`login`]: the client side of SASL authentication, independent of the transport.
+//! 10. [`crc`]: the batch checksum. [`log_facts`]: the log statistics that Jackdaw's tools can request.
 //!
-//! What is *not* here: what a request means (`jackdaw-broker`), where records are kept (`jackdaw-storage`).
+//! Request handling is in `jackdaw-broker`, and record storage in `jackdaw-storage`.
 
 #![deny(missing_docs)]
 

@@ -41,17 +41,17 @@ macro_rules! facts {
 }
 
 facts! {
-    log_start_offset: 1, "The first offset that may be read.";
-    log_end_offset: 2, "The offset that the next record gets.";
-    segments: 3, "Segments, the active one included.";
-    compacts: 4, "1 where `cleanup.policy` names compact, else 0.";
-    first_dirty_offset: 5, "Where the part begins that no compaction has seen.";
-    cleanable_ratio_e9: 6, "Share of the log that a compaction would look at for the first time, times 10^9.";
-    distinct_keys: 7, "Estimate of the different keys, with a standard error of 0.6 %.";
-    keyed_records: 8, "Records with a key among those that the estimate saw.";
-    seen_records: 9, "Records that the estimate saw.";
-    seen_bytes: 10, "Bytes of the log that the estimate saw.";
-    damaged_from_offset: 11, "The first offset that cannot be read because the log is damaged.";
+    log_start_offset: 1, "The log start offset: the first offset that can be read.";
+    log_end_offset: 2, "The log end offset: the offset of the next record.";
+    segments: 3, "The number of segments, including the active one.";
+    compacts: 4, "1 if `cleanup.policy` includes compact, otherwise 0.";
+    first_dirty_offset: 5, "The first offset that has not been compacted yet.";
+    cleanable_ratio_e9: 6, "The dirty ratio: the share of the log that has not been compacted yet, times 10^9.";
+    distinct_keys: 7, "The estimated number of distinct keys, with a standard error of 0.6 %.";
+    keyed_records: 8, "The number of records with a key that the estimate covers.";
+    seen_records: 9, "The number of records that the estimate covers.";
+    seen_bytes: 10, "The bytes of the log that the estimate covers.";
+    damaged_from_offset: 11, "The first offset that cannot be read because the log is corrupt.";
 }
 
 impl LogFacts {

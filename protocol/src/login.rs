@@ -16,7 +16,7 @@ const AUTHENTICATE: i16 = 1;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LoginError {
     /// The listener serves other mechanisms.
-    #[error("it takes no {asked}, only {}", .served.join(", "))]
+    #[error("SASL mechanism {asked} is not enabled on the server, which supports {}", .served.join(", "))]
     Mechanism {
         /// The mechanism that was asked for.
         asked: String,
@@ -24,10 +24,10 @@ pub enum LoginError {
         served: Vec<String>,
     },
     /// The listener takes no login at all, or not now.
-    #[error("it takes no login on this listener (error code {0})")]
+    #[error("the listener does not accept SASL authentication (error code {0})")]
     Handshake(i16),
     /// The broker does not believe it.
-    #[error("it refuses the login: {message}")]
+    #[error("the server rejected the authentication: {message}")]
     Refused {
         /// The error's code.
         code: i16,
@@ -96,7 +96,7 @@ pub fn answer(input: &mut BytesMut, limit: usize, correlation_id: i32) -> Result
         Ok(Next::NeedMore { .. }) => Ok(None),
         Ok(Next::Frame(mut frame)) => match frame.try_get_i32() {
             Ok(id) if id == correlation_id => Ok(Some(frame)),
-            _ => Err(LoginError::Answer("it answered what was not asked".to_owned())),
+            _ => Err(LoginError::Answer("the server sent an unexpected response".to_owned())),
         },
         Err(error) => Err(LoginError::Answer(error.to_string())),
     }

@@ -86,7 +86,7 @@ impl<M: Machine> Quorum<M> {
         }
         let at = self.applied().borrow().index;
         if timeout(PATIENCE_AT_STOP, compact(&self.inner, at, WORTH_IT / 2)).await.is_err() {
-            tracing::info!("no snapshot of the metadata was made: the next start replays the changes");
+            tracing::info!("cannot create a metadata snapshot; the next startup replays the metadata log");
             return;
         }
         // The purge is asked for; the journal is shorter once it is done.

@@ -1,5 +1,5 @@
-//! Whether there is room on the disk. What does not fit waits until it does: openraft would end at the first error, and a node
-//! without its vote does not come back before somebody starts it again.
+//! Tracks whether the disk is full. A write that does not fit waits for free space, because openraft would shut down at
+//! the first storage error, and the node could not vote until an operator restarted it.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -39,9 +39,9 @@ impl Room {
             let changes = known.is_some() != missing.is_some();
             match missing {
                 Some(error) if changes => {
-                    tracing::error!(%error, "no room for the log of the metadata: it goes on as soon as there is some");
+                    tracing::error!(%error, "no disk space for the metadata log; writes resume when space is available");
                 }
-                None if changes => tracing::info!("there is room for the log of the metadata again"),
+                None if changes => tracing::info!("disk space is available again; resuming writes to the metadata log"),
                 _ => {}
             }
             if changes {

@@ -33,8 +33,8 @@ pub enum JournalError {
     },
     /// What had been synced is no longer what it was.
     #[error(
-        "{path}: damaged at byte {at}, before what was synced later (byte {proof}). A voter that forgets may elect two leaders: \
-         remove this node from the quorum, empty its directory, and add it again"
+        "{path}: corrupt at byte {at}, before data that was synced later (byte {proof}). A voter that loses its \
+         state may elect two leaders: remove this node from the quorum, empty its directory, and add it again"
     )]
     Damaged {
         /// Which file.
@@ -45,7 +45,7 @@ pub enum JournalError {
         proof: usize,
     },
     /// A record that is whole and says nothing we know.
-    #[error("{path}: record {number} cannot be understood: {error}. Was it written by a later version?")]
+    #[error("{path}: cannot parse record {number}: {error}. It may have been written by a later version")]
     Unknown {
         /// Which file.
         path: PathBuf,
@@ -121,7 +121,7 @@ impl Journal {
         if let Some(Err(unsent)) = sent
             && let Job::Append { done, .. } | Job::Rewrite { done, .. } | Job::Reserve { done, .. } = unsent.0
         {
-            done(Err(io::Error::other("the journal's writer has ended")));
+            done(Err(io::Error::other("the metadata journal's writer has stopped")));
         }
     }
 }

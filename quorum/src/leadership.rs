@@ -57,7 +57,7 @@ pub(crate) fn watch(
             sender.send_if_modified(|known| std::mem::replace(known, now) != now);
             let fatal = metrics.borrow().running_state.clone().err().filter(|fatal| *fatal != Fatal::Stopped);
             if let Some(error) = fatal {
-                tracing::error!(%error, "this node takes no part in the metadata quorum any more");
+                tracing::error!(%error, "this node no longer participates in the metadata quorum");
                 return;
             }
             if sender.is_closed() || metrics.has_changed().is_err() {
@@ -227,7 +227,7 @@ async fn tend_once<M: Machine>(inner: &Inner<M>) -> bool {
     // A voter that is being taken out is kept as no learner: if it leads, openraft would let it lead on.
     let change = inner.raft.change_membership(change, false);
     if let Err(error) = outcome(&inner.raft, inner.options.request_timeout, change).await {
-        tracing::debug!(%error, "the members of the quorum are not tended to yet");
+        tracing::debug!(%error, "cannot update the membership of the metadata quorum yet");
     }
     false
 }

@@ -1,37 +1,38 @@
-//! The metadata quorum: openraft behind one door, on files of our own.
+//! The metadata quorum: openraft behind a small interface, with its own file formats.
 //!
-//! A [`Quorum`] is a node with a vote: it is [started](Quorum::start) on a directory, takes [commands](Quorum::propose) when it
-//! [leads](Quorum::leadership), and applies what was committed to the application's [`Machine`]. Nodes reach each other by a
-//! [`Transport`] of the application, which brings bytes to [`Quorum::handle`]. An [`Observer`] follows without a vote.
+//! A [`Quorum`] is a voter. It is [started](Quorum::start) on a directory, accepts [commands](Quorum::propose) while it is
+//! the [leader](Quorum::leadership), and applies committed commands to the application's [`Machine`]. Nodes communicate
+//! through the application's [`Transport`], which delivers bytes to [`Quorum::handle`]. An [`Observer`] replicates without
+//! voting.
 //!
 //! Reading order:
-//! - `frame`: pure; bytes of the journal, and what a crash may have left of them.
-//! - `disk`, `journal`, `writer`, `room`: the files; one append-only file and the one that alone writes and syncs it, and waits
-//!   where there is no room.
-//! - `store`: openraft's log storage on the journal.
-//! - `machine`: openraft's state machine: what the application makes of committed commands, and its snapshots; `compact`: when
-//!   those are made by bytes and by time.
-//! - `options`, `directory`, `identity`: how a node is started, and whose files and votes are whose.
-//! - `transport`, `wire`, `network`, `serve`: requests between nodes: who carries them, how they look, asking, answering.
-//! - `leadership`: who leads, and when that may be relied on. `election`: when another leader is sought. `clock`: when openraft
-//!   ticks. `members`: who belongs to the quorum. `observer`: who follows it.
+//! - `frame`: pure; the journal's byte format, and the detection of torn writes.
+//! - `disk`, `journal`, `writer`, `disk_space`: one append-only file and its single writer, which syncs it and waits while
+//!   the disk is full.
+//! - `store`: openraft's log storage, on the journal.
+//! - `machine`: openraft's state machine, which applies committed commands and writes snapshots. `compact`: triggers
+//!   snapshots by size and by time.
+//! - `options`, `directory`, `identity`: startup options, and the ids that bind files and votes to a node.
+//! - `transport`, `wire`, `network`, `serve`: requests between nodes: their transport, encoding, sending and handling.
+//! - `leadership`: the current leader, and when it is ready. `election`: when to start an election. `clock`: openraft's
+//!   ticks. `members`: membership changes. `observer`: replication without a vote.
 //! - `formation`: when voters with empty logs may form a quorum. `recovery`: a new quorum from one member's files.
-//! - `node`: all of it together. `inspect`: the files, for people.
+//! - `node`: combines these parts. `inspect`: reads the files for tools.
 //!
 //! **Invariants.**
-//! - A vote, truncation or purge is on the disk before it is acknowledged; entries are before their callback. All of them are
-//!   written in the order in which they were asked for. What finds no room waits for it; any other failed write or sync ends the
-//!   store: nothing is tried again, since the kernel may have dropped what it could not write. What a crash cut off is cut; what is
-//!   damaged before the last sync is refused, since a voter that forgets may elect two leaders.
-//! - For the same reason a member is known by its directory: whoever comes with another one has no say until it is taken out of
-//!   the quorum and added again. Directories are in the log, as soon as they are heard.
+//! - A vote, truncation or purge is on disk before it is acknowledged, and entries are on disk before their callback runs.
+//!   All are written in request order. A write waits while the disk is full. Any other failed write or sync stops the store
+//!   and is not retried, because the kernel may have dropped the data that it could not write. A torn tail is truncated.
+//!   Corruption before the last sync fails startup, because a voter that loses its state may elect two leaders.
+//! - For the same reason, a member is identified by its directory id. A node that returns with another id cannot vote until
+//!   it is removed from the quorum and added again. Directory ids are written to the log as soon as they are known.
 //! - A node with an empty log never stands for election, and votes only for a candidate that knows its directory. It writes the
 //!   first entry only after every other founder has reported that no quorum exists.
 //! - Each recovery starts a new generation of the quorum. Nodes of different generations exchange neither votes nor entries.
-//! - A leader is [ready](Leadership::ready) when it has applied everything that was committed before its term, and as long as a
-//!   majority hears it. Only then does it take commands.
-//! - Time is monotonic: no clock that people can set decides anything.
-//! - Bytes from outside are checked before openraft sees them, and take no more memory than they are long, but for a small factor.
+//! - A leader is [ready](Leadership::ready) once it has applied everything that was committed before its term, and for as
+//!   long as a majority responds to it. Only then does it accept commands.
+//! - Time is monotonic: no decision depends on the wall clock.
+//! - Received bytes are validated before openraft sees them, and use at most a small multiple of their length in memory.
 
 mod clock;
 mod compact;

@@ -214,7 +214,7 @@ impl<M: Machine> StateMachine<M> {
                         self.room.tell(Some(&error));
                     }
                     if !std::mem::replace(&mut told, true) {
-                        tracing::warn!(%error, "no room for a snapshot of the metadata: it is written when there is some");
+                        tracing::warn!(%error, "no disk space for a metadata snapshot; it is written when space is available");
                     }
                     tokio::time::sleep(AGAIN).await;
                 }
@@ -263,14 +263,14 @@ fn encode(meta: &Meta, data: &[u8]) -> Vec<u8> {
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<(Meta, Vec<u8>), String> {
-    let scan = frame::scan(bytes).map_err(|damage| format!("damaged at byte {}", damage.at))?;
+    let scan = frame::scan(bytes).map_err(|damage| format!("corrupt at byte {}", damage.at))?;
     match &scan.frames[..] {
         [head, pieces @ .., end] if scan.sound == bytes.len() && end.payload == END => {
             let head: Head = serde_json::from_slice(head.payload).map_err(|error| error.to_string())?;
             let pieces: Vec<&[u8]> = pieces.iter().map(|piece| piece.payload).collect();
             Ok((head.meta, pieces.concat()))
         }
-        _ => Err(format!("damaged at byte {}", scan.sound)),
+        _ => Err(format!("corrupt at byte {}", scan.sound)),
     }
 }
 
@@ -282,7 +282,7 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for StateMachine<M> {
                 break now;
             }
             if self.room.is_closed() {
-                let why = AnyError::error("this node cannot read all that was committed");
+                let why = AnyError::error("this node cannot read all committed entries");
                 return Err(StorageIOError::read_state_machine(why).into());
             }
             tokio::time::sleep(AGAIN).await;

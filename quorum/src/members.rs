@@ -21,21 +21,21 @@ use crate::transport::Target;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MembershipError {
     /// Another node leads, or none does.
-    #[error("this node does not lead the metadata quorum")]
+    #[error("this node is not the leader of the metadata quorum")]
     NotLeader {
         /// Who leads, if known.
         leader: Option<u64>,
     },
     /// No majority confirmed it in time: it may be carried out yet.
-    #[error("no majority of the metadata quorum answered within {} ms: the change may be carried out yet", within.as_millis())]
+    #[error("no majority of the metadata quorum responded within {} ms: the change may still be applied", within.as_millis())]
     TimedOut {
         /// How long was waited.
         within: Duration,
     },
     /// It was added, and has too little of the log to vote yet.
     #[error(
-        "node {id} does not vote yet: it has not taken enough of the metadata within {} ms{}. Look into its log, and ask again: it goes \
-         on from what it has by then",
+        "node {id} is not a voter yet: it did not catch up with the metadata log within {} ms{}. Check its log and \
+         retry: replication resumes where it stopped",
         within.as_millis(),
         why.as_ref().map_or_else(String::new, |why| format!(" ({why})"))
     )]
@@ -48,10 +48,10 @@ pub enum MembershipError {
         why: Option<String>,
     },
     /// Another change is under way.
-    #[error("another change of the voters is under way: try again")]
+    #[error("another voter change is in progress: retry later")]
     Busy,
     /// It is a member already.
-    #[error("node {id} is a member of the quorum already, at {address}")]
+    #[error("node {id} is already a member of the quorum, at {address}")]
     Known {
         /// Which.
         id: u64,
@@ -59,7 +59,7 @@ pub enum MembershipError {
         address: String,
     },
     /// It is no member.
-    #[error("node {id} is no member of the quorum")]
+    #[error("node {id} is not a member of the quorum")]
     Unknown {
         /// Which.
         id: u64,
@@ -72,8 +72,8 @@ pub enum MembershipError {
     },
     /// Those who would be left could decide nothing: the change would stay half-way, and all others behind it.
     #[error(
-        "node {id} is still needed: of the voters that would be left, {left:?}, no majority follows the leader. \
-         Start them, or remove those first that are gone for good"
+        "node {id} is still needed: no majority of the remaining voters, {left:?}, follows the leader. Start them, \
+         or first remove those that are permanently lost"
     )]
     TooFewLeft {
         /// Which.
@@ -90,15 +90,13 @@ pub enum MembershipError {
         why: String,
     },
     /// The disk has no room for it. Nothing was changed.
-    #[error(
-        "no room for the change in the log of the metadata, and nothing was changed: {why}. Free some, and try again"
-    )]
+    #[error("no disk space for the metadata log, so nothing was changed: {why}. Free some space and retry")]
     NoRoom {
         /// What the disk says.
         why: String,
     },
     /// This node's part in the quorum has ended.
-    #[error("this node takes no part in the metadata quorum any more: {0}")]
+    #[error("this node no longer participates in the metadata quorum: {0}")]
     Fatal(String),
 }
 
@@ -205,7 +203,7 @@ impl<M: Machine> Quorum<M> {
         let knows_us = hello.voters.contains(&self.inner.options.id);
         let elsewhere = (hello.voters.iter().any(stranger) && !knows_us) || hello.voters.iter().eq([&id]);
         if elsewhere && !hello.voters.is_empty() {
-            return Err(not_there(format!("it belongs to a quorum of its own, of nodes {:?}", hello.voters)));
+            return Err(not_there(format!("it belongs to a different quorum, of nodes {:?}", hello.voters)));
         }
         let peer = Peer { address, directory: Some(hello.directory) };
         let is_same = |known: &Member| known.address == peer.address && known.directory == peer.directory;

@@ -142,7 +142,7 @@ impl Network {
         match wire::decode::<Response>(&answer).map_err(|error| error.to_string())?.0.answer {
             Answer::Hello(hello) => Ok(hello),
             Answer::Refused(refusal) => Err(refusal.to_string()),
-            _ => Err("it answered something else".to_owned()),
+            _ => Err("it sent an unexpected response".to_owned()),
         }
     }
 }
@@ -217,7 +217,7 @@ impl From<AskError> for StreamingError<TypeConfig, Fatal<u64>> {
 }
 
 fn misfit() -> AskError {
-    AskError::Unreachable(AnyError::error("an answer to something else"))
+    AskError::Unreachable(AnyError::error("unexpected response type"))
 }
 
 impl Way {
@@ -264,7 +264,7 @@ impl Way {
         let heard = heard.entry(node).or_default();
         // It is asked with every heartbeat, and need not be complained of as often.
         if heard.refused.as_ref() != Some(&why) {
-            tracing::warn!(node, address, error = why, "a member of the metadata quorum is of no use");
+            tracing::warn!(node, address, error = why, "a request to a member of the metadata quorum failed");
             heard.refused = Some(why);
         }
         AskError::Unreachable(AnyError::new(error))
@@ -390,7 +390,7 @@ impl Way {
                 Ok(have) if have == bytes.len() && end == bytes.len() => return Ok(SnapshotResponse::new(vote)),
                 Ok(have) if have == end => offset = end,
                 // It was restarted meanwhile, or another leader's came between.
-                _ => return Err(AskError::NoAnswer(AnyError::error("the pieces of the snapshot do not add up")).into()),
+                _ => return Err(AskError::NoAnswer(AnyError::error("the snapshot chunks are inconsistent")).into()),
             }
         }
     }

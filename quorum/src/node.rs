@@ -30,39 +30,37 @@ use crate::transport::Transport;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ProposeError {
     /// Another node leads, or none does. Nothing was changed.
-    #[error("this node does not lead the metadata quorum{}", leader.map_or_else(String::new, |leader| format!(": node {leader} does")))]
+    #[error("this node is not the leader of the metadata quorum{}", leader.map_or_else(String::new, |leader| format!(": the leader is node {leader}")))]
     NotLeader {
         /// Who leads, if known.
         leader: Option<u64>,
     },
     /// This node led when it was asked, and was deposed before a majority confirmed: it may be carried out yet.
-    #[error("this node was deposed as leader of the metadata quorum meanwhile: the change may be carried out yet")]
+    #[error("this node lost leadership of the metadata quorum during the request: the change may still be applied")]
     Deposed {
         /// Who leads now, if known.
         leader: Option<u64>,
     },
     /// No majority confirmed it in time: it may be carried out yet.
-    #[error("no majority of the metadata quorum answered within {} ms: the change may be carried out yet", within.as_millis())]
+    #[error("no majority of the metadata quorum responded within {} ms: the change may still be applied", within.as_millis())]
     TimedOut {
         /// How long was waited.
         within: Duration,
     },
     /// The disk has no room for it. Nothing was changed.
-    #[error(
-        "no room for the change in the log of the metadata, and nothing was changed: {why}. Free some, and try again"
-    )]
+    #[error("no disk space for the metadata log, so nothing was changed: {why}. Free some space and retry")]
     NoRoom {
         /// What the disk says.
         why: String,
     },
     /// The disk has no room for what was begun.
-    #[error("no room in the log of the metadata: {why}. The change may be carried out yet, when there is some")]
+    #[error("no disk space for the metadata log: {why}. The change may still be applied when space is available")]
     WaitsForRoom {
         /// What the disk says.
         why: String,
     },
     /// It is larger than a member takes. Nothing was changed.
-    #[error("a change of {bytes} bytes is larger than {limit}: make it in several steps")]
+    #[error("a change of {bytes} bytes is larger than {limit}: split it into several requests")]
     TooLarge {
         /// Its size.
         bytes: usize,
@@ -70,7 +68,7 @@ pub enum ProposeError {
         limit: usize,
     },
     /// This node's part in the quorum has ended: a write failed, or it was shut down.
-    #[error("this node takes no part in the metadata quorum any more: {0}")]
+    #[error("this node no longer participates in the metadata quorum: {0}")]
     Fatal(String),
 }
 
@@ -302,7 +300,7 @@ impl<M: Machine> Quorum<M> {
         let quorum = self.clone();
         // Nobody may wait any more; that is not our matter.
         self.inner.runtime.spawn(async move { drop(sender.send(quorum.propose(command).await)) });
-        receiver.recv().unwrap_or_else(|_| Err(ProposeError::Fatal("its runtime has ended".to_owned())))
+        receiver.recv().unwrap_or_else(|_| Err(ProposeError::Fatal("its runtime has stopped".to_owned())))
     }
 
     /// Whether this node's log is empty: it waits for the quorum to form, or to be added to it.
@@ -382,7 +380,7 @@ impl<M: Machine> Quorum<M> {
     pub async fn shutdown(&self) {
         self.inner.store.room().close();
         if let Err(error) = self.inner.raft.shutdown().await {
-            tracing::warn!(%error, "the metadata quorum did not end in order");
+            tracing::warn!(%error, "the metadata quorum did not shut down cleanly");
         }
     }
 }

@@ -17,13 +17,13 @@ use crate::wire::{self, Answer, Ask, Generation, News, Piece, Pull, Refusal, Req
 #[derive(Debug, Error)]
 pub enum ObserveError {
     /// The bytes are none of a voter's.
-    #[error("the voter's answer cannot be understood: {0}")]
+    #[error("cannot parse the voter's response: {0}")]
     Wire(#[from] WireError),
     /// The voter said no.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// It does not follow on what is here; nothing was taken.
-    #[error("the voter answered with {got}, behind {applied}")]
+    #[error("the voter responded with {got}, but this node has applied {applied}")]
     Gap {
         /// Where the answer goes on.
         got: u64,
@@ -32,10 +32,10 @@ pub enum ObserveError {
     },
     /// The voter knows of no leader, or of an older one than is known here: it was taken out of the quorum, or is cut off from it, or
     /// another leader is being sought. What it brought is taken; another voter may know more.
-    #[error("the voter does not know who leads")]
+    #[error("the voter does not know the leader")]
     NoLeader,
     /// The machine cannot make anything of the snapshot.
-    #[error("the voter's snapshot cannot be taken: {0}")]
+    #[error("cannot load the voter's snapshot: {0}")]
     Snapshot(String),
 }
 
@@ -103,7 +103,7 @@ impl<M: Machine> Observer<M> {
                 state.is_superseded |= response.generation > state.generation;
                 return Err(Refusal::Diverged { index: state.at.index, term: state.at.term }.into());
             }
-            _ => return Err(WireError::Malformed("an answer to something else".to_owned()).into()),
+            _ => return Err(WireError::Malformed("unexpected response type".to_owned()).into()),
         };
         let leadership = pulled.leadership();
         let mut state = self.state.lock();
@@ -196,7 +196,7 @@ impl<M: Machine> State<M> {
             return Ok(());
         }
         if wire::checksum(&bytes) != of.crc {
-            return Err(ObserveError::Snapshot("it is not what was sent".to_owned()));
+            return Err(ObserveError::Snapshot("it was corrupted in transit".to_owned()));
         }
         self.machine.restore(&bytes).map_err(ObserveError::Snapshot)?;
         self.at = of.at;

@@ -140,8 +140,8 @@ pub enum StartError {
     },
     /// The journal is gone, and with it this node's vote.
     #[error(
-        "{path} is missing, and other files of the quorum are there: a voter that forgot its vote may elect two leaders. \
-         Put it back, or remove this voter from the quorum, empty its directory, and add it again"
+        "{path} is missing, but other files of the quorum exist: a voter that lost its vote may elect two leaders. \
+         Restore the file, or remove this voter from the quorum, empty its directory, and add it again"
     )]
     NoJournal {
         /// Which file.
@@ -149,9 +149,9 @@ pub enum StartError {
     },
     /// Entries are gone that no snapshot holds.
     #[error(
-        "{path} holds no entries up to {purged}, and its snapshot {}: a kill may have lost the one that was just installed. Remove \
-         this voter from the quorum, empty its directory, and add it again",
-        kept.map_or_else(|| "is missing".to_owned(), |kept| format!("reaches to {kept}"))
+        "{path} holds no entries up to {purged}, and its snapshot {}: a crash may have lost a newly installed \
+         snapshot. Remove this voter from the quorum, empty its directory, and add it again",
+        kept.map_or_else(|| "is missing".to_owned(), |kept| format!("ends at {kept}"))
     )]
     NoSnapshot {
         /// Which directory.
@@ -163,7 +163,8 @@ pub enum StartError {
     },
     /// There is a journal, and nothing says whose.
     #[error(
-        "{path} holds a journal of the quorum, and no quorum.json that says whose: put it back, or empty the directory of them"
+        "{path} holds a quorum journal, but no quorum.json that identifies its node: restore that file, or delete \
+         the quorum's files from the directory"
     )]
     NoIdentity {
         /// Which directory.
@@ -171,8 +172,8 @@ pub enum StartError {
     },
     /// The configured voters are neither those that the quorum was founded with nor those of now.
     #[error(
-        "controller.quorum.voters names {configured}, and the quorum's voters are {stored}: set it to these, or unset it \
-         and change the voters with jackdaw cluster add-voter and remove-voter"
+        "controller.quorum.voters names {configured}, but the quorum's voters are {stored}: set it to these, or \
+         unset it and change the voters with jackdaw cluster add-voter and remove-voter"
     )]
     OtherVoters {
         /// The voters of now, as `id@address`.
@@ -182,7 +183,7 @@ pub enum StartError {
     },
     /// This node is not among the founding voters.
     #[error(
-        "controller.quorum.voters names {configured}, and not this node, {id}: a controller has to be one of the voters"
+        "controller.quorum.voters names {configured}, but not this node, {id}: a controller must be one of the voters"
     )]
     NotAVoter {
         /// This node.
@@ -201,7 +202,7 @@ pub enum StartError {
         address: String,
     },
     /// Timeouts that cannot work together.
-    #[error("controller.quorum.election.timeout.ms and the heartbeat do not go together: {error}")]
+    #[error("controller.quorum.election.timeout.ms is incompatible with the heartbeat interval: {error}")]
     Timeouts {
         /// What openraft says.
         error: String,

@@ -32,7 +32,7 @@ pub(crate) async fn handle<M: Machine>(inner: &Arc<Inner<M>>, request: Bytes) ->
     let (answer, body) = match answer(inner, &request).await {
         Ok(answered) => answered,
         Err(refusal) => {
-            tracing::debug!(error = %refusal, "a request of the metadata quorum is refused");
+            tracing::debug!(error = %refusal, "rejected a metadata quorum request");
             (Answer::Refused(refusal), Bytes::new())
         }
     };
@@ -144,7 +144,9 @@ fn check_receiver<M: Machine>(inner: &Inner<M>, route: &Route) -> Result<(), Ref
 fn check_sender<M: Machine>(inner: &Inner<M>, route: &Route, ask: &Ask) -> Result<(), Refusal> {
     let from = match (route.from, ask) {
         (_, Ask::Hello) | (None, Ask::Pull(_)) => return Ok(()),
-        (None, _) => return Err(Refusal::NotUnderstood("an observer asks as a member".to_owned())),
+        (None, _) => {
+            return Err(Refusal::NotUnderstood("an observer sent a request that only members may send".to_owned()));
+        }
         (Some(from), _) => from,
     };
     let known = Arc::clone(&inner.raft.metrics().borrow().membership_config);
@@ -163,7 +165,7 @@ fn check_entries(rpc: &AppendEntriesRequest<TypeConfig>) -> Result<(), Refusal> 
     let wrong = rpc.entries.iter().zip(first..).find(|(entry, index)| entry.log_id.index != *index);
     match wrong {
         Some((entry, index)) => {
-            Err(Refusal::NotUnderstood(format!("entry {} stands where {index} belongs", entry.log_id.index)))
+            Err(Refusal::NotUnderstood(format!("found entry {} where {index} was expected", entry.log_id.index)))
         }
         None => Ok(()),
     }

@@ -214,7 +214,7 @@ impl Store {
     pub(crate) fn record_blocking(&self, records: Vec<Record>) -> io::Result<()> {
         let (sender, synced) = std::sync::mpsc::channel();
         self.record(records, Box::new(move |result| drop(sender.send(result))))?;
-        synced.recv().unwrap_or_else(|_| Err(io::Error::other("the journal's thread has ended")))
+        synced.recv().unwrap_or_else(|_| Err(io::Error::other("the metadata journal's thread has stopped")))
     }
 
     /// The last entry that is gone.
@@ -361,7 +361,7 @@ fn done() -> (Done, oneshot::Receiver<io::Result<()>>) {
 }
 
 async fn wait(synced: oneshot::Receiver<io::Result<()>>) -> io::Result<()> {
-    synced.await.unwrap_or_else(|_| Err(io::Error::other("the journal's thread has ended")))
+    synced.await.unwrap_or_else(|_| Err(io::Error::other("the metadata journal's thread has stopped")))
 }
 
 fn logs(error: io::Error) -> StorageError<u64> {
@@ -443,7 +443,7 @@ impl RaftLogStorage<TypeConfig> for Store {
             let mut kept = kept.clone();
             let kept = kept.wait_for(|kept| kept.failed || kept.upto >= Some(log_id)).await;
             if !kept.is_ok_and(|kept| !kept.failed) {
-                return Err(logs(io::Error::other("the snapshot that holds these entries was not kept")));
+                return Err(logs(io::Error::other("the snapshot that holds these entries was not stored")));
             }
         }
         self.record_durably(Record::Purge(log_id)).await.map_err(logs)?;

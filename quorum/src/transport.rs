@@ -23,7 +23,7 @@ pub enum CallError {
     #[error("unreachable: {0}")]
     Unreachable(String),
     /// It was sent, and may have been carried out.
-    #[error("no answer: {0}")]
+    #[error("no response: {0}")]
     NoAnswer(String),
 }
 
@@ -43,7 +43,7 @@ pub struct NoTransport;
 
 impl Transport for NoTransport {
     fn call(&self, target: Target, _: Bytes, _: Duration) -> Call<'_> {
-        let why = format!("node {} has no controller listener to call from", target.id);
+        let why = format!("node {} has no controller listener to send requests from", target.id);
         Box::pin(async { Err(CallError::Unreachable(why)) })
     }
 }

@@ -180,7 +180,7 @@ impl Pulled {
 #[serde(rename_all = "lowercase")]
 pub enum Refusal {
     /// The asking node is of another cluster.
-    #[error("this is cluster {own}, and not {other}: an address or a directory is the wrong one")]
+    #[error("this is cluster {own}, not {other}: check the controller addresses and the data directories")]
     OtherCluster {
         /// The answering node's.
         own: String,
@@ -188,7 +188,7 @@ pub enum Refusal {
         other: String,
     },
     /// The question was for another node.
-    #[error("this is node {own}, and not {asked}: the address of node {asked} in controller.quorum.voters is wrong")]
+    #[error("this is node {own}, not {asked}: the address of node {asked} in controller.quorum.voters is wrong")]
     OtherNode {
         /// The answering node.
         own: u64,
@@ -197,9 +197,9 @@ pub enum Refusal {
     },
     /// Two nodes have one id, or one has lost its directory.
     #[error(
-        "node {id} was known with directory {known}, and speaks with directory {other}: two nodes have this id, or it lost its \
-         directory. A voter that forgot its vote may elect two leaders: give one of them another node.id, or \
-         remove this voter from the quorum and add it again"
+        "node {id} was known with directory {known}, but now reports directory {other}: two nodes have this id, or \
+         it lost its directory. A voter that lost its vote may elect two leaders: give one of them another node.id, \
+         or remove this voter from the quorum and add it again"
     )]
     OtherDirectory {
         /// Whose id it is.
@@ -210,11 +210,12 @@ pub enum Refusal {
         other: DirectoryId,
     },
     /// The bytes say nothing we know.
-    #[error("the request cannot be understood: {0}")]
+    #[error("cannot parse the request: {0}")]
     NotUnderstood(String),
     /// What the asking node knows is not what was committed.
     #[error(
-        "entry {index} of term {term} was never committed here: one of the two has lost its files, or is of another cluster"
+        "entry {index} of term {term} was never committed here: one of the two nodes has lost its files, or belongs \
+         to another cluster"
     )]
     Diverged {
         /// What it says it has.
@@ -223,10 +224,10 @@ pub enum Refusal {
         term: u64,
     },
     /// This node's part in the quorum has ended.
-    #[error("this node takes no part in the metadata quorum any more: {0}")]
+    #[error("this node no longer participates in the metadata quorum: {0}")]
     Ended(String),
     /// Its disk has no room.
-    #[error("this node takes no part in the metadata quorum until its disk has room: {0}")]
+    #[error("this node cannot participate in the metadata quorum until disk space is available: {0}")]
     NoRoom(String),
 }
 
@@ -234,7 +235,7 @@ pub enum Refusal {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum WireError {
     /// Longer than anything that is sent.
-    #[error("{bytes} bytes are more than {MESSAGE_MAX}")]
+    #[error("{bytes} bytes exceed the limit of {MESSAGE_MAX}")]
     TooLarge {
         /// The length.
         bytes: usize,
@@ -267,13 +268,13 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &Bytes) -> Result<(T, Bytes), W
         return Err(WireError::TooLarge { bytes: bytes.len() });
     }
     let malformed = |why: &str| WireError::Malformed(why.to_owned());
-    let (version, rest) = bytes.split_first().ok_or_else(|| malformed("no bytes"))?;
+    let (version, rest) = bytes.split_first().ok_or_else(|| malformed("the message is empty"))?;
     if *version != VERSION {
-        return Err(WireError::Malformed(format!("version {version}, and {VERSION} is known")));
+        return Err(WireError::Malformed(format!("unsupported version {version}, expected {VERSION}")));
     }
-    let (length, rest) = rest.split_first_chunk::<4>().ok_or_else(|| malformed("no length"))?;
+    let (length, rest) = rest.split_first_chunk::<4>().ok_or_else(|| malformed("the length is missing"))?;
     let length = u32::from_le_bytes(*length) as usize;
-    let head = rest.get(..length).ok_or_else(|| malformed("the head is cut off"))?;
+    let head = rest.get(..length).ok_or_else(|| malformed("the header is truncated"))?;
     let head = serde_json::from_slice(head).map_err(|error| WireError::Malformed(error.to_string()))?;
     Ok((head, bytes.slice(HEAD + length..)))
 }

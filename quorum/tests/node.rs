@@ -272,7 +272,7 @@ async fn bytes_that_are_no_request_are_answered_and_do_no_harm() {
     };
     assert!(refusals > 2_000, "{refusals}");
     let long = node.handle(Bytes::from(vec![1; jackdaw_quorum::MESSAGE_MAX + 1])).await;
-    assert!(String::from_utf8_lossy(&long).contains("are more than"));
+    assert!(String::from_utf8_lossy(&long).contains("exceed the limit"));
     // It still answers what can be understood.
     let answer = leader.handle(pull).await;
     assert!(String::from_utf8_lossy(&answer).contains("pulled"), "{answer:?}");

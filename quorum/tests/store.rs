@@ -93,7 +93,7 @@ async fn damage_before_what_was_synced_later_is_refused_and_nothing_is_changed()
     bytes[25] ^= 1;
     std::fs::write(journal(directory.path()), &bytes).unwrap();
     let error = Store::open(directory.path()).err().unwrap().to_string();
-    assert!(error.contains("damaged at byte 0"), "{error}");
+    assert!(error.contains("corrupt at byte 0"), "{error}");
     assert_eq!(std::fs::read(journal(directory.path())).unwrap(), bytes);
 }
 

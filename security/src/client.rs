@@ -91,7 +91,11 @@ fn login(properties: &Properties) -> Result<Login, NoEntrance> {
     // What Kafka's clients take where nothing is said.
     let name = given(properties, MECHANISM).unwrap_or("GSSAPI");
     let mechanism = Mechanism::from_name(name).ok_or_else(|| {
-        unusable(MECHANISM, name, "it is not served; set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+        unusable(
+            MECHANISM,
+            name,
+            "the mechanism is not supported; set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+        )
     })?;
     if mechanism == Mechanism::OAuthBearer {
         let url = given(properties, TOKEN_URL).unwrap_or_default();
@@ -105,12 +109,12 @@ fn login(properties: &Properties) -> Result<Login, NoEntrance> {
     };
     let nobody = |why: String| NoEntrance::Nobody(why, module);
     let text = given(properties, JAAS).ok_or_else(|| nobody("is not set".to_owned()))?;
-    let entries = jaas::parse(text).map_err(|why| nobody(format!("cannot be read, since {why}")))?;
+    let entries = jaas::parse(text).map_err(|why| nobody(format!("cannot be parsed, because {why}")))?;
     let [entry] = entries.as_slice() else {
-        return Err(nobody(format!("names {} login modules, and a client has one", entries.len())));
+        return Err(nobody(format!("names {} login modules, but a client needs exactly one", entries.len())));
     };
     let credentials = credentials(mechanism, entry);
-    credentials.map(Login::With).ok_or_else(|| nobody("gives no username, or no password".to_owned()))
+    credentials.map(Login::With).ok_or_else(|| nobody("has no username or no password".to_owned()))
 }
 
 /// The path of `file:/path` or `file:///path`.

@@ -1,9 +1,14 @@
-//! Who somebody is, and what he may do.
+//! Authentication, authorization and TLS.
 //!
-//! [`principal`] is who a connection belongs to. [`acl`] has Kafka's access rules. [`sasl`] is how somebody proves who he is.
-//! [`tls`] makes keys and certificates usable. Bytes and values only: no socket, file, task or clock; files and messages come in and go
-//! out as bytes. [`client`] reads how a client connects; [`properties`] are Java's files of settings.
-//! [`text`] escapes clients' text for operators.
+//! - [`principal`]: the identity of a connection.
+//! - [`acl`]: Kafka's ACLs.
+//! - [`sasl`]: the SASL mechanisms.
+//! - [`tls`]: keys, certificates and TLS configurations.
+//! - [`client`]: a client's security settings.
+//! - [`properties`]: Java properties files.
+//! - [`text`]: escapes text from clients before it is shown to operators.
+//!
+//! This crate has no sockets, files, tasks or clock. Files and messages are passed in and out as bytes.
 
 pub mod acl;
 pub mod client;

@@ -19,7 +19,7 @@ pub struct Principal {
 
 /// Text that names no principal.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no principal: write KIND:NAME, for example User:alice")]
+#[error("'{0}' is not a valid principal: write KIND:NAME, for example User:alice")]
 pub struct NoPrincipal(pub String);
 
 impl Principal {

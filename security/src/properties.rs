@@ -16,7 +16,7 @@ pub struct Pair {
 pub enum Malformed {
     #[error("line {line}: \\u must be followed by four hexadecimal digits; a backslash itself is written \\\\")]
     Escape { line: usize },
-    #[error("it has characters of value 0, as UTF-16 without a byte order mark has; save it as UTF-8")]
+    #[error("it contains NUL characters, as UTF-16 without a byte order mark does; save it as UTF-8")]
     Binary,
 }
 

@@ -1,10 +1,12 @@
-//! TLS as Kafka's `ssl.*` settings describe it: their values and the bytes of their files in, configurations of rustls out.
+//! Builds rustls configurations from Kafka's `ssl.*` settings and the contents of the files that they name.
 //!
-//! - [`settings`]: what the settings say, and what is made of it.
-//! - [`reload`]: which new keys and truststores may replace those in use.
-//! - [`store`]: keystores and truststores: PEM, PKCS12 ([`p12_keystore`]) and JKS, told apart by their bytes.
-//! - [`trust`]: whom the other side must be vouched for by.
-//! - [`names`]: certificates' names as Java writes them, and the principals that rules make of them.
+//! - [`settings`]: parses the settings and builds the configurations.
+//! - [`reload`]: checks whether a new keystore or truststore may replace the one in use.
+//! - [`store`]: keystores and truststores in PEM, PKCS12 ([`p12_keystore`]) and JKS, detected by content. `pem`, `jks` and
+//!   `elliptic` decode the formats.
+//! - [`trust`]: verifies the peer's certificate. `x509_v1` does so for version 1 certificates.
+//! - [`names`]: distinguished names in Java's format, and the rules that map them to principals.
+//! - `suites`: the supported cipher suites. `explain`: error messages for failed handshakes.
 
 mod elliptic;
 mod explain;

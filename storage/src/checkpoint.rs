@@ -65,7 +65,7 @@ fn encode_lines(lines: &[String]) -> Vec<u8> {
 fn decode_lines(bytes: &[u8]) -> Result<Vec<&str>, String> {
     let text = std::str::from_utf8(bytes).map_err(|_| "it is not text".to_owned())?;
     if !text.ends_with('\n') {
-        return Err("its last line has no end: it was cut short".to_owned());
+        return Err("its last line is truncated".to_owned());
     }
     let mut lines = text.lines();
     match lines.next() {
@@ -77,7 +77,7 @@ fn decode_lines(bytes: &[u8]) -> Result<Vec<&str>, String> {
     if count.trim().parse() == Ok(entries.len()) {
         return Ok(entries);
     }
-    Err(format!("it announces {count:?} entries and has {}", entries.len()))
+    Err(format!("it declares {count:?} entries but has {}", entries.len()))
 }
 
 /// How many lines a file announces, by its beginning.

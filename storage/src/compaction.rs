@@ -91,7 +91,7 @@ pub enum CompactError {
         base: i64,
     },
     /// A batch that is not what was written. It stays as it is.
-    #[error("cannot compact {}: the batch at byte {position} is damaged: {reason}", path.display())]
+    #[error("cannot compact {}: the batch at byte {position} is corrupt: {reason}", path.display())]
     Damaged {
         /// The segment's file.
         path: std::path::PathBuf,

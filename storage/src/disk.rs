@@ -246,7 +246,7 @@ impl Disk {
     /// Lets `error` be the answer to every change asked for from now on. The first one stays.
     pub(crate) fn take_offline(&self, error: &StorageError) {
         if self.failure.set(error.clone()).is_ok() {
-            tracing::error!(dir = %self.root.display(), %error, "log directory goes offline");
+            tracing::error!(dir = %self.root.display(), %error, "taking the log directory offline");
         }
     }
 

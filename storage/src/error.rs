@@ -32,8 +32,8 @@ pub enum StorageError {
     /// Bytes that had been safe on this disk cannot be what was written. Nothing was cut, the file stays as found. A log
     /// in which a start found it takes no appends until it is repaired.
     #[error(
-        "{} is damaged at byte {position}: {reason}; sound records are served, \
-         restore the file from a copy or delete the partition", path.display()
+        "{} is corrupt at byte {position}: {reason}; intact records are served, restore the file from a copy or \
+         delete the partition", path.display()
     )]
     Corrupt {
         /// The damaged file.
@@ -68,13 +68,13 @@ pub enum StorageError {
         partition: i32,
     },
     /// A log of that name is there already.
-    #[error("partition directory {} exists already", path.display())]
+    #[error("partition directory {} already exists", path.display())]
     Exists {
         /// The directory in the way.
         path: Arc<Path>,
     },
     /// A topic name that cannot be a directory of its own.
-    #[error("topic name {name:?} cannot name a partition directory")]
+    #[error("topic name {name:?} is not valid in a partition directory name")]
     BadName {
         /// The name refused.
         name: String,
@@ -93,8 +93,8 @@ impl StorageError {
                 "; the disk is full: free some space, or choose a data directory on another one"
             }
             Some(io::ErrorKind::PermissionDenied) => {
-                "; the user who runs the broker must be able to read and write it: change its owner, or choose another \
-                 data directory"
+                "; the broker's user must be able to read and write it: change its owner, or choose another data \
+                 directory"
             }
             Some(io::ErrorKind::ReadOnlyFilesystem) => {
                 "; its file system is mounted read-only: mount it for writing, or choose another data directory"
@@ -145,8 +145,8 @@ pub enum OpenError {
     },
     /// A later release has left a journal that this one cannot read.
     #[error(
-        "{} is of format {found}, this release knows format {known}; it may hold acknowledged records: \
-         start the release that wrote it, and stop it cleanly", path.display()
+        "{} has format {found}, but this release supports format {known}; it may hold acknowledged records: start \
+         the release that wrote it, and shut it down cleanly", path.display()
     )]
     OtherFormat {
         /// The file of the journal.
@@ -158,8 +158,8 @@ pub enum OpenError {
     },
     /// `meta.properties` names another cluster.
     #[error(
-        "data directory {} belongs to cluster {found}, this broker is of cluster {expected}; \
-         set the right cluster id, or choose another directory", path.display()
+        "data directory {} belongs to cluster {found}, but this broker belongs to cluster {expected}; set the right \
+         cluster id, or choose another directory", path.display()
     )]
     OtherCluster {
         /// The directory.
@@ -184,9 +184,9 @@ pub enum OpenError {
     },
     /// The directory is Apache Kafka's, whose metadata is in another form. Nothing was changed.
     #[error(
-        "data directory {} is Apache Kafka's: {found} holds its metadata, which this broker does not read. \
-         Stop that broker and take its topics over into a new directory: \
-         jackdaw log import --from {} --data-dir NEW_DIR; then serve NEW_DIR", path.display(), shell_argument(path)
+        "data directory {} belongs to Apache Kafka: {found} holds its metadata, which this broker does not read. \
+         Stop that broker and import its topics into a new directory: jackdaw log import --from {} --data-dir \
+         NEW_DIR; then serve NEW_DIR", path.display(), shell_argument(path)
     )]
     KafkasMetadata {
         /// The directory.
@@ -204,7 +204,7 @@ pub enum OpenError {
         path: PathBuf,
     },
     /// A small file of the directory does not read as what it should be.
-    #[error("cannot understand {}: {reason}; restore it from a copy, or remove it if you know what it held", path.display())]
+    #[error("cannot parse {}: {reason}; restore it from a copy, or remove it if you know what it held", path.display())]
     BadFile {
         /// The file.
         path: PathBuf,
@@ -232,7 +232,7 @@ pub enum AppendError {
         last_sequence: i32,
     },
     /// The producer has been replaced by one of a newer epoch.
-    #[error("producer {producer_id}: epoch {epoch} is older than {current}, which the log has seen")]
+    #[error("producer {producer_id}: epoch {epoch} is older than its current epoch {current}")]
     InvalidProducerEpoch {
         /// Producer id of the batch.
         producer_id: i64,
@@ -249,14 +249,15 @@ pub enum AppendError {
     },
     /// A batch of a transaction that is not open here: its coordinator was not asked, or the transaction has ended since.
     #[error(
-        "producer {producer_id} has no open transaction here: the batch comes after its end, or without its coordinator"
+        "producer {producer_id} has no open transaction on this partition: the transaction has ended, or its \
+         coordinator has not added the partition"
     )]
     NotInTransaction {
         /// Producer id of the batch.
         producer_id: i64,
     },
     /// A marker written by a transaction coordinator that has been replaced.
-    #[error("transaction marker of coordinator epoch {epoch}, but {current} has been seen")]
+    #[error("the transaction marker has coordinator epoch {epoch}, but the current coordinator epoch is {current}")]
     CoordinatorFenced {
         /// Epoch of the marker.
         epoch: i32,
@@ -296,7 +297,7 @@ pub enum AppendError {
         reason: &'static str,
     },
     /// The one who appends leads (or follows a leader) of an epoch that has ended: see [`Log::fence`](crate::Log::fence).
-    #[error("leader epoch {epoch} has ended: the partition is in epoch {current}")]
+    #[error("leader epoch {epoch} is stale: the partition is in epoch {current}")]
     Fenced {
         /// Epoch of the one who appends.
         epoch: i32,

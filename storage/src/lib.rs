@@ -1,45 +1,46 @@
-//! One partition log on one disk, in Kafka's file layout; synchronous, without clock, network or async.
+//! Partition logs on disk, in Kafka's file layout. All code is synchronous.
 //!
-//! # The map, in reading order
+//! # Reading order
 //!
-//! - `config`, `error`: policy of a log and limits of a directory; one error enum per operation.
-//! - `dir`: [`LogDir`], a directory of logs: lock, identity, loading, group flush, checkpoints, clean shutdown.
-//! - `log`: [`Log`], the only door to a partition: append, read, lookup by time, flush, cuts at both ends.
-//! - `segment`: one data file with its indexes and its map; also what a walk over its batches tells: indexes, producers,
-//!   epochs. `index`: the three sparse indexes. `names`: how the files are called.
-//! - `times`: pure. The largest timestamp of a batch, also where its header does not name it.
-//! - `sketch`: pure. How many different keys a segment has; kept beside it, merged by `log/keys`.
-//! - `producers`, `epochs`, `checkpoint`, `closed`: pure. Sequence windows and transactions; leader epochs; the small
-//!   files; what a clean start reads instead of all of them.
-//! - `journal`: one sync for small appends to many logs; `log/journaled` and `dir/journal` say what goes there.
-//! - `recovery`: an untrusted directory becomes a log. Besides, only a segment's indexes are repaired, where they are read.
-//!   `walk`: batches by `pread`.
-//! - [`inspect`]: files read for people and tools, ours and Kafka's; changes nothing, and opens nothing.
-//! - `disk`: the only door to the file system, with the fail-stop latch, the budgets, what waits to be unlinked, and what
-//!   a full disk means. Beneath it the narrow trait [`FileSystem`], in whose place tests put disks that fail.
-//! - `retention`: pure; segments and policy in, segments to drop out. `compaction`: a pure plan, and the rewrite; `swap`
-//!   and `log/replace` put its segments in place.
+//! - `config`, `error`: the settings of a log and the limits of a directory; one error enum per operation.
+//! - `dir`: [`LogDir`], a log directory: its lock, identity, group flush, checkpoints and clean shutdown. `dir/startup` loads
+//!   the logs, `dir/retention_schedule` selects those that retention must check, and `dir/corruption` reports corrupt data.
+//! - `log`: [`Log`], the only interface to a partition: append, read, lookup by time, flush, and `log/truncate`.
+//! - `segment`: one data file with its indexes and its memory map; also the scan that rebuilds indexes, producer state and
+//!   epochs. `index`: the three sparse indexes. `names`: file names.
+//! - `times`: pure. The largest timestamp of a batch, even if its header lacks it.
+//! - `sketch`: pure. An estimate of the distinct keys of a segment, stored next to it and merged by `log/keys`.
+//! - `producers`, `epochs`, `checkpoint`, `closed`: pure. Sequence windows and transactions; leader epochs; checkpoint files;
+//!   the index that replaces them at a startup after a clean shutdown.
+//! - `journal`: one sync for small appends to many logs. `log/journaled` and `dir/journal` decide which appends use it.
+//! - `recovery`: validates and repairs a partition directory. The only other repair is that of a segment's indexes when they
+//!   are read. `walk`: reads batches with `pread`.
+//! - [`inspect`]: parses Jackdaw's and Kafka's files for tools. It changes nothing and opens nothing.
+//! - `disk`: the only interface to the file system, with the fail-stop latch, the budgets, delayed deletion and the handling
+//!   of a full disk. Tests replace the [`FileSystem`] trait below it to inject failures.
+//! - `retention`: pure. Selects the segments to delete. `compaction`: a pure plan, and the rewrite. `log/compaction_pass` runs
+//!   them; `swap` and `log/replace` install the new segments.
 //!
-//! Imports go one way: `disk`, `journal`, `index`, `producers`, `segment`, `log`, `recovery`, `dir`. A log knows its directory by the trait
-//! `log::Directory`.
+//! Imports go one way: `disk`, `journal`, `index`, `producers`, `segment`, `log`, `recovery`, `dir`. A log reaches its directory
+//! through the trait `log::Directory`.
 //!
-//! # Invariants that every file keeps
+//! # Invariants
 //!
-//! - A batch that was appended is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the
+//! - An appended batch is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the
 //!   max timestamp, its type and the CRC) differ from what the producer sent.
-//! - Nothing is stored into a map; bytes below a segment's published end never change; a file that may be mapped is
-//!   never cut. Truncation makes a new file.
-//! - The first failed write or sync takes the directory offline, and nothing is retried. Reads go on.
-//! - Want of space is no such failure: the append that met it is undone, and appends are refused until a probe finds
-//!   room.
-//! - No sync happens while the append lock is held.
-//! - The recovery point moves only after data, indexes, snapshots and epochs were synced.
-//! - The journal holds nothing of a segment's file once another file has that name.
-//! - Indexes, snapshots and leader epochs can be rebuilt from the `.log` files. A missing index is never taken for an empty one.
+//! - Memory maps are read-only, bytes below a segment's published end never change, and a file that may be mapped is never
+//!   shortened. Truncation creates a new file.
+//! - A flush syncs without the append lock. Truncation holds that lock across its copy and its syncs.
+//! - The recovery point advances only after data, indexes, snapshots and epochs are synced.
+//! - Indexes, snapshots and leader epochs can be rebuilt from the `.log` files. A missing index is never treated as empty.
 //! - Only NotFound means that a file is missing.
-//! - Reading through a map can end in SIGBUS if the disk cannot read a sector. Recovery and lookups use `pread`.
+//! - A directory that is offline after a failed write or sync still serves reads from this crate.
 //!
-//! Absent by intent: time (`now_ms` comes in), threads (but for loading), network, and any knowledge of requests.
+//! ARCHITECTURE.md has the rules for the journal, corruption, failed writes and full disks; docs/durability.md describes
+//! their effects for operators.
+//!
+//! This crate has no clock (callers pass `now_ms`), no network code and no knowledge of requests. It starts threads only to
+//! load the logs of a directory.
 
 #![warn(missing_docs)]
 

@@ -245,7 +245,7 @@ impl Log {
             self.disk.write_expendable(&self.path.join(PARTITION_METADATA), &encode_partition_metadata(id))
         {
             let path = self.path.display();
-            tracing::warn!(%path, %error, "the topic id could not be written; the next start tries it again");
+            tracing::warn!(%path, %error, "cannot write the topic id; retrying at the next startup");
         }
         self.writer.lock().fresh = true;
         true

@@ -211,8 +211,8 @@ impl Loader<'_> {
         tracing::error!(
             topic = %self.request.topic, partition = self.request.partition, dir = %self.request.path.display(),
             readable = damage.readable(start, end),
-            "the partition is quarantined: readable records are served, appends are refused; stop the broker and restore the \
-             damaged file from a copy, or delete the topic"
+            "the partition is quarantined: readable records are served, appends are rejected; stop the broker and \
+             restore the corrupt file from a copy, or delete the topic"
         );
     }
 

@@ -372,7 +372,7 @@ impl Segment {
         let bytes = &mapped.data[position as usize..end.size as usize];
         let header = Header::parse(bytes).map_err(|e| self.corrupt(u64::from(position), &e.to_string()))?;
         if header.size_in_bytes() > bytes.len() {
-            return Err(self.corrupt(u64::from(position), "a batch reaches beyond the end of the segment"));
+            return Err(self.corrupt(u64::from(position), "a batch extends past the end of the segment"));
         }
         Ok(header)
     }

@@ -43,7 +43,7 @@ pub(crate) fn settle(disk: &Disk, path: &Path) -> Result<(), StorageError> {
     let (undone, swaps): (Vec<Found>, Vec<Found>) =
         swaps.into_iter().partition(|swap| first_unfinished.is_some_and(|first| swap.base >= first));
     for swap in &undone {
-        tracing::info!(path = %path.display(), file = swap.name, "compaction was not finished: undone");
+        tracing::info!(path = %path.display(), file = swap.name, "rolled back an unfinished compaction");
         disk.remove_file(&path.join(&swap.name))?;
     }
     remove_cleaned(disk, path, files(disk, path)?)?;
@@ -60,7 +60,7 @@ pub(crate) fn settle(disk: &Disk, path: &Path) -> Result<(), StorageError> {
             }
             None => data.base + 1, // the load will say so
         };
-        tracing::info!(path = %path.display(), file = data.name, end, "compaction was interrupted: completed");
+        tracing::info!(path = %path.display(), file = data.name, end, "completed an interrupted compaction");
         let replaced = |f: &&Found| f.base >= data.base && f.base < end && SEGMENT_FILES.contains(&f.kind.as_str());
         for old in others.iter().filter(replaced) {
             disk.remove_file(&path.join(&old.name))?;
@@ -85,7 +85,7 @@ fn end_of(disk: &Disk, path: &Path, data: &Found) -> Result<Option<i64>, Storage
             Ok(None) => return Ok(Some(walker.next_offset().max(data.base + 1))),
             Err(WalkError::Bad { position, reason }) => {
                 // It had been synced before it got its name: this is damage.
-                tracing::error!(path = %path.display(), file = data.name, position, reason, "damaged segment");
+                tracing::error!(path = %path.display(), file = data.name, position, reason, "corrupt segment");
                 return Ok(None);
             }
             Err(WalkError::Storage(error)) => return Err(error),

@@ -132,7 +132,7 @@ impl<'a> Walker<'a> {
         let header = Header::parse(self.buffered(HEADER_LEN)).map_err(|e| bad(e.to_string()))?;
         let (size, first, last) = (header.size_in_bytes(), header.base_offset(), header.last_offset());
         if size as u64 > left {
-            return Err(bad(format!("a batch of {size} bytes has {left} bytes left to the end")));
+            return Err(bad(format!("a batch of {size} bytes is truncated: only {left} bytes remain")));
         }
         if first < self.next_offset || last < first {
             self.disorder = true;

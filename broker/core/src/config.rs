@@ -1,9 +1,9 @@
-//! Configuration: every setting of Apache Kafka 4.3.1 by its own name, parsed once, typed, and described.
+//! Configuration: every setting of Apache Kafka 4.3.1 under its Kafka name, parsed once, typed and documented.
 //!
-//! - [`table`]: the settings as data, by area; [`definition`]: what one setting is.
-//! - [`load`]: where values come from and which one wins; [`broker`]: the typed result, [`Config`].
-//! - [`topic`]: settings of one topic over the broker's; [`size_rule`]: what keeps replication from wedging.
-//! - [`describe`]: what DescribeConfigs shows; [`dynamic`]: what may change while the broker runs.
+//! - [`table`]: the settings as data, by area. [`definition`]: the definition of one setting.
+//! - [`load`]: the sources of values and their precedence. [`broker`]: the typed result, [`Config`].
+//! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
+//! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 pub mod alter;
 pub mod authorization;

@@ -1,10 +1,10 @@
-//! What the cluster agrees on: topics, brokers, settings, and who may do what. Pure: records in, one immutable image out.
+//! The cluster metadata: topics, brokers, configs and ACLs. Pure: records in, one immutable image out.
 //!
-//! Reading order: `record` (the changes that can happen), `image` (what they add up to), `brokers` (what follows for
-//! partitions when brokers come and go), `election` (who leads a partition, and who may), `access` (who may do what),
-//! `names` (which names a topic may have), `placement` (on which brokers new partitions live), `catalog` (commands in,
-//! records or errors out), `machine` (the catalog as the quorum's state machine), `snapshot` (all of it as bytes),
-//! `reads` (what earlier releases cannot read), `growth` (limits on what clients can add).
+//! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
+//! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `names`
+//! (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
+//! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
+//! earlier releases cannot read), `growth` (limits on what clients can add).
 
 pub mod access;
 mod brokers;

@@ -1,8 +1,8 @@
-//! Quotas of clients: how much each may use, and how long one waits who used more.
+//! Client quotas: the rate that each client may use, and the throttle time when it uses more.
 //!
-//! Reading order: `rules` (which quota holds for whom), `meter` (what was used of late), `book` (the meters of all), and this file,
-//! which ties them. Nobody is refused for a rate: the answer goes out, and the connection is not read for a while (KIP-219).
-//! Only changes of topics are refused (KIP-599). Time comes in.
+//! Reading order: `rules` (the quota that applies to a client), `meter` (recent usage), `meter_table` (the meters of all
+//! clients), and this file, which combines them. Exceeding a rate does not fail a request: the response is sent, and the
+//! connection is not read for the throttle time (KIP-219). Only topic mutations are rejected (KIP-599). Callers pass the time.
 
 pub mod meter;
 pub(crate) mod meter_table;

@@ -22,13 +22,13 @@ pub enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The codec has no such API.
-    #[error("there is no such API")]
+    #[error("unknown API")]
     UnknownApi,
     /// The codec does not decode this version of the API.
-    #[error("there is no such version")]
+    #[error("unsupported version")]
     UnknownVersion,
     /// The field reaches past the end.
-    #[error("takes {claimed} bytes, but {remaining} remain")]
+    #[error("needs {claimed} bytes, but {remaining} remain")]
     Truncated {
         /// Bytes that the field takes.
         claimed: usize,
@@ -47,7 +47,7 @@ pub enum Fault {
     #[error("claims the negative length {0}")]
     NegativeLength(i32),
     /// A string longer than the 32,767 bytes that Kafka allows.
-    #[error("claims a string of {claimed} bytes; the longest has 32767")]
+    #[error("claims a string of {claimed} bytes; the maximum is 32767")]
     LongString {
         /// Bytes claimed.
         claimed: usize,
@@ -56,7 +56,7 @@ pub enum Fault {
     #[error("must not be null in this version")]
     Null,
     /// A nullable structure that claims to be neither there (1) nor null (-1).
-    #[error("is marked with {0}; 1 means there, -1 means null")]
+    #[error("has the invalid marker {0}; 1 means present, -1 means null")]
     BadMarker(i8),
     /// A string that is not UTF-8.
     #[error("is not UTF-8")]
@@ -68,7 +68,7 @@ pub enum Fault {
     #[error("has tag {0}, which this version does not have")]
     BadTag(u32),
     /// A tagged field whose content does not take the bytes it claims.
-    #[error("claims {claimed} bytes as a tagged field, but takes {taken}")]
+    #[error("claims {claimed} bytes as a tagged field, but uses {taken}")]
     TagSize {
         /// Bytes claimed.
         claimed: usize,

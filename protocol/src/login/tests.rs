@@ -35,7 +35,7 @@ fn a_refusal_names_what_would_be_taken_or_why() {
         encoded(&SaslHandshakeResponse::default().with_error_code(code.code()).with_mechanisms(served))
     };
     let refused = say_hello().take(handshake(ResponseError::UnsupportedSaslMechanism), |_| Ok(None)).unwrap_err();
-    assert_eq!(refused.to_string(), "it takes no PLAIN, only SCRAM-SHA-256");
+    assert_eq!(refused.to_string(), "SASL mechanism PLAIN is not enabled on the server, which supports SCRAM-SHA-256");
     let refused = say_hello().take(handshake(ResponseError::IllegalSaslState), |_| Ok(None));
     assert_eq!(refused, Err(LoginError::Handshake(34)));
     let mut login = say_hello();
@@ -43,7 +43,7 @@ fn a_refusal_names_what_would_be_taken_or_why() {
     let message = Some(StrBytes::from_static_str("wrong password"));
     let answer = SaslAuthenticateResponse::default().with_error_code(58).with_error_message(message);
     let refused = login.take(encoded(&answer), |_| Ok(None)).unwrap_err();
-    assert_eq!(refused.to_string(), "it refuses the login: wrong password");
+    assert_eq!(refused.to_string(), "the server rejected the authentication: wrong password");
 }
 
 #[test]

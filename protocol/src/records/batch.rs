@@ -61,7 +61,7 @@ pub enum BatchError {
     #[error("message format v{0} is not supported, only v2")]
     BadMagic(i8),
     /// The length field disagrees with the bytes.
-    #[error("the batch claims a length of {claimed} bytes, and {have} are there")]
+    #[error("the batch claims a length of {claimed} bytes, but {have} are available")]
     BadLength {
         /// Size by the length field, its own 12 bytes of overhead included; negative if the field is.
         claimed: i64,
@@ -77,7 +77,7 @@ pub enum BatchError {
         computed: u32,
     },
     /// Count and offsets disagree.
-    #[error("the batch claims {records} records over a last offset delta of {last_offset_delta}")]
+    #[error("the batch claims {records} records, but its last offset delta is {last_offset_delta}")]
     BadCount {
         /// Record count in the header.
         records: i32,

@@ -222,14 +222,14 @@ fn snappy_decompress(data: &[u8], cap: usize, out: &mut Vec<u8>) -> Result<(), C
         return snappy_block(data, cap, out);
     };
     // The two version numbers; the Java library never wrote others.
-    let mut rest = framed.get(8..).ok_or_else(|| Codec::Snappy.corrupt(&"the xerial header is cut short"))?;
+    let mut rest = framed.get(8..).ok_or_else(|| Codec::Snappy.corrupt(&"the xerial header is truncated"))?;
     while !rest.is_empty() {
         let (length, after) =
-            rest.split_first_chunk::<4>().ok_or_else(|| Codec::Snappy.corrupt(&"a block length is cut short"))?;
+            rest.split_first_chunk::<4>().ok_or_else(|| Codec::Snappy.corrupt(&"a block length is truncated"))?;
         let length = u32::from_be_bytes(*length) as usize;
         let (block, after) = after
             .split_at_checked(length)
-            .ok_or_else(|| Codec::Snappy.corrupt(&format_args!("a block of {length} bytes is cut short")))?;
+            .ok_or_else(|| Codec::Snappy.corrupt(&format_args!("a block of {length} bytes is truncated")))?;
         snappy_block(block, cap, out)?;
         rest = after;
     }

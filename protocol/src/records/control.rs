@@ -41,7 +41,7 @@ pub enum ControlError {
     #[error("the value of a control record has {0} bytes, at least 6 are needed")]
     ShortValue(usize),
     /// A negative version.
-    #[error("version {0} of a control record")]
+    #[error("unsupported control record version {0}")]
     BadVersion(i16),
 }
 

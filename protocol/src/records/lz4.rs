@@ -34,27 +34,29 @@ pub(super) struct Frame<'a> {
 impl<'a> Frame<'a> {
     /// Reads the head of a frame. An error says what is wrong with it.
     pub(super) fn open(data: &'a [u8]) -> Result<Frame<'a>, String> {
-        let short = || "the frame's head is cut short".to_owned();
-        let body = data.strip_prefix(&MAGIC).ok_or("it is no lz4 frame")?;
+        let short = || "the frame header is truncated".to_owned();
+        let body = data.strip_prefix(&MAGIC).ok_or("not an lz4 frame")?;
         let (&[flags, sizes], _) = body.split_first_chunk::<2>().ok_or_else(short)?;
         if flags & VERSION_MASK != VERSION || flags & RESERVED != 0 {
-            return Err(format!("the frame's flags {flags:#010b} are not known"));
+            return Err(format!("unknown frame flags {flags:#010b}"));
         }
         if flags & INDEPENDENT == 0 {
-            return Err("its blocks are linked, which Kafka's clients cannot read: write independent ones".to_owned());
+            return Err(
+                "the frame has linked blocks, which Kafka clients cannot read: write independent blocks".to_owned()
+            );
         }
         let block_max = match sizes {
             0x40 => 64 << 10,
             0x50 => 256 << 10,
             0x60 => 1 << 20,
             0x70 => 4 << 20,
-            _ => return Err(format!("the frame's block size {sizes:#04x} is not known")),
+            _ => return Err(format!("unknown frame block size {sizes:#04x}")),
         };
         let described = if flags & CONTENT_SIZE == 0 { 2 } else { 10 };
         let (head, rest) = body.split_at_checked(described).ok_or_else(short)?;
         let (&checksum, rest) = rest.split_first().ok_or_else(short)?;
         if (xxh32(head) >> 8) as u8 != checksum {
-            return Err("the checksum of the frame's head is wrong".to_owned());
+            return Err("the checksum of the frame header is wrong".to_owned());
         }
         Ok(Frame { rest, flags, block_max, has_ended: false })
     }
@@ -77,7 +79,7 @@ impl<'a> Frame<'a> {
             if length > self.block_max {
                 return Err(format!("a block of {length} bytes is larger than the frame allows"));
             }
-            let (block, rest) = self.rest.split_at_checked(length).ok_or("a block is cut short")?;
+            let (block, rest) = self.rest.split_at_checked(length).ok_or("a block is truncated")?;
             self.rest = rest;
             if self.flags & BLOCK_CHECKSUMS != 0 && xxh32(block) != u32::from_le_bytes(self.take()?) {
                 return Err("the checksum of a block is wrong".to_owned());

@@ -16,13 +16,13 @@ use super::varint::{read_i32, read_i64};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum RecordError {
     /// A varint that has no end.
-    #[error("a varint in a record has no end")]
+    #[error("a record has an unterminated varint")]
     BadVarint,
     /// A length below -1, or -1 where null is not allowed.
-    #[error("a length of {0} in a record")]
+    #[error("a record has the invalid length {0}")]
     BadLength(i32),
     /// A length that reaches beyond its record or its batch.
-    #[error("a length of {claimed} in a record, where {left} bytes are left")]
+    #[error("a record claims a length of {claimed}, but {left} bytes remain")]
     Overrun {
         /// The length claimed.
         claimed: i32,
@@ -30,7 +30,7 @@ pub enum RecordError {
         left: usize,
     },
     /// A header count that is negative or more than the bytes can hold.
-    #[error("{claimed} headers in a record, where {left} bytes are left")]
+    #[error("a record claims {claimed} headers, but {left} bytes remain")]
     BadHeaderCount {
         /// The count claimed.
         claimed: i32,
@@ -38,7 +38,7 @@ pub enum RecordError {
         left: usize,
     },
     /// Bytes in a record after its last field.
-    #[error("{0} bytes too many in a record")]
+    #[error("a record has {0} trailing bytes")]
     TrailingBytes(usize),
 }
 

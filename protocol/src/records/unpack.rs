@@ -120,12 +120,12 @@ impl<'a> Unpacking<'a> {
         let block = if *is_framed {
             // Streams may follow one another, each with its head.
             while rest.starts_with(&XERIAL_MAGIC) {
-                *rest = rest.get(XERIAL_HEADER.len()..).ok_or_else(|| corrupt(&"the xerial header is cut short"))?;
+                *rest = rest.get(XERIAL_HEADER.len()..).ok_or_else(|| corrupt(&"the xerial header is truncated"))?;
             }
             // The Java library takes less than a length for the end.
             let Some((length, after)) = rest.split_first_chunk::<4>() else { return Ok(0) };
             let length = u32::from_be_bytes(*length) as usize;
-            let cut = || corrupt(&format_args!("a block of {length} bytes is cut short"));
+            let cut = || corrupt(&format_args!("a block of {length} bytes is truncated"));
             let (block, after) = after.split_at_checked(length).ok_or_else(cut)?;
             *rest = after;
             block
@@ -182,7 +182,7 @@ struct ZstdContext(Option<DCtx<'static>>);
 
 impl ZstdContext {
     fn new(is_large: bool) -> Result<ZstdContext, &'static str> {
-        let mut context = ZSTD.take().or_else(DCtx::try_create).ok_or("there is no memory for a decompressor")?;
+        let mut context = ZSTD.take().or_else(DCtx::try_create).ok_or("cannot allocate a decompressor")?;
         let log = if is_large { ZSTD_WINDOW_LOG_MAX } else { ZSTD_WINDOW_LOG };
         context
             .reset(ResetDirective::SessionOnly)
@@ -206,7 +206,7 @@ impl ZstdContext {
                 return Ok(out.pos());
             }
             if is_at_end && !*is_whole {
-                return Err("the data are cut short");
+                return Err("the data is truncated");
             }
         }
     }

@@ -241,10 +241,7 @@ fn an_error_names_the_api_the_field_and_the_claim() {
     assert_eq!(error.position, body.len() - 1);
     assert_eq!(error.fault, Fault::Truncated { claimed: 9, remaining: 1 });
 
-    assert_eq!(
-        guard::check_request(4, 0, &[]).unwrap_err().to_string(),
-        "API key 4 request version 0: there is no such API"
-    );
+    assert_eq!(guard::check_request(4, 0, &[]).unwrap_err().to_string(), "API key 4 request version 0: unknown API");
 }
 
 pub(crate) fn versions(subject: &Subject) -> std::ops::RangeInclusive<i16> {

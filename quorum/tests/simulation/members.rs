@@ -227,7 +227,7 @@ async fn a_vote_whose_journal_is_gone_is_not_made_anew() {
     let options = world.options(1);
     let refused = world.try_start(options).await.err().unwrap();
     assert!(matches!(refused, StartError::NoJournal { .. }), "{refused}");
-    assert!(refused.to_string().contains("Put it back, or remove this voter"), "{refused}");
+    assert!(refused.to_string().contains("Restore the file, or remove this voter"), "{refused}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -246,7 +246,7 @@ async fn whoever_is_not_who_was_named_is_not_added() {
     world.try_start(options).await.unwrap();
     world.node(4).leadership().wait_for(|now| now.leader == Some(4)).await.map(|now| *now).unwrap();
     let foreign = leader.add_learner(4, &address(4), None).await.unwrap_err();
-    assert!(foreign.to_string().contains("a quorum of its own"), "{foreign}");
+    assert!(foreign.to_string().contains("a different quorum"), "{foreign}");
     let options = Options { cluster_id: "other".to_owned(), ..world.options(5) };
     world.try_start(options).await.unwrap();
     let foreign = leader.add_learner(5, &address(5), None).await.unwrap_err();
@@ -263,7 +263,7 @@ async fn a_node_that_gets_stuck_while_it_is_added_holds_up_no_other_and_can_be_a
     let (_, leader) = world.leader().await;
     let stuck = leader.add_learner(4, &address(4), None).await;
     let said = stuck.unwrap_err().to_string();
-    assert!(said.contains("node 4 does not vote yet"), "{said}");
+    assert!(said.contains("node 4 is not a voter yet"), "{said}");
     world.join(5).await.unwrap();
     world.wipe(4);
     world.join(4).await.unwrap();

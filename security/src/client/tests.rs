@@ -36,16 +36,16 @@ fn what_cannot_be_used_is_told_with_what_to_write_and_without_a_secret() {
     let two = format!("{SCRAM} required username=a password=geheim; {SCRAM} required username=b password=geheim;");
     for (settings, words) in [
         (&[(PROTOCOL, "TLS")][..], "security.protocol=TLS: set it to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"),
-        (&[sasl], "sasl.mechanism=GSSAPI: it is not served; set it to PLAIN"),
+        (&[sasl], "sasl.mechanism=GSSAPI: the mechanism is not supported; set it to PLAIN"),
         (
             &[sasl, plain],
             "sasl.jaas.config is not set: write sasl.jaas.config=org.apache.kafka.common.security.plain.Plain",
         ),
         (
             &[sasl, plain, (JAAS, "a.B required password=geheim")],
-            "cannot be read, since the entry does not end with a semicolon",
+            "cannot be parsed, because the entry does not end with a semicolon",
         ),
-        (&[sasl, plain, (JAAS, "a.B required password=geheim;")], "gives no username"),
+        (&[sasl, plain, (JAAS, "a.B required password=geheim;")], "has no username"),
         (&[sasl, plain, (JAAS, &two)], "names 2 login modules"),
         (&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "https://a")], "set it to file:///PATH"),
         (&[(PROTOCOL, "SSL"), ("ssl.truststore.location", "/t.jks")], "ssl.truststore.location=/t.jks"),

@@ -77,8 +77,8 @@ impl Login {
             }
             State::Proven(proven) => proven.check(answer).map(|()| Next::Done),
             State::Told if answer.is_empty() => Ok(Next::Done),
-            State::Told => Err(format!("the server refuses it: {}", String::from_utf8_lossy(answer))),
-            State::Done => Err("the server answers more than it was asked".to_owned()),
+            State::Told => Err(format!("the server rejected the token: {}", String::from_utf8_lossy(answer))),
+            State::Done => Err("the server sent an unexpected challenge".to_owned()),
         }
     }
 }

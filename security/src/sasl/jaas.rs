@@ -31,11 +31,11 @@ impl Entry {
 pub enum JaasError {
     #[error("it names no login module")]
     Empty,
-    #[error("a login module has no control flag behind it: write required")]
+    #[error("a login module has no control flag: add required after its name")]
     NoFlag,
     #[error(
-        "option {0} is not written NAME=\"VALUE\": put quotes around whatever is not a plain word, and a backslash before each quote \
-         within"
+        "option {0} is not of the form NAME=\"VALUE\": quote any value that is not a plain word, and escape quotes \
+         inside it with a backslash"
     )]
     Option(usize),
     #[error("the entry does not end with a semicolon")]

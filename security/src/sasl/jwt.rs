@@ -20,9 +20,9 @@ pub struct Token {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
     /// The key may be new: then the set of keys is to be read again.
-    #[error("no key of the set fits its header (kid {0:?})")]
+    #[error("no key in the JWKS matches its header (kid {0:?})")]
     UnknownKey(Option<String>),
-    #[error("it lacks a scope that is required")]
+    #[error("it lacks a required scope")]
     Scope,
     #[error("{0}")]
     Other(String),
@@ -47,7 +47,7 @@ impl Keys {
                 && !matches!(key.common.public_key_use, Some(PublicKeyUse::Encryption))
         };
         let keys: Vec<Jwk> = keys.filter(signs).collect();
-        if keys.is_empty() { Err("it has no public key that signs".to_owned()) } else { Ok(Keys(keys)) }
+        if keys.is_empty() { Err("it has no public signing key".to_owned()) } else { Ok(Keys(keys)) }
     }
 
     /// Whether no set was read.
@@ -58,12 +58,12 @@ impl Keys {
     /// The claims of a token that one of the keys has signed.
     fn open(&self, token: &str) -> Result<Claims, Invalid> {
         let fields = token.split('.').next().and_then(json_part);
-        let fields = fields.ok_or_else(|| other("it is no signed JSON Web Token"))?;
+        let fields = fields.ok_or_else(|| other("it is not a signed JSON Web Token"))?;
         check_critical(&fields)?;
         if fields.get("alg").and_then(Value::as_str) == Some("ES512") {
             return Err(other("it is signed with ES512, which is not supported: use ES256, ES384, EdDSA or RSA"));
         }
-        let header = jsonwebtoken::decode_header(token).map_err(|_| other("it is no signed JSON Web Token"))?;
+        let header = jsonwebtoken::decode_header(token).map_err(|_| other("it is not a signed JSON Web Token"))?;
         let fits = |key: &&Jwk| {
             let is_of = |algorithm: KeyAlgorithm| algorithm.to_string().parse() == Ok::<Algorithm, _>(header.alg);
             (header.kid.is_none() || key.common.key_id == header.kid) && key.common.key_algorithm.is_none_or(is_of)
@@ -81,7 +81,7 @@ impl Keys {
         }
         // It is for the log, and anybody may have written it.
         let kid = header.kid.map(|kid| kid.chars().take(40).collect());
-        if found { Err(other("its signature is wrong")) } else { Err(Invalid::UnknownKey(kid)) }
+        if found { Err(other("its signature is invalid")) } else { Err(Invalid::UnknownKey(kid)) }
     }
 }
 
@@ -103,22 +103,22 @@ impl Rules {
     /// Checks a token at a time.
     pub fn check(&self, token: &str, keys: &Keys, now_ms: i64) -> Result<Token, Invalid> {
         let claims = keys.open(token)?;
-        time(&claims, "iat")?.ok_or_else(|| other("it does not say when it was issued (iat)"))?;
+        time(&claims, "iat")?.ok_or_else(|| other("it has no issue time (iat)"))?;
         let audience = texts(claims.get("aud"));
         if !self.audience.is_empty() && !audience.iter().any(|one| self.audience.contains(one)) {
-            return Err(other(format!("it is for {audience:?}, not for sasl.oauthbearer.expected.audience")));
+            return Err(other(format!("its audience {audience:?} does not match sasl.oauthbearer.expected.audience")));
         }
         if self.audience.is_empty() && !audience.is_empty() {
-            return Err(other(format!("it is for {audience:?}: name that in sasl.oauthbearer.expected.audience")));
+            return Err(other(format!("its audience is {audience:?}: add that to sasl.oauthbearer.expected.audience")));
         }
         let issuer = claims.get("iss").and_then(Value::as_str);
         if self.issuer.is_some() && issuer != self.issuer.as_deref() {
-            return Err(other(format!("it is by {issuer:?}, not by sasl.oauthbearer.expected.issuer")));
+            return Err(other(format!("its issuer {issuer:?} does not match sasl.oauthbearer.expected.issuer")));
         }
         let scopes = texts(claims.get(&self.scope_claim));
         let mut seen = HashSet::new();
         if scopes.iter().any(|scope| scope.trim().is_empty() || !seen.insert(scope.trim())) {
-            return Err(other(format!("its {} names a scope twice, or an empty one", self.scope_claim)));
+            return Err(other(format!("its {} contains a duplicate or empty scope", self.scope_claim)));
         }
         accept(&claims, &self.name_claim, self.skew_ms, now_ms)
     }
@@ -137,13 +137,13 @@ impl Unsecured {
     /// Checks a token at a time.
     pub fn check(&self, token: &str, now_ms: i64) -> Result<Token, Invalid> {
         let parts: Vec<&str> = token.splitn(4, '.').collect();
-        let [header, claims, ""] = parts[..] else { return Err(other("it is no unsigned JSON Web Token")) };
-        let header = json_part(header).ok_or_else(|| other("its header is no JSON"))?;
+        let [header, claims, ""] = parts[..] else { return Err(other("it is not an unsigned JSON Web Token")) };
+        let header = json_part(header).ok_or_else(|| other("its header is not JSON"))?;
         check_critical(&header)?;
         if header.get("alg").and_then(Value::as_str) != Some("none") {
-            return Err(other("its header does not say that nobody signed it"));
+            return Err(other("its header does not mark it as unsigned"));
         }
-        let claims = json_part(claims).ok_or_else(|| other("its claims are no JSON"))?;
+        let claims = json_part(claims).ok_or_else(|| other("its claims are not JSON"))?;
         if time(&claims, "iat")?.is_some_and(|issued| issued > now_ms.saturating_add(self.skew_ms)) {
             return Err(other("it was issued in the future"));
         }
@@ -167,15 +167,15 @@ fn check_critical(header: &Claims) -> Result<(), Invalid> {
 }
 
 fn accept(claims: &Claims, name_claim: &str, skew_ms: i64, now_ms: i64) -> Result<Token, Invalid> {
-    let until_ms = time(claims, "exp")?.ok_or_else(|| other("it does not say until when it holds (exp)"))?;
+    let until_ms = time(claims, "exp")?.ok_or_else(|| other("it has no expiration time (exp)"))?;
     if now_ms >= until_ms.saturating_add(skew_ms) {
         return Err(other("it has expired"));
     }
     if time(claims, "nbf")?.is_some_and(|from| now_ms.saturating_add(skew_ms) < from) {
-        return Err(other("it does not hold yet"));
+        return Err(other("it is not valid yet"));
     }
     let name = claims.get(name_claim).and_then(Value::as_str).map(str::trim).filter(|name| !name.is_empty());
-    let name = name.ok_or_else(|| other(format!("its claim {name_claim} names nobody")))?;
+    let name = name.ok_or_else(|| other(format!("its claim {name_claim} contains no principal name")))?;
     Ok(Token { name: name.to_owned(), until_ms })
 }
 
@@ -183,7 +183,7 @@ fn accept(claims: &Claims, name_claim: &str, skew_ms: i64, now_ms: i64) -> Resul
 fn time(claims: &Claims, name: &str) -> Result<Option<i64>, Invalid> {
     let Some(value) = claims.get(name) else { return Ok(None) };
     let seconds = value.as_f64().filter(|seconds| *seconds >= 0.0);
-    let seconds = seconds.ok_or_else(|| other(format!("its claim {name} is no time")))?;
+    let seconds = seconds.ok_or_else(|| other(format!("its claim {name} is not a timestamp")))?;
     Ok(Some((seconds * 1000.0) as i64))
 }
 

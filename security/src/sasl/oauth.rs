@@ -23,12 +23,12 @@ pub fn parse(message: &[u8]) -> Result<Bearer, Refusal> {
     let authorization = match header.strip_prefix("n,").and_then(|rest| rest.strip_suffix(',')) {
         Some("") => "",
         Some(other) => other.strip_prefix("a=").ok_or_else(|| malformed("has a malformed header"))?,
-        None => return Err(malformed("has a malformed header, or asks for channel binding")),
+        None => return Err(malformed("has a malformed header, or requests channel binding")),
     };
-    let pairs = pairs.strip_suffix("\u{1}\u{1}").ok_or_else(|| malformed("does not end as it should"))?;
+    let pairs = pairs.strip_suffix("\u{1}\u{1}").ok_or_else(|| malformed("is not terminated correctly"))?;
     let auth = pairs.split(SEPARATOR).find_map(|pair| pair.strip_prefix("auth="));
-    let auth = auth.ok_or_else(|| malformed("has no auth"))?;
-    let (scheme, token) = auth.split_once(' ').ok_or_else(|| malformed("has an auth without a token"))?;
+    let auth = auth.ok_or_else(|| malformed("has no auth field"))?;
+    let (scheme, token) = auth.split_once(' ').ok_or_else(|| malformed("has an auth field without a token"))?;
     let token = token.trim_start_matches(' ');
     let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b"-_~+/.=".contains(&byte);
     if !scheme.eq_ignore_ascii_case("bearer") || token.is_empty() || !token.bytes().all(is_letter) {

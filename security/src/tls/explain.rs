@@ -6,14 +6,18 @@ use rustls::{AlertDescription as Alert, CertificateError, Error};
 pub fn explain(error: &Error) -> String {
     let known = match error {
         Error::NoCertificatesPresented => {
-            "it shows no certificate, and ssl.client.auth=required asks for one: give it a keystore (ssl.keystore.location)"
+            "the peer sent no certificate, but ssl.client.auth=required: configure a keystore on the peer \
+             (ssl.keystore.location)"
         }
         Error::InvalidCertificate(error) => return of_certificate(error),
         Error::AlertReceived(alert) => return of_alert(*alert),
-        Error::InvalidMessage(_) => "it does not speak TLS, but this port does: a client needs security.protocol=SSL",
+        Error::InvalidMessage(_) => {
+            "the peer does not use TLS, but this port requires it: set security.protocol=SSL on the client"
+        }
         Error::PeerIncompatible(why) => {
             return format!(
-                "there is no protocol or cipher suite that both have ({why:?}): compare ssl.enabled.protocols and ssl.cipher.suites"
+                "no TLS protocol or cipher suite in common ({why:?}): compare ssl.enabled.protocols and \
+                 ssl.cipher.suites"
             );
         }
         other => return other.to_string(),
@@ -23,28 +27,31 @@ pub fn explain(error: &Error) -> String {
 
 fn of_certificate(error: &CertificateError) -> String {
     let known = match error {
-        CertificateError::Expired | CertificateError::ExpiredContext { .. } => "its certificate has expired: renew it",
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
+            "the peer's certificate has expired: renew it"
+        }
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
-            "its certificate does not hold yet: wait, or set the clocks right"
+            "the peer's certificate is not valid yet: wait, or correct the clocks"
         }
         // Its signer may have the name of a listed one.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "its certificate is signed by nobody whom ssl.truststore.location lists: add the authority that signed it there"
+            "the peer's certificate is not signed by a trusted CA: add its CA to the truststore \
+             (ssl.truststore.location)"
         }
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            "its certificate is not for the host that was dialled: issue one that names it (subjectAltName), or set \
-             ssl.endpoint.identification.algorithm to nothing, to take any"
+            "the peer's certificate does not match its host name: issue one that includes the host (subjectAltName), \
+             or set ssl.endpoint.identification.algorithm to an empty value to disable host name verification"
         }
         other => {
             let text = format!("{other:?}");
             let cure = match text.contains("UnsupportedCertVersion") {
-                true => "issue one of X.509 version 3, with extensions",
+                true => "issue an X.509 version 3 certificate, with extensions",
                 false if text.contains("CaUsedAsEndEntity") => {
-                    "it is that of an authority: issue another, or add it to the truststore"
+                    "it is a CA certificate: issue another, or add it to the truststore"
                 }
                 false => "issue another",
             };
-            return format!("its certificate cannot be taken ({text}): {cure}");
+            return format!("the peer's certificate is rejected ({text}): {cure}");
         }
     };
     known.to_owned()
@@ -53,16 +60,16 @@ fn of_certificate(error: &CertificateError) -> String {
 fn of_alert(alert: Alert) -> String {
     let known = match alert {
         Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown => {
-            "it does not trust the certificate of this node: its truststore needs the authority that signed it, and the certificate \
-             must name the host that it dialled"
+            "the peer does not trust the certificate of this node: its truststore needs the signing CA, and the \
+             certificate must include the host that the peer connected to"
         }
-        Alert::CertificateExpired => "it says that the certificate of this node has expired: renew it",
-        Alert::CertificateRequired => "it asks for a certificate: set ssl.keystore.location",
+        Alert::CertificateExpired => "the peer reports that the certificate of this node has expired: renew it",
+        Alert::CertificateRequired => "the peer requires a client certificate: set ssl.keystore.location",
         Alert::HandshakeFailure | Alert::ProtocolVersion => {
-            "it has no protocol or cipher suite in common with this node, or asks for a certificate: compare ssl.enabled.protocols and \
-             ssl.cipher.suites"
+            "the peer has no protocol or cipher suite in common with this node, or requires a client certificate: \
+             compare ssl.enabled.protocols and ssl.cipher.suites"
         }
-        other => return format!("it ended the handshake with {other:?}"),
+        other => return format!("the peer aborted the handshake with {other:?}"),
     };
     known.to_owned()
 }

@@ -61,7 +61,7 @@ pub(super) fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec
                 }
             }
             2 => Entry::Certificate(reader.certificate(version)?),
-            other => return Err(StoreError::Damaged(format!("it has an entry of the unknown kind {other}"))),
+            other => return Err(StoreError::Damaged(format!("it has an entry of unknown type {other}"))),
         });
     }
     Ok(entries)
@@ -72,7 +72,7 @@ pub(super) fn unlock(protected: &[u8], password: &str) -> Result<Vec<u8>, StoreE
     let (cipher, sealed) = encrypted_private_key_info(protected)
         .map_err(|error| StoreError::Damaged(format!("its private key is not valid DER: {error}")))?;
     if cipher != SUNS_CIPHER {
-        return Err(StoreError::Encryption("not that of a JKS store".to_owned()));
+        return Err(StoreError::Encryption("not the JKS cipher".to_owned()));
     }
     let (salt, sealed) = sealed.split_at_checked(SHA1_OUTPUT_LEN).ok_or_else(cut)?;
     let (sealed, check) = sealed.split_at_checked(sealed.len().saturating_sub(SHA1_OUTPUT_LEN)).ok_or_else(cut)?;
@@ -86,7 +86,7 @@ pub(super) fn unlock(protected: &[u8], password: &str) -> Result<Vec<u8>, StoreE
 }
 
 fn cut() -> StoreError {
-    StoreError::Damaged("it ends too early".to_owned())
+    StoreError::Damaged("it is truncated".to_owned())
 }
 
 fn sha1(parts: &[&[u8]]) -> Vec<u8> {

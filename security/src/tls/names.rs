@@ -137,7 +137,7 @@ enum Case {
 
 /// A certificate that no rule fits.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no rule of ssl.principal.mapping.rules={rules} fits {name}: add one, or DEFAULT at the end")]
+#[error("no rule of ssl.principal.mapping.rules={rules} matches {name}: add one, or DEFAULT at the end")]
 pub struct NoRule {
     /// The certificate's subject.
     pub name: String,
@@ -159,7 +159,7 @@ impl Rules {
             rest = match behind.strip_prefix(',') {
                 Some(next) => next.trim_start(),
                 None if behind.is_empty() => behind,
-                None => return Err(format!("{behind:?} stands behind a rule: rules are separated by commas")),
+                None => return Err(format!("unexpected {behind:?} after a rule: rules are separated by commas")),
             };
         }
         Ok(Rules { rules, text: text.to_owned() })
@@ -193,8 +193,12 @@ fn rule(text: &str) -> Result<(Option<Rule>, &str), String> {
     if let Some(behind) = text.strip_prefix("DEFAULT") {
         return Ok((Some(Rule::Default), behind));
     }
-    let unread =
-        || format!("{text:?} is no rule: a rule is DEFAULT, or RULE:pattern/replacement/ with L or U behind it");
+    let unread = || {
+        format!(
+            "{text:?} is not a valid rule: a rule is DEFAULT, or RULE:pattern/replacement/ optionally followed by L \
+             or U"
+        )
+    };
     let body = text.strip_prefix("RULE:").ok_or_else(unread)?;
     let (pattern, body) = to_slash(body).ok_or_else(unread)?;
     let (replacement, behind) = to_slash(body).ok_or_else(unread)?;
@@ -203,8 +207,7 @@ fn rule(text: &str) -> Result<(Option<Rule>, &str), String> {
         Some(b'U') => (Case::Upper, &behind[1..]),
         _ => (Case::Kept, behind),
     };
-    let regex =
-        |text: &str| Regex::new(text).map_err(|error| format!("the pattern {pattern:?} cannot be read: {error}"));
+    let regex = |text: &str| Regex::new(text).map_err(|error| format!("the pattern {pattern:?} is invalid: {error}"));
     let (whole, pattern) = (regex(&format!("^(?:{pattern})$"))?, regex(pattern)?);
     Ok((Some(Rule::Rewrite { whole, pattern, replacement: replacement.to_owned(), case }), behind))
 }

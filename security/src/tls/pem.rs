@@ -34,16 +34,16 @@ fn sections(text: &[u8]) -> Result<Vec<Section>, StoreError> {
     let mut found = Vec::new();
     let mut rest = &*text;
     while let Some((_, begun)) = rest.split_once(BEGIN) {
-        let (label, begun) = begun.split_once(DASHES).ok_or_else(|| damaged("a BEGIN is cut off"))?;
+        let (label, begun) = begun.split_once(DASHES).ok_or_else(|| damaged("a BEGIN line is truncated"))?;
         let end = format!("-----END {label}-----");
         let (body, behind) = begun.split_once(&end).ok_or_else(|| damaged(&format!("{end} is missing")))?;
         // A header of the times before PKCS8.
         if body.contains("Proc-Type:") {
-            return Err(StoreError::Encryption(format!("that of a {label} of old")));
+            return Err(StoreError::Encryption(format!("legacy PEM {label}")));
         }
         let packed: String = body.split_whitespace().collect();
         let bytes = BASE64_STANDARD.decode(packed);
-        let bytes = bytes.map_err(|error| damaged(&format!("a {label} is no base64: {error}")))?;
+        let bytes = bytes.map_err(|error| damaged(&format!("a {label} is not valid base64: {error}")))?;
         found.push(Section { label: label.to_owned(), bytes });
         rest = behind;
     }

@@ -50,18 +50,17 @@ pub enum TlsError {
     },
     /// A server needs one.
     #[error(
-        "there is no private key: set ssl.keystore.location to a JKS, PKCS12 or PEM file, or ssl.keystore.key and \
-         ssl.keystore.certificate.chain to PEM, with ssl.keystore.type=PEM"
+        "no private key is configured: set ssl.keystore.location to a JKS, PKCS12 or PEM file, or ssl.keystore.key \
+         and ssl.keystore.certificate.chain to PEM, with ssl.keystore.type=PEM"
     )]
     NoKey,
     /// Somebody mixed up files.
-    #[error(
-        "{0}: the private key is not that of the first certificate: give the certificate that was made for it, and it first"
-    )]
+    #[error("{0}: the private key does not match the first certificate: put the key's certificate first in the chain")]
     Mismatch(String),
     /// The other certificate would surprise clients.
     #[error(
-        "the new certificate is for {new}, the one in use for {old}: set {setting}=true if that is meant, or restart"
+        "the new certificate is for {new}, the one in use for {old}: set {setting}=true if that is intended, or \
+         restart"
     )]
     Other {
         /// What the new one is for.
@@ -171,7 +170,7 @@ impl Settings {
             (Some(_), None, _) => (CHAIN.to_owned(), Err(StoreError::NoCertificate)),
             (None, Some(_), _) => (KEY.to_owned(), Err(StoreError::NoKey)),
             (Some(_), Some(_), Some((place, _))) => {
-                let reason = format!("{KEY} gives a key too: remove one of them");
+                let reason = format!("{KEY} is also set: remove one of them");
                 return Err(TlsError::Setting {
                     setting: KEYSTORE,
                     value: place.replace(&format!("{KEYSTORE}="), ""),

@@ -26,19 +26,19 @@ pub enum StoreError {
     #[error("it has no certificate")]
     NoCertificate,
     /// The setting that gives the password is to be corrected.
-    #[error("the password does not open it: correct {0}")]
+    #[error("the password is wrong: correct {0}")]
     WrongPassword(&'static str),
     /// The setting that gives the password is missing.
     #[error("it is protected by a password: set {0}")]
     NoPassword(&'static str),
     /// Protected in another way than is read.
     #[error(
-        "its private key is encrypted in a way that is not read ({0}): encrypt it again, with \
-         openssl pkcs8 -topk8 -v2 aes-256-cbc"
+        "its private key uses unsupported encryption ({0}): encrypt it again with openssl pkcs8 -topk8 -v2 \
+         aes-256-cbc"
     )]
     Encryption(String),
     /// It begins well.
-    #[error("it is damaged: {0}")]
+    #[error("it is corrupt: {0}")]
     Damaged(String),
 }
 

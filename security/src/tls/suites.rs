@@ -37,7 +37,7 @@ fn list(value: &str) -> Vec<&str> {
 
 fn refused(setting: &'static str, value: &str, known: impl Iterator<Item = String>) -> TlsError {
     let known: Vec<String> = known.collect();
-    let reason = format!("none of them is served; these are: {}", known.join(", "));
+    let reason = format!("none of them is supported; the supported cipher suites are: {}", known.join(", "));
     TlsError::Setting { setting, value: value.to_owned(), reason }
 }
 

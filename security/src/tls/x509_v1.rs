@@ -1,5 +1,7 @@
-//! Certificates of X.509 version 1, which have no extensions. Rustls reads version 3 alone. Java takes both, and openssl 3.0 signs such
-//! ones where nobody names an extension (`openssl x509 -req -CA`): many clusters of Kafka have them.
+//! X.509 version 1 certificates, which have no extensions.
+//!
+//! Rustls reads only version 3, but Java accepts both. OpenSSL 3.0 issues version 1 if no extension is given
+//! (`openssl x509 -req -CA`), so many Kafka clusters use such certificates.
 
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, TrustAnchor};

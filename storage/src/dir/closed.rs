@@ -78,7 +78,7 @@ pub(super) fn load_closed(
 ) -> Believed {
     let Some((mark, bytes)) = index else { return Believed::default() };
     let Some((_, topics)) = decode_closed(&bytes).filter(|(of, _)| *of == mark) else {
-        tracing::info!(dir = %shared.disk.root().display(), "the index of the last stop is no use: every log is opened");
+        tracing::info!(dir = %shared.disk.root().display(), "cannot use the index of the last clean shutdown; opening every log");
         return Believed::default();
     };
     let mut believed = Believed { by_topic: HashMap::new(), complete: true };
@@ -127,7 +127,7 @@ fn load_one(shares: &Shares<'_>, closed: &ClosedLog<'_>) -> Option<Log> {
         .filter(|stamps| *stamps == (closed.dir, closed.data))
         .and_then(|_| from_closed(shares, Arc::clone(&path), closed));
     if log.is_none() {
-        tracing::debug!(path = %path.display(), "not as the last stop left it: opened file by file");
+        tracing::debug!(path = %path.display(), "log changed since the last clean shutdown; opening each of its files");
     }
     log
 }

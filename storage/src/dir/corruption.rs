@@ -1,7 +1,7 @@
-//! What cannot be read in a directory, told once in the log and kept in a file for whoever has to repair it.
+//! Reports the corrupt ranges of a log directory: each is logged once and listed in a report file for the operator.
 //!
-//! Two ways lead here: a start that quarantines a log, and a read that meets damage in a segment that no start looks
-//! into, because it had been synced long before.
+//! Corruption is found either at startup, which quarantines the log, or by a read of a segment that startup does not check
+//! because it was synced long before.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -103,12 +103,12 @@ impl Shared {
         }
         tracing::error!(
             topic = log.topic(), partition = log.partition(), offset, %error,
-            "a reader met damage; the sound records around it are served"
+            "a read found corrupt data; the intact records around it are still served"
         );
         if self.disk.check_online().is_ok()
             && let Err(error) = self.report_damage()
         {
-            tracing::warn!(dir = %self.disk.root().display(), %error, "{DAMAGE_REPORT} is not written");
+            tracing::warn!(dir = %self.disk.root().display(), %error, "cannot write {DAMAGE_REPORT}");
         }
     }
 }
@@ -123,23 +123,22 @@ fn journal_report(path: &Path) -> String {
 }
 
 fn report(ranges: &[DamagedRange]) -> String {
-    let mut text = "\
-Jackdaw has found damage in this directory. Everything else in it is served.
+    let mut text = "Jackdaw has found corruption in this directory. All other data in it is served.
 
-To repair a partition: stop the broker, put an undamaged copy of the file in the place of the damaged one, remove the
-.index, .timeindex, .txnindex and .snapshot files of its partition (they are made again), and start the broker. Without
-a copy: read what is sound into a new topic, then delete the topic. This file is written again at every start.
+To repair a partition: stop the broker, replace the corrupt file with an intact copy, remove the partition's
+.index, .timeindex, .txnindex and .snapshot files (they are rebuilt), and start the broker. Without a copy:
+copy the intact records into a new topic, then delete the old topic. This file is rewritten at every startup.
 "
     .to_owned();
     for range in ranges {
         let StorageError::Corrupt { path, position, reason } = &range.error else { continue };
         let last = range.to.map_or("on".to_owned(), |to| format!("to {}", to - 1));
-        let takes = if range.quarantined { "no records until it is repaired" } else { "records, as before" };
+        let takes = if range.quarantined { "rejected until the partition is repaired" } else { "accepted" };
         // Writing to a string does not fail.
         let _ = write!(
             text,
             "\npartition {}-{}\n  unreadable  offsets from {} {last}\n  file        {}, from byte {position} on\n  \
-             cause       {reason}\n  it takes    {takes}\n",
+             cause       {reason}\n  appends     {takes}\n",
             range.topic,
             range.partition,
             range.from,

@@ -49,7 +49,7 @@ impl Shared {
         }
         let path = self.disk.root().join(KNOWN_TIMES);
         if let Err(error) = self.disk.write_expendable(&path, &[first_line.into_bytes(), lines.finish()].concat()) {
-            tracing::debug!(%error, "the next start does not know which time indexes are complete");
+            tracing::debug!(%error, "cannot record which time indexes are complete for the next startup");
         }
     }
 }

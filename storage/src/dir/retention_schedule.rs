@@ -1,8 +1,8 @@
-//! Which logs retention has to look at, so that an idle one costs it nothing.
+//! Selects the logs that retention must check, so that an idle log costs nothing.
 //!
-//! A log is looked at when something happened to it that may bring records nearer to their end (its high watermark rose,
-//! its policy changed, it was cut at either end or compacted), when the time comes at which its oldest segment may be
-//! near, and in every round as long as something in it is due or near. The first round looks at all of them.
+//! A log is checked after an event that may bring records closer to deletion (its high watermark advanced, its policy
+//! changed, it was truncated at either end or compacted), at the time when its oldest segment may be close to expiry, and in
+//! every pass while it has data that is expired or close to expiry. The first pass checks all logs.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

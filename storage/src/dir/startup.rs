@@ -1,4 +1,4 @@
-//! What a start reads and decides: whose directory it is, which logs are in it, and the loading of them all.
+//! Startup of a log directory: checks its cluster and node id, lists its logs and loads them.
 
 use std::cell::LazyCell;
 use std::collections::HashMap;
@@ -104,11 +104,11 @@ fn read_offsets(disk: &Disk, name: &str) -> Result<Option<Offsets>, OpenError> {
         Ok(offsets) => Ok(Some(offsets)),
         Err(reason) => {
             let consequence = match name {
-                RECOVERY_POINT => "every log is checked from its beginning",
-                HIGH_WATERMARK => "high watermarks are taken from the logs",
-                _ => "records deleted from a segment that is still there may be readable again",
+                RECOVERY_POINT => "every log is recovered from its beginning",
+                HIGH_WATERMARK => "high watermarks are derived from the logs",
+                _ => "deleted records of a segment that still exists may be readable again",
             };
-            tracing::warn!(path = %path.display(), reason, consequence, "a checkpoint file is damaged, and written again");
+            tracing::warn!(path = %path.display(), reason, consequence, "rewriting a corrupt checkpoint file");
             disk.checkpoint_due.store(true, Ordering::SeqCst);
             Ok(None)
         }

@@ -68,7 +68,7 @@ impl Map {
                 let pages = self.as_ref()[start..start + len].iter().step_by(PAGE);
                 std::hint::black_box(pages.fold(0, |sum: u8, byte| sum ^ byte));
             }
-            Err(error) => tracing::debug!(%error, "cannot populate a map"),
+            Err(error) => tracing::debug!(%error, "cannot populate a memory map"),
         }
     }
 }
@@ -116,7 +116,7 @@ impl Resident {
             // of a file: the next access faults the same bytes in again.
             let dropped = unsafe { map.mmap.unchecked_advise(UncheckedAdvice::DontNeed) };
             if let Err(error) = dropped {
-                tracing::debug!(%error, "cannot let go of the pages of a map");
+                tracing::debug!(%error, "cannot release the pages of a memory map");
             }
         }
     }

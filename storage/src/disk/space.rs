@@ -52,7 +52,8 @@ impl Disk {
         let usable_bytes = self.total_and_usable().map_or(0, |(_, usable)| usable);
         tracing::error!(
             dir = %self.root().display(), usable_bytes, %error,
-            "log directory is full: appends are refused, reads go on; free some space, and appends go on by themselves"
+            "log directory is full: rejecting appends, still serving reads; free some disk space, and appends resume \
+             automatically"
         );
     }
 
@@ -70,7 +71,7 @@ impl Disk {
         let mut error = self.space.error.lock();
         self.space.is_full.store(false, Ordering::Relaxed);
         *error = None;
-        tracing::info!(dir = %self.root().display(), usable_bytes = usable, "log directory has room again: appends go on");
+        tracing::info!(dir = %self.root().display(), usable_bytes = usable, "log directory has free space again: resuming appends");
         true
     }
 

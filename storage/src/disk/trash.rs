@@ -81,7 +81,7 @@ impl Disk {
                 }
             };
             if let Err(error) = removed {
-                tracing::warn!(%error, "deleted files stay on the disk until the next start");
+                tracing::warn!(%error, "cannot remove deleted files; they stay on disk until the next startup");
             }
         }
         due.len()

@@ -141,7 +141,7 @@ impl<R: ReadAt> SegmentReader<R> {
                 self.next_offset = message.offset.saturating_add(1);
                 Ok(Item::Legacy(message))
             }
-            None => self.damage(position, "a message of format 0 or 1 whose checksum or lengths are wrong".to_owned()),
+            None => self.damage(position, "a message of format 0 or 1 has an invalid checksum or length".to_owned()),
         }
     }
 
@@ -167,7 +167,7 @@ impl<R: ReadAt> SegmentReader<R> {
         };
         let (size, first, last) = (header.size_in_bytes() as u64, header.base_offset(), header.last_offset());
         if size > left {
-            return Ok(Err(format!("a batch of {size} bytes has {left} bytes left to the end")));
+            return Ok(Err(format!("a batch of {size} bytes is truncated: only {left} bytes remain")));
         }
         if first < next || last < first {
             return Ok(Err(format!("offsets {first}..={last} do not follow {}", next.saturating_sub(1))));

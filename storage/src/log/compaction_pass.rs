@@ -1,6 +1,6 @@
-//! One round of compaction: learn the last offset of each key of the dirty part, then rewrite all segments up to there.
+//! One compaction pass: finds the last offset of each key in the dirty range, then rewrites all segments up to its end.
 //!
-//! When the dirty part has more keys than the map takes, the round covers as much as fits, and another goes on.
+//! If the dirty range has more keys than the map holds, the pass covers as much as fits and the next pass continues.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -285,7 +285,7 @@ impl Round<'_> {
         }
         self.done.bytes_out += u64::from(size);
         if let Err(error) = new.write_sketch(&sketch) {
-            tracing::debug!(base = new.base(), %error, "no sketch of the keys: it is made later");
+            tracing::debug!(base = new.base(), %error, "cannot write the key sketch; it will be rebuilt later");
         }
         Ok(())
     }
@@ -322,7 +322,7 @@ impl Round<'_> {
                 output.buffer.truncate(before);
                 if self.done.unreadable == 0 {
                     let (topic, partition) = (log.topic(), log.partition);
-                    tracing::warn!(topic, partition, offset, reason, "a batch cannot be read, and is not compacted");
+                    tracing::warn!(topic, partition, offset, reason, "cannot read a batch; leaving it uncompacted");
                 }
                 self.done.unreadable += 1;
                 BatchRetention::Keep

@@ -83,7 +83,7 @@ impl Log {
             let max_timestamp = newest_of(&header, batch.bytes());
             if base_offset < writer.end.offset {
                 self.undo_staged(writer);
-                return Err(segment.corrupt(0, "offsets do not rise"));
+                return Err(segment.corrupt(0, "offsets do not increase"));
             }
             if header.producer_id() >= 0 {
                 let marker = if header.is_control() { transaction_marker(batch) } else { None };

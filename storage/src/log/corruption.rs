@@ -1,4 +1,4 @@
-//! What cannot be read of a quarantined log, and why.
+//! The unreadable offset ranges of a quarantined log, with their causes.
 
 use crate::error::StorageError;
 

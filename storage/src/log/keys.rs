@@ -136,7 +136,7 @@ fn look_at(
         }
         let Ok(batch) = Batch::from_log(Bytes::copy_from_slice(step.bytes)) else { continue };
         if let Err(error) = add_keys(&batch, &mut sketch) {
-            tracing::debug!(base = segment.base(), %error, "a batch's keys are not counted");
+            tracing::debug!(base = segment.base(), %error, "cannot count the keys of a batch");
         }
     }
 }

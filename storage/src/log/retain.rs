@@ -100,7 +100,7 @@ impl Log {
         let _flushing = self.flush_before_removal(writer, flushing, &gone)?;
         for segment in gone {
             if let Err(error) = segment.remove(config.file_delete_delay_ms) {
-                tracing::warn!(%error, "files that retention dropped stay until a start drops them again");
+                tracing::warn!(%error, "cannot remove files that retention deleted; they stay until the next startup");
                 break; // a later one without its predecessors would be a gap to that start
             }
         }
@@ -175,8 +175,8 @@ impl Log {
         if newest_ms.saturating_sub(now_ms) >= FUTURE_MIN_MS && segment.tell_future_once() {
             tracing::warn!(
                 topic = %self.topic, partition = self.partition, base_offset = segment.base(), newest_ms, now_ms,
-                "a segment holds timestamps of the future, and nothing from it on is dropped by age before that time has \
-                 come; message.timestamp.after.max.ms bounds what producers may write"
+                "a segment has timestamps in the future, which delays time-based retention of it and all later \
+                 segments; limit producers' timestamps with message.timestamp.after.max.ms"
             );
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Cut a log at either end: delete-records moves its start, truncation moves its end back.
+//! Truncation at either end of a log: DeleteRecords advances the log start offset, and truncation lowers the log end offset.
 
 use std::path::PathBuf;
 use std::sync::Arc;

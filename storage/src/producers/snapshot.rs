@@ -26,11 +26,11 @@ const ENTRY_LEN: usize = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
 /// Why a snapshot file is no use; the state is rebuilt from the log then.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub(crate) enum SnapshotError {
-    #[error("snapshot of {0} bytes does not hold what it claims")]
+    #[error("snapshot of {0} bytes does not match its declared size")]
     Length(usize),
     #[error("snapshot version {0} is unknown")]
     Version(i16),
-    #[error("snapshot has CRC {stored:08x}, its bytes {computed:08x}")]
+    #[error("snapshot has CRC {stored:08x}, computed {computed:08x}")]
     Crc { stored: u32, computed: u32 },
 }
 

@@ -1,4 +1,4 @@
-//! Transactions that producers are about to begin here, while their coordinators are asked about them.
+//! Tracks transactions that are about to begin on this partition while they are verified with their coordinators.
 
 use std::collections::HashMap;
 

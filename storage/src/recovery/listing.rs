@@ -36,7 +36,7 @@ pub(super) enum Kind {
 pub(super) fn file_size(request: &LoadRequest<'_>, base: i64, len: u64) -> Result<u32, OpenError> {
     u32::try_from(len).map_err(|_| OpenError::BadFile {
         path: request.path.join(file_name(base, "log")),
-        reason: format!("{len} bytes are more than a segment can have"),
+        reason: format!("{len} bytes exceed the maximum segment size"),
     })
 }
 
@@ -103,7 +103,7 @@ pub(super) fn read_epochs(disk: &Disk, path: &Path) -> Result<Option<Epochs>, Op
     match decode_epochs(&bytes) {
         Ok(epochs) => Ok(Some(epochs)),
         Err(reason) => {
-            tracing::warn!(path = %name.display(), reason, "leader epochs are rebuilt");
+            tracing::warn!(path = %name.display(), reason, "rebuilding the leader epochs");
             Ok(None)
         }
     }

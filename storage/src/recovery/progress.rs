@@ -1,4 +1,4 @@
-//! How far the checking of a directory's logs has come.
+//! The progress of recovering the logs of a directory.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -35,7 +35,7 @@ impl Loader<'_> {
             })?;
             self.replay.epochs = epochs;
             if let Some((position, reason)) = &scan.bad {
-                tracing::error!(path = %segment.path("log").display(), position, reason, "damaged segment");
+                tracing::error!(path = %segment.path("log").display(), position, reason, "corrupt segment");
             }
         }
         self.segments.push(Arc::new(segment));
@@ -112,11 +112,11 @@ impl Loader<'_> {
         })?;
         self.checked_bytes += file_len;
         if scan.bad.is_none() && u64::from(scan.end.size) < file_len {
-            scan.bad = Some((u64::from(scan.end.size), "the file is larger than a segment can be".to_owned()));
+            scan.bad = Some((u64::from(scan.end.size), "the file exceeds the maximum segment size".to_owned()));
         }
         let known_end = next_base.or(self.request.recovery_point).filter(|_| self.request.clean);
         if scan.bad.is_none() && known_end.is_some_and(|end| scan.end.offset > end) {
-            scan.doubt_last("it reaches beyond the end");
+            scan.doubt_last("it extends past the end");
         }
         self.look_behind_damage(&probe, &file, walked, next_base, &mut scan, &mut replay)?;
         let txns = std::mem::take(&mut replay.aborted);
@@ -206,7 +206,7 @@ impl Loader<'_> {
         if let Some((position, reason)) = scan.bad.take() {
             let cut = file_len - position;
             tracing::warn!(
-                path = %log.display(), position, cut_bytes = cut, end_offset = end.offset, reason, "torn tail cut"
+                path = %log.display(), position, cut_bytes = cut, end_offset = end.offset, reason, "truncated a torn write at the end of the log"
             );
             file.set_len(self.request.disk, position)?; // nothing is mapped yet
             // The next crash must not mix it with the records appended over it. Little waits for the disk here: a
@@ -228,7 +228,7 @@ impl Loader<'_> {
         if has_lost_tail {
             tracing::warn!(
                 path = %log.display(), end_offset = end.offset, next_segment = next_base,
-                "its end never reached the disk: the rest is cut"
+                "the end of a segment was never synced; truncating the rest of the log"
             );
             return Ok(false);
         }

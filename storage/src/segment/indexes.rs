@@ -77,7 +77,7 @@ impl Segment {
 
     /// An entry of the offset index led nowhere.
     fn rebuild_index(&self) -> Result<(), StorageError> {
-        let why = "an entry of the offset index leads to no batch";
+        let why = "an offset index entry points to no batch";
         let mut times = self.times.lock();
         if self.index.load().is_none() {
             self.replace_indexes(&mut times, why)?;
@@ -168,7 +168,7 @@ impl Segment {
     }
 
     fn replace_times(&self, file: &DataFile, size: u32) -> Result<(), StorageError> {
-        let why = "the time index lacks batches whose header names no time";
+        let why = "the time index omits batches without a timestamp in their header";
         let is_in_memory = self.times.lock().is_some();
         let scan = if is_in_memory { Some(scan_headers(self, file, size, 4096)?) } else { None };
         let mut times = self.times.lock();
@@ -219,7 +219,7 @@ impl Segment {
             Some(entry) if fits(self, entry)? => Ok(Some(entry.relative_offset)),
             Some(_) => {
                 if self.sealed.load(Ordering::Acquire) {
-                    let why = "an entry of the time index names a batch of another time";
+                    let why = "a time index entry points to a batch with a different timestamp";
                     self.replace_indexes(&mut self.times.lock(), why)?;
                 }
                 Ok(Some(0)) // from the start, this time

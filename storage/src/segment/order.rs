@@ -20,7 +20,7 @@ impl Segment {
             return Ok(());
         }
         let (above, below) = (next - 1, end.offset);
-        let reason = format!("offsets {first}..={last} do not lie between {above} and {below}");
+        let reason = format!("offsets {first}..={last} are not between {above} and {below}");
         Err(self.corrupt(u64::from(position), &reason))
     }
 

@@ -26,13 +26,15 @@ pub(crate) fn check_indexes(disk: &Disk, segment: &Segment) -> Result<Option<Str
     }
     let Some(index) = disk.read_file(&segment.path("index"))? else { return doubt("the offset index is missing") };
     let Some(times) = disk.read_file(&segment.path("timeindex"))? else { return doubt("the time index is missing") };
-    let Some(entries) = entries_of(&index) else { return doubt("the offset index is not of whole entries") };
-    let Some(times) = TimeIndex::decode(&times) else { return doubt("the time index is not of rising entries") };
+    let Some(entries) = entries_of(&index) else { return doubt("the offset index has a partial entry") };
+    let Some(times) = TimeIndex::decode(&times) else {
+        return doubt("the time index has partial or unordered entries");
+    };
     let (mut last, mut count) = (Place::default(), 0u64);
     for entry in entries {
         let rises = count == 0 || (last.relative_offset < entry.relative_offset && last.position < entry.position);
         if !rises || entry.position >= segment.end().size {
-            return doubt("the entries of the offset index do not rise, or point beyond the end");
+            return doubt("the offset index entries do not increase, or point past the end");
         }
         (last, count) = (entry, count + 1);
     }
@@ -48,7 +50,7 @@ pub(crate) fn check_indexes(disk: &Disk, segment: &Segment) -> Result<Option<Str
             }
             Ok(None) => break,
             Err(WalkError::Storage(error)) => return Err(error),
-            Err(WalkError::Bad { .. }) => return doubt("the last entry of the offset index leads to no batch"),
+            Err(WalkError::Bad { .. }) => return doubt("the last offset index entry points to no batch"),
         }
     }
     let usual = (u64::from(last.position) / count.max(1)).max(INTERVAL);
@@ -58,7 +60,7 @@ pub(crate) fn check_indexes(disk: &Disk, segment: &Segment) -> Result<Option<Str
     match times.largest() {
         None if largest >= 0 => doubt("the time index is empty"),
         Some(entry) if entry.timestamp < largest => doubt("the time index ends too early"),
-        Some(entry) if !fits(segment, entry)? => doubt("the time index names a batch of another time"),
+        Some(entry) if !fits(segment, entry)? => doubt("the time index points to a batch with a different timestamp"),
         _ => Ok(None),
     }
 }
@@ -147,7 +149,7 @@ pub(super) fn store_indexes(
     tracing::warn!(path = %segment.path("index").display(), why, "indexes rebuilt");
     if let Some((position, reason)) = bad {
         let error = as_storage(segment, WalkError::Bad { position, reason });
-        tracing::error!(path = %segment.path("log").display(), %error, "a segment is damaged");
+        tracing::error!(path = %segment.path("log").display(), %error, "a segment is corrupt");
     }
     Ok(if unless_full(written)? { None } else { Some((index, times)) })
 }

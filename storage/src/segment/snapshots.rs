@@ -40,7 +40,9 @@ pub(crate) fn load_producers(
 pub(crate) fn read_snapshot(disk: &Disk, path: &Path, offset: i64) -> Result<Option<Producers>, StorageError> {
     let name = path.join(file_name(offset, "snapshot"));
     let decoded = decode_snapshot(&disk.read_file(&name)?.unwrap_or_default());
-    Ok(decoded.inspect_err(|error| tracing::warn!(path = %name.display(), %error, "producer snapshot is no use")).ok())
+    Ok(decoded
+        .inspect_err(|error| tracing::warn!(path = %name.display(), %error, "ignoring an unusable producer snapshot"))
+        .ok())
 }
 
 /// Advances `producers` over the batches of `from..end`.
@@ -65,7 +67,7 @@ pub(crate) fn replay_producers(
                 Ok(None) => break,
                 Err(WalkError::Bad { position, reason }) => {
                     // Whoever reads there is told. The producers of the rest are better known than none.
-                    tracing::error!(path = %segment.path("log").display(), position, reason, "damaged segment");
+                    tracing::error!(path = %segment.path("log").display(), position, reason, "corrupt segment");
                     break;
                 }
                 Err(WalkError::Storage(error)) => return Err(error),

@@ -91,7 +91,7 @@ impl Segment {
     pub(crate) fn add_txns(&self, aborted: &mut Vec<AbortedTxn>) {
         match &mut *self.txns.lock() {
             Txns::InMemory(txns) => txns.append(aborted),
-            _ => unreachable!("a sealed segment takes no appends"),
+            _ => unreachable!("cannot append to a sealed segment"),
         }
     }
 

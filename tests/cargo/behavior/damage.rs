@@ -103,7 +103,7 @@ fn a_damaged_partition_is_read_up_to_its_damage_and_behind_it_and_refuses_record
         broker.wait_for_log("the partition is quarantined");
         let told = report(&broker);
         let at = format!("{}, from byte {} on", file.file_name().unwrap().to_str().unwrap(), 5 * size);
-        for wanted in ["partition hurt-0", "offsets from 10 to 11\n", &at, "no records until it is repaired"] {
+        for wanted in ["partition hurt-0", "offsets from 10 to 11\n", &at, "rejected until the partition is repaired"] {
             assert!(told.contains(wanted), "{wanted:?} is not in: {told}");
         }
         assert_eq!(facts(&mut client, "hurt").damaged_from_offset, Some(10));
@@ -158,10 +158,10 @@ fn damage_that_only_a_reader_meets_is_told_and_the_partition_goes_on() {
     let (behind, refused) = consume(&mut client, base(&files[2]));
     assert_eq!((behind, refused), ((base(&files[2])..20).collect(), None));
     assert_eq!(requests::produce(&mut client, "hurt", 0, &batch(10)), 20);
-    broker.wait_for_log("a reader met damage");
+    broker.wait_for_log("a read found corrupt data");
     let told = report(&broker);
     let at = format!("offsets from {damaged} on\n");
-    for wanted in ["partition hurt-0", &at, files[1].file_name().unwrap().to_str().unwrap(), "records, as before"] {
+    for wanted in ["partition hurt-0", &at, files[1].file_name().unwrap().to_str().unwrap(), "appends     accepted"] {
         assert!(told.contains(wanted), "{wanted:?} is not in: {told}");
     }
     let counted = metrics(&broker);

@@ -307,13 +307,13 @@ fn timestamps_of_the_future_are_bounded_and_what_they_keep_is_told_once() {
     assert_eq!(answer.error_code, INVALID_TIMESTAMP);
     segment(&mut client, "ahead", -1);
     segment(&mut client, "ahead", 9);
-    broker.wait_for_log("a segment holds timestamps of the future");
+    broker.wait_for_log("a segment has timestamps in the future");
     a_round(&mut client);
     segment(&mut client, "ahead", 9);
     a_round(&mut client);
     assert_eq!(start_of(&mut client, "ahead"), 0);
     let said = broker.said();
-    assert_eq!(said.lines().filter(|line| line.contains("timestamps of the future")).count(), 1, "{said}");
+    assert_eq!(said.lines().filter(|line| line.contains("timestamps in the future")).count(), 1, "{said}");
     let (code, message) = set(&mut client, "ahead", "message.timestamp.after.max.ms", "-1");
     assert!(code == 40 && message.contains("from 0 to 9223372036854775807"), "{code} {message}");
 }

@@ -94,7 +94,7 @@ fn a_node_that_does_not_fit_to_the_cluster_is_refused_with_the_reason_and_its_di
     cluster.configure(4, "node.id", 1);
     cluster.configure(4, "initial.broker.registration.timeout.ms", 1000);
     let said = cluster.refused(4);
-    assert!(said.contains("node id 1 is in use by a broker that is alive"), "{said}");
+    assert!(said.contains("node id 1 is in use by a live broker"), "{said}");
     assert!(said.contains(&cluster.address(1).to_string()), "{said}");
     // And one that another controller has.
     cluster.wipe(4);
@@ -139,7 +139,7 @@ fn a_node_whose_directory_cannot_be_understood_says_so_and_does_not_wait_as_a_ne
     for half in ["", "version=1\n"] {
         std::fs::write(&path, half).unwrap();
         let said = cluster.refused(2);
-        assert!(said.contains(&format!("cannot understand {}", path.display())), "{said}");
+        assert!(said.contains(&format!("cannot parse {}", path.display())), "{said}");
     }
 }
 
@@ -153,7 +153,7 @@ fn a_listener_on_every_address_needs_one_to_be_told_to_the_others() {
         cluster.configure(1, "listeners", listeners);
         let said = cluster.refused(1);
         assert!(said.contains(&format!("advertised.listeners=PLAINTEXT://HOST:{port}")), "{said}");
-        assert!(said.contains("takes connections on every address of this machine"), "{said}");
+        assert!(said.contains("binds to all addresses of this machine"), "{said}");
     }
     assert!(!cluster.data_dir(1).exists(), "nothing is made by a node that is refused");
     cluster.configure(1, "advertised.listeners", format!("PLAINTEXT://127.0.0.1:{port}"));

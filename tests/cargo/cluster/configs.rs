@@ -51,7 +51,7 @@ fn what_the_file_of_any_broker_contradicts_is_refused_whoever_is_asked_until_tha
     let refused = |cluster: &Cluster, asked: i32, name: &str| {
         let (code, message) = set(cluster, asked, BROKER, name, (LEAST, "2000"));
         assert_eq!(code, 42, "of {name:?}, asked of {asked}: {message}");
-        for part in ["Broker 4", "min.compaction.lag.ms=2000", "max.compaction.lag.ms=1000", "lower the one"] {
+        for part in ["Broker 4", "min.compaction.lag.ms=2000", "max.compaction.lag.ms=1000", "lower the first"] {
             assert!(message.contains(part), "{part:?} is missing in: {message}");
         }
     };

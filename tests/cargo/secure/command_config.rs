@@ -92,7 +92,7 @@ fn a_command_that_is_not_let_in_says_why_and_what_to_write() {
         ("SASL_SSL", "SASL_SSL", &nobody, 2, "sasl.jaas.config is not set: write sasl.jaas.config="),
         ("SASL_SSL", "SASL_SSL", &wrong, 1, "failed: SASL_AUTHENTICATION_FAILED"),
         ("SASL_SSL", "SSL", &properties, 1, "authentication with "),
-        ("SSL", "SSL", &untrusted, 1, "signed by nobody whom ssl.truststore.location lists"),
+        ("SSL", "SSL", &untrusted, 1, "not signed by a trusted CA"),
         ("SSL", "PLAINTEXT", &properties, 1, "set security.protocol to PLAINTEXT or SASL_PLAINTEXT"),
     ] {
         let properties = format!("security.protocol={protocol}\n{properties}");
@@ -122,7 +122,7 @@ fn a_command_shows_its_certificate_and_takes_one_of_another_host_only_if_hosts_a
     let list = |properties: &str| run(&files, &broker, "SSL", properties, &["topic", "list"], "");
     let refused = list(&checked);
     let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("its certificate is not for the host that was dialled"), "{refused:?}");
+    assert!(said.contains("certificate does not match its host name"), "{refused:?}");
     let taken = list(&unchecked);
     assert!(taken.status.success(), "{taken:?}");
 }

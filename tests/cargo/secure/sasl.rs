@@ -166,7 +166,7 @@ fn unknown_requests_before_a_login_are_logged_once_and_hide_no_client_with_wrong
     assert!(broker.stop().success());
     let said = broker.said();
     assert_eq!(said.matches("invalid or unsupported Kafka request").count(), 2, "{said}");
-    assert_eq!(said.matches("the peer speaks TLS").count(), 1, "{said}");
+    assert_eq!(said.matches("the peer sent a TLS handshake").count(), 1, "{said}");
 }
 
 const AUDIENCE: (&str, &str) = ("sasl.oauthbearer.expected.audience", "kafka");
@@ -355,7 +355,7 @@ fn a_token_is_taken_if_a_key_of_the_set_has_signed_it_for_this_cluster() {
     // A login ends with the client's acknowledgement that it was told why.
     let acknowledged = SaslAuthenticateRequest::default().with_auth_bytes(oauth::ACKNOWLEDGED.into());
     assert_eq!(client.call(2, &acknowledged).error_code, 58);
-    broker.wait_for_log("it is for [\"others\"]");
+    broker.wait_for_log("its audience [\"others\"]");
     assert!(!broker.said().contains(&FOREIGN[40..]));
 }
 

@@ -72,7 +72,7 @@ fn a_client_that_speaks_tls_to_a_plaintext_listener_is_turned_away_and_the_log_s
         handshake(address, &authority.client(None)).unwrap_err();
     }
     assert!(broker.stop().success());
-    let reason = "the peer speaks TLS, but this listener is plaintext";
+    let reason = "the peer sent a TLS handshake, but this listener is plaintext";
     assert_eq!(count(&broker, reason), 1, "{}", broker.said());
 }
 
@@ -90,10 +90,10 @@ fn where_a_certificate_is_required_whoever_has_no_good_one_is_refused_and_that_i
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, "alice");
     let self_signed = Identity { chain: params.self_signed(&key).unwrap().pem(), key: key.serialize_pem() };
-    let unvouched = "signed by nobody whom ssl.truststore.location lists";
+    let unvouched = "not signed by a trusted CA";
     for (identity, reason) in [
-        (None, "ssl.client.auth=required asks for one"),
-        (Some(expired), "its certificate has expired"),
+        (None, "sent no certificate, but ssl.client.auth=required"),
+        (Some(expired), "the peer's certificate has expired"),
         (Some(Authority::new("test").issue("alice")), unvouched),
         (Some(self_signed), unvouched),
         (Some(issue("bob")), "fits CN=bob"),
@@ -107,7 +107,7 @@ fn where_a_certificate_is_required_whoever_has_no_good_one_is_refused_and_that_i
     let mut plain = Client::connect(address);
     plain.send_frame(b"\0\x12\0\0\0\0\0\x01\xff\xff");
     plain.expect_closed();
-    broker.wait_for_log("it does not speak TLS");
+    broker.wait_for_log("the peer does not use TLS");
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn protocols_and_cipher_suites_are_those_of_the_settings() {
     let broker = with_certificate(&files, &authority, &[("ssl.enabled.protocols", "TLSv1.3")]);
     assert_eq!(agreed(&broker, &new_client), Ok(ProtocolVersion::TLSv1_3));
     agreed(&broker, &old_client).unwrap_err();
-    broker.wait_for_log("there is no protocol or cipher suite that both have");
+    broker.wait_for_log("no TLS protocol or cipher suite in common");
     let suites = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_CBC_SHA";
     let old = [("ssl.enabled.protocols", "TLSv1.2"), ("ssl.cipher.suites", suites)];
     let broker = with_certificate(&files, &authority, &old);
@@ -219,7 +219,7 @@ fn a_new_certificate_is_taken_without_a_restart_and_a_bad_one_leaves_the_old() {
     files.write("keystore.pem", second.pem());
     wait_for_certificate(&broker, &authority, &second);
     files.write("keystore.pem", Identity { key: authority.issue("broker").key, ..second.clone() }.pem());
-    broker.wait_for_log("the private key is not that of the first certificate");
+    broker.wait_for_log("the private key does not match the first certificate");
     files.write("keystore.pem", authority.issue("somebody else").pem());
     broker.wait_for_log("the new certificate is for CN=somebody else, the one in use for CN=broker");
     wait_for_certificate(&broker, &authority, &second);
@@ -364,7 +364,7 @@ fn keystores_of_java_are_read_and_their_passwords_are_told_to_nobody() {
         ];
         let broker = options(BOTH, &settings).environment("JACKDAW_LOG", "debug").start();
         let _ = handshake(address_of(&broker, "SSL"), &Authority::new("other").client(None)).unwrap_err();
-        broker.wait_for_log("it does not trust the certificate of this node");
+        broker.wait_for_log("the peer does not trust the certificate of this node");
         let resource = DescribeConfigsResource::default().with_resource_type(4).with_resource_name(text("1"));
         let described = broker.client().call(4, &DescribeConfigsRequest::default().with_resources(vec![resource]));
         assert_eq!(described.results[0].error_code, 0);
@@ -383,8 +383,8 @@ fn a_listener_without_a_usable_key_is_refused_at_start_with_the_setting_to_corre
     let mixed = files.write("mixed.pem", Identity { key: other.key, ..one }.pem());
     let java = repository().join("security/src/tls/stores/k.p12").to_str().unwrap().to_owned();
     for (settings, words) in [
-        (&[][..], "there is no private key: set ssl.keystore.location"),
-        (&[("ssl.keystore.location", mixed.as_str())], "the private key is not that of the first certificate"),
+        (&[][..], "no private key is configured: set ssl.keystore.location"),
+        (&[("ssl.keystore.location", mixed.as_str())], "the private key does not match the first certificate"),
         (&[("ssl.keystore.location", "/nowhere")], "ssl.keystore.location=/nowhere: it cannot be read"),
         (
             &[("ssl.keystore.location", java.as_str()), ("ssl.keystore.password", "secret")],

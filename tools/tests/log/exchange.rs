@@ -244,7 +244,7 @@ fn serve_refuses_kafkas_directory_names_the_import_and_changes_nothing() {
         let before = contents(&source);
         let refused = Options::new().data_dir(&source).refused();
         let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-        assert!(said.contains("is Apache Kafka's") && said.contains("jackdaw log import --from"), "{said}");
+        assert!(said.contains("belongs to Apache Kafka") && said.contains("jackdaw log import --from"), "{said}");
         assert_eq!(contents(&source), before);
         std::fs::remove_dir_all(&metadata).unwrap();
     }

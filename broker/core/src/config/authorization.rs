@@ -54,7 +54,7 @@ pub(super) fn check(values: &Values, warnings: &mut Vec<String>) -> Vec<ConfigEr
     let fault = |key: &str, message: String| ConfigError::new(key, values.given(key), message);
     let mut errors = Vec::new();
     if OF_OLD.contains(&class) {
-        let message = format!("{CLASS}={class} is of Kafka before version 4: write {CLASS}={STANDARD}.");
+        let message = format!("{CLASS}={class} was removed in Kafka 4: set {CLASS}={STANDARD}.");
         errors.push(fault(CLASS, message));
     } else if class != STANDARD {
         let message = format!("{CLASS}={class} is a Java class, which Jackdaw cannot load: write {CLASS}={STANDARD}.");
@@ -62,18 +62,18 @@ pub(super) fn check(values: &Values, warnings: &mut Vec<String>) -> Vec<ConfigEr
     }
     for name in super_users(values) {
         if let Err(error) = name.parse::<Principal>() {
-            errors.push(fault(SUPER_USERS, format!("{SUPER_USERS}: {error}. Several are separated by semicolons.")));
+            errors.push(fault(SUPER_USERS, format!("{SUPER_USERS}: {error}. Separate principals with semicolons.")));
         }
     }
     if let Some(value) = values.given(ALLOWS_UNRULED).map(str::trim)
         && !["true", "false"].iter().any(|word| value.eq_ignore_ascii_case(word))
     {
-        warnings.push(format!("{ALLOWS_UNRULED}={value} counts as false: write true or false"));
+        warnings.push(format!("{ALLOWS_UNRULED}={value} is treated as false: set it to true or false"));
     }
     if super_users(values).next().is_none() && !allows_unruled(values) {
         warnings.push(format!(
-            "{CLASS} is set and {SUPER_USERS} names nobody: in a cluster without access rules nobody may do anything, not even \
-             make a rule; set {SUPER_USERS}=User:NAME"
+            "{CLASS} is set and {SUPER_USERS} is empty: in a cluster without ACLs every request is denied, including \
+             those that create ACLs; set {SUPER_USERS}=User:NAME"
         ));
     }
     errors

@@ -98,7 +98,7 @@ fn check_pairs(values: &Values, errors: &mut Vec<ConfigError>, is_concerned: imp
         if low > high && is_concerned(less, more) {
             let key = if values.given(less).is_some() { less } else { more };
             let message =
-                format!("{less}={low} must not be more than {more}={high}: lower the one or raise the other.");
+                format!("{less}={low} must not be more than {more}={high}: lower the first or raise the second.");
             errors.push(fault(values, key, message));
         }
     }
@@ -121,7 +121,7 @@ fn check_retention(values: &Values, errors: &mut Vec<ConfigError>) {
             errors.push(fault(
                 values,
                 key,
-                format!("{key}={value} must be at least 1, or -1 to keep records for ever."),
+                format!("{key}={value} must be at least 1, or -1 to keep records forever."),
             ));
         }
     }
@@ -150,8 +150,8 @@ fn check_memory(values: &Values, errors: &mut Vec<ConfigError>) {
     if queued > 0 && queued < request {
         let key = "queued.max.request.bytes";
         let message = format!(
-            "{key}={queued} is less than socket.request.max.bytes={request}, so that the largest request never fits: \
-             set it to at least {request}, or to -1 for no bound."
+            "{key}={queued} is less than socket.request.max.bytes={request}, so the largest request never fits: set \
+             it to at least {request}, or to -1 for no limit."
         );
         errors.push(fault(values, key, message));
     }
@@ -176,7 +176,8 @@ fn check_connections(values: &Values, errors: &mut Vec<ConfigError>) {
     check_overrides(values, errors);
     if values.long(PER_IP) == 0 && values.list(PER_IP_OVERRIDES).is_empty() {
         let key = PER_IP;
-        let message = format!("{key}=0 would let nobody in: raise it, or name addresses in {PER_IP_OVERRIDES}.");
+        let message =
+            format!("{key}=0 would refuse every connection: raise it, or list addresses in {PER_IP_OVERRIDES}.");
         errors.push(fault(values, key, message));
     }
 }
@@ -200,7 +201,7 @@ pub(super) fn check_start(values: &Values, errors: &mut Vec<ConfigError>, warnin
 fn check_dirs(values: &Values, errors: &mut Vec<ConfigError>) {
     let key = if values.effective("log.dirs").is_some_and(|dirs| !dirs.is_empty()) { "log.dirs" } else { "log.dir" };
     if values.list(key).iter().all(String::is_empty) {
-        errors.push(fault(values, key, format!("{key} names no folder for the data: set it.")));
+        errors.push(fault(values, key, format!("{key} is empty: set it to a data directory.")));
     }
 }
 
@@ -226,8 +227,8 @@ fn check_cordoned(values: &Values, errors: &mut Vec<ConfigError>) {
 /// Settings whose silent neglect would leave a hole.
 fn check_promises(values: &Values, errors: &mut Vec<ConfigError>) {
     if values.flag("remote.log.storage.system.enable") {
-        let message = "remote.log.storage.system.enable=true asks for tiered storage, which this version of Jackdaw does not \
-                       have: set it to false; all data stays on local disks.";
+        let message = "remote.log.storage.system.enable=true enables tiered storage, which this version of Jackdaw does not \
+             support: set it to false; all data stays on local disks.";
         errors.push(fault(values, "remote.log.storage.system.enable", message.to_owned()));
     }
 }
@@ -238,8 +239,8 @@ fn check_substitutions(values: &Values, errors: &mut Vec<ConfigError>) {
     for (key, given) in &values.fixed {
         if let Some(provider) = providers.iter().find(|name| given.value.contains(&format!("${{{name}:"))) {
             let message = format!(
-                "{key} takes its value from configuration provider {provider}, which Jackdaw cannot run: write the value itself, or \
-                 give it by environment variable."
+                "{key} takes its value from configuration provider {provider}, which Jackdaw cannot run: set the \
+                 value directly, or in an environment variable."
             );
             errors.push(fault(values, key, message));
         }

@@ -125,7 +125,7 @@ impl Def {
         let mut doc = self.doc.to_owned();
         let Some(feature) = self.feature.filter(|feature| NOT_SERVED.contains(feature)) else { return doc };
         doc[..1].make_ascii_lowercase();
-        format!("Known, for {}, which the broker does not serve yet: {doc}", feature.name())
+        format!("Has no effect until the broker supports {}: {doc}", feature.name())
     }
 
     /// The value in the form Kafka shows it in: numbers, booleans and lists without the freedom of their writing.
@@ -240,7 +240,7 @@ fn check_list(value: &str, words: &[&str], may_be_empty: bool) -> Result<(), Str
     // Looked for last: where each is one of the words, there are not many before one stands twice.
     let twice = || items.iter().enumerate().any(|(i, item)| items[..i].contains(item));
     if items.iter().any(|item| !words.contains(item)) || (items.is_empty() && !may_be_empty) || twice() {
-        let or_none = if may_be_empty { ", or nothing" } else { "" };
+        let or_none = if may_be_empty { ", or empty" } else { "" };
         return Err(format!("a list of {}, each at most once{or_none}", words.join(", ")));
     }
     Ok(())

@@ -175,7 +175,7 @@ impl Config {
                         refused.push(ConfigError::new(
                             name,
                             None,
-                            format!("{name}, made at run time for {layer}: {reason}"),
+                            format!("{name}, set dynamically for {layer}: {reason}"),
                         ));
                         true
                     }

@@ -215,7 +215,7 @@ fn entries(key: &str, values: &Values, errors: &mut Vec<ConfigError>) -> Vec<Ent
 fn entry(text: &str) -> Result<Entry, &'static str> {
     let (name, address) = text.split_once("://").ok_or("it has no ://")?;
     if name.is_empty() || !name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.')) {
-        return Err("its name is not letters, digits, - or _");
+        return Err("its name has characters other than letters, digits, - and _");
     }
     let (host, port) = address.rsplit_once(':').ok_or("it has no port")?;
     let port = port.parse::<u16>().map_err(|_| "its port is not a number from 0 to 65535")?;
@@ -304,8 +304,8 @@ fn check_advertised(values: &Values, entries: &[Entry], advertised: &[Entry], er
                 values,
                 ADVERTISED,
                 format!(
-                    "{ADVERTISED} cannot name {:?} for {}: it is no address that a client could connect to. Give a host name or \
-                     address of this machine, or leave {ADVERTISED} out.",
+                    "{ADVERTISED} cannot name {:?} for {}: clients cannot connect to that address. Use a host name \
+                     or address of this machine, or remove {ADVERTISED}.",
                     told.host, told.name
                 ),
             ));

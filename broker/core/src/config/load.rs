@@ -105,9 +105,9 @@ fn check_names(given: &BTreeMap<String, Given>, warnings: &mut Vec<String>) {
             continue;
         }
         let warning = if OF_OLD.contains(&base) || OF_OLD_PREFIXES.iter().any(|prefix| base.starts_with(prefix)) {
-            format!("{name} is a setting of Kafka before version 4 and has no effect; remove it")
+            format!("{name} was removed in Kafka 4 and has no effect; remove it")
         } else if OF_PLUGINS.iter().any(|prefix| base.starts_with(prefix)) {
-            format!("{name} is for a plugin of the JVM and has no effect")
+            format!("{name} configures a JVM plugin and has no effect")
         } else if authorization::SETTINGS.contains(&base) {
             format!("{name} has no effect without authorizer.class.name")
         } else {
@@ -193,7 +193,7 @@ fn settle_node_id(values: &mut Values, errors: &mut Vec<ConfigError>) {
 
 fn notes(values: &Values, controllers: &[listener::Listener], opened: &[listener::Listener]) -> Vec<String> {
     let is_closed = |listener: &&listener::Listener| !opened.contains(listener);
-    let note = |listener| format!("Controller listener {listener} is not opened: a node alone needs none.");
+    let note = |listener| format!("Controller listener {listener} is not opened: a single node does not need one.");
     let mut notes: Vec<_> = controllers.iter().filter(is_closed).map(note).collect();
     for name in [
         "offsets.topic.replication.factor",
@@ -202,7 +202,8 @@ fn notes(values: &Values, controllers: &[listener::Listener], opened: &[listener
     ] {
         if let Some(asked) = values.given(name).filter(|asked| *asked != "1" && quorum::is_alone(values, controllers)) {
             notes.push(format!(
-                "{name}={asked} is more than one node can hold: its topic gets as many replicas as there are brokers."
+                "{name}={asked} is more than a single node can hold: the topic gets as many replicas as there are \
+                 brokers."
             ));
         }
     }

@@ -125,9 +125,9 @@ fn check_reachable(values: &Values, listeners: &Listeners, voters: &[Voter], err
     for listener in listeners.clients.iter().chain(controllers).filter(|listener| listener.advertised_host.is_none()) {
         let (name, port) = (&listener.name, listener.port);
         let message = format!(
-            "Listener {listener} takes connections on every address of this machine, and the other nodes of the cluster are told \
-             none that they could reach it by. Set {ADVERTISED}={name}://HOST:{port}, with a host name or address of this \
-             machine that the others know, or give listeners one address: {name}://HOST:{port}."
+            "Listener {listener} binds to all addresses of this machine, and advertises no address to the other \
+             nodes of the cluster. Set {ADVERTISED}={name}://HOST:{port}, with a host name or address that the other \
+             nodes can reach, or bind the listener to one address: {name}://HOST:{port}."
         );
         errors.push(fault(values, ADVERTISED, message));
     }
@@ -149,7 +149,7 @@ fn check_entries(values: &Values, errors: &mut Vec<ConfigError>) {
 fn check_distinct(values: &Values, voters: &[Voter], errors: &mut Vec<ConfigError>) {
     for (at, voter) in voters.iter().enumerate() {
         if voters[..at].iter().any(|other| other.id == voter.id) {
-            let message = format!("{VOTERS} names node {} twice: each voter has an id of its own.", voter.id);
+            let message = format!("{VOTERS} names node {} twice: each voter needs a unique id.", voter.id);
             errors.push(fault(values, VOTERS, message));
         } else if let Some(other) = voters[..at].iter().find(|other| other.address == voter.address) {
             let message = format!(
@@ -173,8 +173,8 @@ fn check_roles(values: &Values, roles: Roles, listeners: &Listeners, errors: &mu
         && let Some(listener) = listeners.clients.first()
     {
         let message = format!(
-            "{ROLES}=controller serves no clients, but listener {} is none of {NAMES}: take it out of listeners, or set \
-             {ROLES}=broker,controller.",
+            "{ROLES}=controller serves no clients, but listener {} is not in {NAMES}: remove it from listeners, or \
+             set {ROLES}=broker,controller.",
             listener.name
         );
         errors.push(fault(values, ROLES, message));
@@ -183,7 +183,7 @@ fn check_roles(values: &Values, roles: Roles, listeners: &Listeners, errors: &mu
         && let Some(listener) = listeners.controllers.first()
     {
         let message = format!(
-            "{ROLES}=broker is no controller, but listener {} is one of {NAMES}: take it out of listeners, or set \
+            "{ROLES}=broker is not a controller, but listener {} is in {NAMES}: remove it from listeners, or set \
              {ROLES}=broker,controller.",
             listener.name
         );
@@ -197,14 +197,15 @@ fn check_own(values: &Values, roles: Roles, voters: &[Voter], errors: &mut Vec<C
     let named = voters.iter().any(|voter| voter.id == node);
     if roles.controller && !voters.is_empty() && !named {
         let message = format!(
-            "{VOTERS}={text} does not name node.id={node}, which is a controller: name it there, as {node}@host:port of its \
+            "{VOTERS}={text} does not name node.id={node}, which is a controller: add {node}@host:port of its \
              controller listener, or set {ROLES}=broker."
         );
         errors.push(fault(values, VOTERS, message));
     }
     if roles.broker && !roles.controller && named {
         let message = format!(
-            "{VOTERS}={text} names node.id={node}, which is no controller: set {ROLES}=broker,controller, or take it out there."
+            "{VOTERS}={text} names node.id={node}, which is not a controller: set {ROLES}=broker,controller, or \
+             remove it from the voters."
         );
         errors.push(fault(values, VOTERS, message));
     }
@@ -234,10 +235,11 @@ fn check_zookeeper(values: &Values, errors: &mut Vec<ConfigError>) {
     }
     let node = values.int("node.id");
     let message = format!(
-        "{ZOOKEEPER}={connect} is of a cluster that ZooKeeper held together. Jackdaw has no ZooKeeper, and each broker started so \
-         would be a cluster of its own. If this broker is the only one, remove {ZOOKEEPER}. Else write instead of it, the same for \
-         all brokers: {ROLES}=broker,controller and {NAMES}=CONTROLLER and {VOTERS}={node}@HOST:9093,ID@HOST:9093,... with the id \
-         and host of each; and add CONTROLLER://HOST:9093 to the listeners of each."
+        "{ZOOKEEPER}={connect} configures a ZooKeeper cluster. Jackdaw does not use ZooKeeper, so each broker with \
+         this configuration would form its own cluster. If this broker is the only one, remove {ZOOKEEPER}. \
+         Otherwise replace it on all brokers with {ROLES}=broker,controller and {NAMES}=CONTROLLER and \
+         {VOTERS}={node}@HOST:9093,ID@HOST:9093,... with the id and host of each; and add CONTROLLER://HOST:9093 to \
+         the listeners of each."
     );
     errors.push(fault(values, ZOOKEEPER, message));
 }
@@ -264,8 +266,8 @@ fn check_listener(
         && listeners.controllers.iter().all(|listener| listener.port != told && listener.port != 0)
     {
         warnings.push(format!(
-            "{VOTERS} says that this node's controller listener has port {told}, and no controller listener in listeners has: \
-             the others reach it only if something forwards that port."
+            "{VOTERS} gives this node port {told}, but no controller listener in listeners uses that port: the other \
+             nodes can reach it only if the port is forwarded."
         ));
     }
 }

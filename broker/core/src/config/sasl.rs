@@ -245,8 +245,8 @@ impl<'a> Scope<'a> {
                     self.values,
                     &place,
                     format!(
-                        "Cannot read {place}: {why}. It is written org.apache.kafka.common.security...{module} required \
-                         username=\"...\" password=\"...\";"
+                        "Cannot read {place}: {why}. The format is org.apache.kafka.common.security...{module} \
+                         required username=\"...\" password=\"...\";"
                     ),
                 )
             })?;
@@ -282,8 +282,8 @@ impl<'a> Scope<'a> {
             self.values,
             &narrow,
             format!(
-                "Listener {} speaks {}, and nothing says {what_for}: set {narrow}={module} required username=\"...\" \
-                 password=\"...\";",
+                "Listener {} uses {}, but no setting defines {what_for}: set {narrow}={module} required \
+                 username=\"...\" password=\"...\";",
                 self.listener, self.mechanism
             ),
         )
@@ -300,7 +300,7 @@ fn accepted(values: &Values, listener: &Listener) -> Result<Vec<Accepted>, Confi
         let Some(mechanism) = known(name) else {
             let served: Vec<_> = Mechanism::ALL.iter().map(|mechanism| mechanism.name()).collect();
             let message = format!(
-                "Listener {} is to accept {name} ({key}), which Jackdaw does not serve: name some of {}.",
+                "Listener {} enables {name} ({key}), which Jackdaw does not support: choose from {}.",
                 listener.name,
                 served.join(", ")
             );
@@ -311,7 +311,8 @@ fn accepted(values: &Values, listener: &Listener) -> Result<Vec<Accepted>, Confi
         }
     }
     if accepted.is_empty() {
-        let message = format!("Listener {} speaks SASL, and {key} is empty: name PLAIN, say.", listener.name);
+        let message =
+            format!("Listener {} uses SASL, but {key} is empty: set a mechanism, such as PLAIN.", listener.name);
         return Err(fault(values, key, message));
     }
     Ok(accepted)
@@ -323,7 +324,7 @@ fn accept(scope: &Scope<'_>) -> Result<Accepted, ConfigError> {
     let mut accepted = Accepted { mechanism, session_ms, users: BTreeMap::new(), tokens: None };
     match mechanism {
         Mechanism::Plain => {
-            let entry = scope.jaas()?.ok_or_else(|| scope.no_jaas("who may log in"))?;
+            let entry = scope.jaas()?.ok_or_else(|| scope.no_jaas("the users that may authenticate"))?;
             let user = |(key, password): (String, Secret)| Some((key.strip_prefix("user_")?.to_owned(), password));
             accepted.users = entry.options.into_iter().filter_map(user).collect();
         }
@@ -385,8 +386,8 @@ pub fn redacted_url(url: &str) -> String {
 
 fn unsecured(listener: &str) -> String {
     format!(
-        "Listener {listener} takes tokens of OAUTHBEARER that nobody has signed: every client can claim any name. Set {KEYS_URL} unless \
-         this is a trial."
+        "Listener {listener} accepts unsigned OAUTHBEARER tokens: any client can claim any principal. Set {KEYS_URL} \
+         unless this is a test."
     )
 }
 
@@ -401,8 +402,8 @@ fn key_source(scope: &Scope<'_>, url: &str) -> Result<KeySource, ConfigError> {
     }
     let url = redacted_url(url);
     let message = format!(
-        "{KEYS_URL}={url} is where the keys that sign tokens of OAUTHBEARER are read: set it to file:///PATH, or to an http or \
-         https URL."
+        "{KEYS_URL}={url} must locate the signing keys of OAUTHBEARER tokens: set it to file:///PATH, or to an http \
+         or https URL."
     );
     Err(fault(scope.values, KEYS_URL, message))
 }
@@ -412,8 +413,8 @@ fn node_login(values: &Values, listener: &str, key: &str) -> Result<NodeLogin, C
     let name = values.effective(key).unwrap_or_default();
     let Some(mechanism) = Mechanism::from_name(name) else {
         let message = format!(
-            "Listener {listener} of the other nodes speaks SASL, and {key}={name} is no mechanism that Jackdaw serves: set it to \
-             PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER."
+            "Listener {listener}, which connects the nodes, uses SASL, but {key}={name} is not a supported \
+             mechanism: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER."
         );
         return Err(fault(values, key, message));
     };
@@ -423,14 +424,17 @@ fn node_login(values: &Values, listener: &str, key: &str) -> Result<NodeLogin, C
         let message = || {
             let url = redacted_url(url);
             format!(
-                "{TOKEN_URL}={url}: the token by which this node logs in at others is read from a file: set it to file:///PATH."
+                "{TOKEN_URL}={url}: this node reads its token for authenticating to other nodes from a file: set it \
+                 to file:///PATH."
             )
         };
         let path = file_of(url).ok_or_else(|| fault(values, TOKEN_URL, message()))?;
         return Ok(NodeLogin::TokenFile(path.into()));
     }
     let credentials = scope.jaas()?.and_then(|module| credentials(mechanism, &module));
-    credentials.map(NodeLogin::With).ok_or_else(|| scope.no_jaas("as whom this node logs in at the others"))
+    credentials
+        .map(NodeLogin::With)
+        .ok_or_else(|| scope.no_jaas("the credentials with which this node authenticates to other nodes"))
 }
 
 /// Values of these settings may be secrets: none is repeated beyond what the message says.

@@ -40,9 +40,10 @@ pub(super) fn check_broker(values: &Values) -> Result<(), ConfigError> {
         key,
         values.given(key),
         format!(
-            "{REPLICA_FETCH_MAX_BYTES}={fetch} of broker {node} is less than its {MESSAGE_MAX_BYTES}={message}{whose}: followers \
-             could not fetch the largest batches. Start it with a larger one, jackdaw serve --override \
-             {REPLICA_FETCH_MAX_BYTES}={message} (or remove the setting: it then follows by itself), or lower the other: {lower}"
+            "{REPLICA_FETCH_MAX_BYTES}={fetch} of broker {node} is less than its \
+             {MESSAGE_MAX_BYTES}={message}{whose}: followers could not fetch the largest batches. Start it with a \
+             larger one, jackdaw serve --override {REPLICA_FETCH_MAX_BYTES}={message} (or remove the setting: it \
+             then adjusts automatically), or lower the other: {lower}"
         ),
     ))
 }
@@ -58,10 +59,11 @@ pub fn check_topic(topic: &str, max_message_bytes: usize, broker: &Config) -> Re
         MAX_MESSAGE_BYTES,
         Some(&max_message_bytes.to_string()),
         format!(
-            "Topic {topic}: {MAX_MESSAGE_BYTES}={max_message_bytes} is more than {REPLICA_FETCH_MAX_BYTES}={fetch} of \
-             broker {node}: followers could not fetch the largest batches. Set {MAX_MESSAGE_BYTES} to at most {fetch} (of a topic \
-             that is there: jackdaw topic alter {topic} --config {MAX_MESSAGE_BYTES}={fetch}), or start broker {node} with jackdaw \
-             serve --override {REPLICA_FETCH_MAX_BYTES}={max_message_bytes} (or without the setting: it then follows by itself)."
+            "Topic {topic}: {MAX_MESSAGE_BYTES}={max_message_bytes} is more than {REPLICA_FETCH_MAX_BYTES}={fetch} \
+             of broker {node}: followers could not fetch the largest batches. Set {MAX_MESSAGE_BYTES} to at most \
+             {fetch} (for an existing topic: jackdaw topic alter {topic} --config {MAX_MESSAGE_BYTES}={fetch}), or \
+             start broker {node} with jackdaw serve --override {REPLICA_FETCH_MAX_BYTES}={max_message_bytes} (or \
+             without the setting: it then adjusts automatically)."
         ),
     ))
 }

@@ -155,8 +155,8 @@ impl Collected {
     fn stay_in(&mut self, dir: &str, origin: Origin) {
         if let Some(other) = self.values.get("log.dirs").filter(|other| other.value != dir) {
             self.warnings.push(format!(
-                "log.dirs={} ({}) is not used: the data of this broker is in {dir}. To use the other folder, move the \
-                 data and set KAFKA_LOG_DIRS.",
+                "log.dirs={} ({}) is not used: the data of this broker is in {dir}. To use the other directory, move \
+                 the data and set KAFKA_LOG_DIRS.",
                 other.value, other.origin
             ));
         }
@@ -183,7 +183,7 @@ impl Collected {
     fn set(&mut self, key: &str, value: &str, origin: Origin) {
         let may_be_unset = key != "node.id" || self.gives(&["node.id", "broker.id"]);
         if may_be_unset && is_as_good_as_none(key, value, &origin) {
-            self.warnings.push(format!("{key} is empty and counts as not set ({origin})"));
+            self.warnings.push(format!("{key} is empty and is treated as not set ({origin})"));
             return;
         }
         self.values.insert(key.to_owned(), Given { value: value.to_owned(), origin });
@@ -213,7 +213,7 @@ impl Collected {
             if let Some(first) = lines.insert(key.clone(), line) {
                 let file = path.display();
                 self.warnings
-                    .push(format!("{file}:{line}: {key} was already set in line {first}; the last one counts."));
+                    .push(format!("{file}:{line}: {key} was already set in line {first}; the last value is used."));
             }
             self.set(&key, &value, Origin::File { path: Arc::clone(&shared), line: Some(line) });
         }
@@ -231,8 +231,8 @@ impl Collected {
             && let Some(given) = self.values.remove("advertised.listeners")
         {
             self.warnings.push(format!(
-                "advertised.listeners={} ({}) belongs to the listeners that --listen replaces and is not used; \
-                 give --override advertised.listeners=... to advertise another address.",
+                "advertised.listeners={} ({}) belongs to the listeners that --listen replaces and is not used; pass \
+                 --override advertised.listeners=... to advertise another address.",
                 given.value, given.origin
             ));
         }

@@ -32,11 +32,12 @@ const MAX_INT: i64 = i32::MAX as i64;
 const MAX_LONG: i64 = i64::MAX;
 
 /// What a setting says of itself while the feature that it is for is not served.
-const NO_KERBEROS: &str = "Known, without effect: GSSAPI (Kerberos) is not served.";
-const NO_JAVA_CLASSES: &str = "Known, without effect: Java classes are not loaded.";
-const ONLY_BUILT_IN: &str = "Java classes are not loaded: any value but Apache Kafka's or the JDK's own fails startup.";
-const TOKEN_FROM_FILE: &str = "Known, without effect: a node logs in by OAUTHBEARER with a token from a file \
-                               (sasl.oauthbearer.token.endpoint.url).";
+const NO_KERBEROS: &str = "Has no effect: GSSAPI (Kerberos) is not supported.";
+const NO_JAVA_CLASSES: &str = "Has no effect: Java classes are not loaded.";
+const ONLY_BUILT_IN: &str =
+    "Java classes are not loaded: any value other than a class of Apache Kafka or the JDK fails startup.";
+const TOKEN_FROM_FILE: &str = "Has no effect: a node authenticates with OAUTHBEARER using a token from a file \
+     (sasl.oauthbearer.token.endpoint.url).";
 
 /// Positional, so that a table reads as one: name, type, default, bounds, importance, update mode, documentation.
 const fn row(

@@ -278,8 +278,8 @@ pub fn validate_all(topic: &str, overrides: &BTreeMap<String, String>, broker: &
             "remote.storage.enable",
             Some("true"),
             format!(
-                "Topic {topic}: remote.storage.enable=true asks for tiered storage, which the broker does not have. \
-                 Leave it false; all data stays on the brokers' disks."
+                "Topic {topic}: remote.storage.enable=true enables tiered storage, which the broker does not \
+                 support. Leave it false; all data stays on the brokers' disks."
             ),
         ));
     }

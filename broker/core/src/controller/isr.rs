@@ -33,13 +33,13 @@ pub struct IsrChange {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IsrError {
     /// No topic of that id.
-    #[error("there is no topic of that id")]
+    #[error("unknown topic id")]
     UnknownTopic,
     /// No such partition.
     #[error("the topic has no such partition")]
     UnknownPartition,
     /// The leadership has ended.
-    #[error("leader epoch {asked} has ended: the partition is in {current}")]
+    #[error("leader epoch {asked} is stale: the current leader epoch is {current}")]
     FencedLeader {
         /// That of the request.
         asked: i32,
@@ -47,10 +47,10 @@ pub enum IsrError {
         current: i32,
     },
     /// The one who asks knows more than this node: it is not the active controller any more.
-    #[error("the request knows of a later state than this controller")]
+    #[error("the request has a newer epoch than this controller")]
     FromTheFuture,
     /// Another broker leads.
-    #[error("broker {asked} asks, and {leader} leads")]
+    #[error("the request came from broker {asked}, but the leader is {leader}")]
     NotTheLeader {
         /// Who asks.
         asked: i32,
@@ -58,7 +58,7 @@ pub enum IsrError {
         leader: i32,
     },
     /// The state has changed since.
-    #[error("partition epoch {asked} is out of date: the partition is in {current}")]
+    #[error("partition epoch {asked} is stale: the current partition epoch is {current}")]
     InvalidVersion {
         /// That of the request.
         asked: i32,
@@ -69,7 +69,7 @@ pub enum IsrError {
     #[error("{0}")]
     Invalid(&'static str),
     /// Somebody may not be in sync.
-    #[error("broker {broker} may not be in sync: {reason}")]
+    #[error("broker {broker} is not eligible for the ISR: {reason}")]
     Ineligible {
         /// Who.
         broker: i32,
@@ -146,19 +146,19 @@ fn check_epochs(before: &PartitionImage, leader: i32, change: &IsrChange) -> Res
 fn check_members(before: &PartitionImage, leader: i32, change: &IsrChange) -> Result<(), IsrError> {
     let isr = &change.isr;
     if !isr.iter().any(|(broker, _)| *broker == leader) {
-        return Err(IsrError::Invalid("the leader is not among the in-sync replicas"));
+        return Err(IsrError::Invalid("the leader is not in the ISR"));
     }
     if isr.iter().any(|(broker, _)| !before.replicas.contains(broker)) {
-        return Err(IsrError::Invalid("a broker that has no replica cannot be in sync"));
+        return Err(IsrError::Invalid("the ISR contains a broker that is not a replica"));
     }
     if isr.iter().enumerate().any(|(at, (broker, _))| isr[..at].iter().any(|(other, _)| other == broker)) {
-        return Err(IsrError::Invalid("a broker is named twice"));
+        return Err(IsrError::Invalid("the ISR contains a broker twice"));
     }
     if change.is_recovering && !before.is_recovering() {
-        return Err(IsrError::Invalid("a leader that has recovered does not recover again"));
+        return Err(IsrError::Invalid("a recovered leader cannot return to the recovering state"));
     }
     if change.is_recovering && isr.len() > 1 {
-        return Err(IsrError::Invalid("while the leader recovers, nobody else is in sync"));
+        return Err(IsrError::Invalid("the ISR must contain only the leader while it recovers"));
     }
     Ok(())
 }
@@ -167,13 +167,13 @@ fn check_eligible(image: &Image, broker: i32, epoch: i64) -> Result<(), IsrError
     let ineligible = |reason| Err(IsrError::Ineligible { broker, reason });
     let Some(known) = image.brokers.get(&broker) else { return ineligible("it is not registered") };
     if epoch != -1 && epoch != known.registration.epoch {
-        return ineligible("it was restarted since the leader heard of it");
+        return ineligible("its broker epoch is stale, because it has restarted");
     }
     if known.fenced {
         return ineligible("it is fenced");
     }
     if known.in_controlled_shutdown {
-        return ineligible("it is about to stop");
+        return ineligible("it is in controlled shutdown");
     }
     Ok(())
 }

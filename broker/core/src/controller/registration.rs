@@ -75,7 +75,7 @@ pub enum Presence {
 pub enum RegistrationError {
     /// Somebody else is this node.
     #[error(
-        "node id {broker} is in use by a broker that is alive, at {at}: give this one another node.id, or stop that one first"
+        "node id {broker} is in use by a live broker at {at}: give this one another node.id, or stop that one first"
     )]
     Duplicate {
         /// The node id.
@@ -85,8 +85,8 @@ pub enum RegistrationError {
     },
     /// The log directories are another cluster's.
     #[error(
-        "broker {broker} is of cluster {theirs}, this is cluster {ours}: its log directories belong elsewhere. Start it on its own \
-         cluster's controllers, or on empty directories"
+        "broker {broker} belongs to cluster {theirs}, but this is cluster {ours}. Point it at its own cluster's \
+         controllers, or start it with empty log directories"
     )]
     OtherCluster {
         /// The node id.
@@ -97,7 +97,7 @@ pub enum RegistrationError {
         ours: String,
     },
     /// It does not say what a broker must.
-    #[error("the registration of broker {broker} cannot be taken: {reason}")]
+    #[error("the registration of broker {broker} is rejected: {reason}")]
     Invalid {
         /// The node id.
         broker: i32,
@@ -106,8 +106,8 @@ pub enum RegistrationError {
     },
     /// Two log directories of the cluster have one id.
     #[error(
-        "log directory id {dir} of broker {broker} is that of broker {other} too: one is a copy of the other's disk. Remove directory.id \
-         from meta.properties of the copy, and it gets one of its own"
+        "log directory id {dir} of broker {broker} is also used by broker {other}: one disk is a copy of the other. \
+         Remove directory.id from meta.properties of the copy, so that it gets a new id"
     )]
     DirectoryTaken {
         /// The node id.
@@ -219,10 +219,10 @@ fn check_form(image: &Image, cluster_id: &str, wish: &Application) -> Result<(),
         return invalid("a node id must not be negative");
     }
     if wish.incarnation.is_nil() {
-        return invalid("it names no incarnation");
+        return invalid("it has no incarnation id");
     }
     if wish.listeners.is_empty() {
-        return invalid("it names no listener, so that nobody could reach it");
+        return invalid("it has no listener");
     }
     if wish.extras.reads < record_versions::of(image) {
         return invalid(
@@ -231,13 +231,13 @@ fn check_form(image: &Image, cluster_id: &str, wish: &Application) -> Result<(),
     }
     check_reachable(image, wish)?;
     if wish.extras.message_max_bytes == 0 {
-        return invalid("it does not tell its message.max.bytes: only Jackdaw's brokers can join this cluster");
+        return invalid("it does not report its message.max.bytes: only Jackdaw brokers can join this cluster");
     }
     if wish.dirs.iter().any(|dir| dir.as_u128() < 100) {
-        return invalid("the ids of log directories below 100 are reserved");
+        return invalid("log directory ids below 100 are reserved");
     }
     if (1..wish.dirs.len()).any(|at| wish.dirs[..at].contains(&wish.dirs[at])) {
-        return invalid("two of its log directories have one id");
+        return invalid("two of its log directories have the same id");
     }
     for (other, known) in image.brokers.iter().filter(|(other, _)| **other != broker) {
         let taken = |dir: &&Uuid| known.registration.dirs.contains(&dir.to_string());
@@ -259,15 +259,15 @@ fn check_reachable(image: &Image, wish: &Application) -> Result<(), Registration
     let invalid = |reason: String| Err(RegistrationError::Invalid { broker, reason });
     if let Some(Endpoint { name, port, .. }) = nowhere(&wish.listeners) {
         return invalid(format!(
-            "its listener {name} takes connections on every address of its machine, and says none that the other brokers could reach \
-             it by: start it with advertised.listeners={name}://HOST:{port}"
+            "its listener {name} binds to all addresses of its machine, and advertises no address to the other \
+             brokers: start it with advertised.listeners={name}://HOST:{port}"
         ));
     }
     match others.find_map(|(id, known)| Some((id, nowhere(&known.registration.listeners)?))) {
         None => Ok(()),
         Some((id, Endpoint { name, port, .. })) => invalid(format!(
-            "broker {id}, which was alone until now, does not say where other brokers reach it: start broker {id} again with \
-             advertised.listeners={name}://HOST:{port} first"
+            "broker {id}, until now the only broker, advertises no address to other brokers: restart broker {id} \
+             with advertised.listeners={name}://HOST:{port} first"
         )),
     }
 }
@@ -341,7 +341,7 @@ pub enum BrokerEpochError {
         broker: i32,
     },
     /// It is of an earlier life of the broker.
-    #[error("broker {broker} has epoch {current}, the request is of epoch {given}")]
+    #[error("broker {broker} has epoch {current}, but the request has epoch {given}")]
     Stale {
         /// The node id.
         broker: i32,

@@ -52,10 +52,10 @@ impl std::fmt::Display for SizeConflict {
         };
         write!(
             f,
-            "replica.fetch.max.bytes={fetch} of broker {broker} is less than {what}: broker {broker} could not replicate \
-             the largest batches. Either start broker {broker} with a larger one, jackdaw serve --override \
-             replica.fetch.max.bytes={bytes} (or remove the setting there: it then follows by itself), or lower the other: \
-             {lower}"
+            "replica.fetch.max.bytes={fetch} of broker {broker} is less than {what}: broker {broker} could not \
+             replicate the largest batches. Either start broker {broker} with a larger one, jackdaw serve --override \
+             replica.fetch.max.bytes={bytes} (or remove the setting there: it then adjusts automatically), or lower \
+             the other: {lower}"
         )
     }
 }

@@ -132,7 +132,7 @@ pub enum SessionError {
         /// What to put in the response: the session's id if the epoch moved while the request was served, else 0.
         session_id: i32,
     },
-    #[error("the fetch session was made with topic ids and the request uses names, or the reverse")]
+    #[error("the fetch session was created with topic ids and the request uses names, or the reverse")]
     TopicIdMismatch,
 }
 

@@ -52,7 +52,7 @@ pub enum GroupError {
     #[error("the member's protocol type or protocols do not match the group's")]
     InconsistentGroupProtocol,
     /// KIP-394: the member should join again with the id it was just given.
-    #[error("join again with the member id in this answer")]
+    #[error("rejoin with the member id in this response")]
     MemberIdRequired,
     /// KIP-345: another member took over this instance id.
     #[error("another member with the same group.instance.id replaced this one")]
@@ -61,7 +61,7 @@ pub enum GroupError {
     #[error("the group is full")]
     GroupMaxSizeReached,
     /// There is no group of that name.
-    #[error("there is no such group")]
+    #[error("the group does not exist")]
     GroupIdNotFound,
     /// The operation needs a group without members.
     #[error("the group still has members")]

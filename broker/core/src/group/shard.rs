@@ -121,7 +121,7 @@ impl Shard {
         let names =
             names.chain([group, &join.member_id, &join.protocol_type, &join.client_id]).chain(&join.instance_id);
         if let Some(long) = names.map(|name| name.len()).find(|len| *len > limits::MAX_NAME) {
-            let message = format!("a name of {long} bytes is longer than the {} bytes it may have", limits::MAX_NAME);
+            let message = format!("a name of {long} bytes exceeds the limit of {} bytes", limits::MAX_NAME);
             return Err(GroupError::InvalidRequest(message));
         }
         if self.groups.contains_key(group) {

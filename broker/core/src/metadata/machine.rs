@@ -72,7 +72,7 @@ pub fn by_command(records: &[Record]) -> impl Iterator<Item = &[Record]> {
 /// Reads an answer of the machine.
 pub fn result_of(reply: &Reply) -> CommandResult {
     serde_json::from_str(&reply.0)
-        .unwrap_or_else(|error| CommandResult::Refused(format!("{:?} is no result: {error}", reply.0)))
+        .unwrap_or_else(|error| CommandResult::Refused(format!("{:?} is not a valid result: {error}", reply.0)))
 }
 
 /// The metadata as the quorum's state machine.
@@ -104,7 +104,7 @@ impl MetadataMachine {
             Err(reason) => {
                 tracing::error!(
                     reason,
-                    "the quorum has agreed on what this release cannot read: this node follows no further"
+                    "the quorum committed metadata that this release cannot read; this node stops applying metadata"
                 );
                 self.stuck = Some(reason.clone());
                 return CommandResult::Refused(reason);
@@ -117,7 +117,7 @@ impl MetadataMachine {
         for record in &records {
             touched.note(record);
             if let Err(error) = catalog.apply(record) {
-                tracing::error!(%error, "a change of the metadata does not fit and is not carried out");
+                tracing::error!(%error, "skipping a metadata change that does not apply to the current state");
                 if let Some(before) = before {
                     *catalog = before;
                 }

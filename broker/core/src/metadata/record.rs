@@ -193,7 +193,7 @@ struct Head {
 /// A stored record that this release cannot take.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
-    #[error("metadata record is not understood: {0}")]
+    #[error("cannot parse a metadata record: {0}")]
     Malformed(#[from] serde_json::Error),
     #[error(
         "metadata record '{kind}' has version {version}, this release reads up to {VERSION}: \

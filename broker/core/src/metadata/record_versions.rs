@@ -1,5 +1,5 @@
-//! What nodes can read of the metadata. A kind of record that came with a later release is written only when every node can read
-//! it: one that cannot would follow no further.
+//! The metadata record types that nodes can read. A type that a later release added is written only when every node can read
+//! it, because a node that cannot would stop applying metadata.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ pub const READS: u16 = 1;
 /// A node could not read the change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "node {node} cannot read this change of the metadata, or has not said that it can: start it again with the release of the active \
-     controller, or unregister it, then try again"
+    "node {node} cannot read this metadata change, or has not reported that it can: restart it with the release of \
+     the active controller, or unregister it, then retry"
 )]
 pub struct Unread {
     /// Its id.

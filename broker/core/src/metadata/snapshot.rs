@@ -73,19 +73,19 @@ struct StoredBroker {
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// They are not as the format says.
-    #[error("the snapshot of the metadata is not understood: {0}")]
+    #[error("cannot parse the metadata snapshot: {0}")]
     Malformed(#[from] serde_json::Error),
     /// A later release wrote it.
     #[error(
-        "the snapshot of the metadata has version {version}, this release reads up to {VERSION}: start the release that wrote it, \
-         or a later one"
+        "the metadata snapshot has version {version}, this release reads up to {VERSION}: start the release that \
+         wrote it, or a later one"
     )]
     TooNew {
         /// Its version.
         version: u16,
     },
     /// A topic is in it twice.
-    #[error("the snapshot of the metadata holds topic '{0}' twice")]
+    #[error("the metadata snapshot contains topic '{0}' twice")]
     Twice(String),
 }
 

@@ -1,4 +1,4 @@
-//! The meters of all who have a quota: bounded, however many client ids come.
+//! The meters of all clients that have a quota. The table is bounded, however many client ids appear.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};

@@ -35,13 +35,13 @@ pub enum TxnError {
         max: i32,
     },
     /// The transactional id is unknown, or belongs to another producer id.
-    #[error("the producer id is not the one that the transactional id has now")]
+    #[error("the producer id is not the current producer id of the transactional id")]
     InvalidProducerIdMapping,
     /// Another producer took over the transactional id, or the coordinator ended a transaction that took too long.
-    #[error("the producer's epoch is not the one that the transactional id has now")]
+    #[error("the producer epoch is not the current epoch of the transactional id")]
     ProducerFenced,
     /// The transaction cannot end so from where it is.
-    #[error("the transaction is in a state that does not allow this")]
+    #[error("the transaction's state does not allow this operation")]
     InvalidTxnState,
     /// The last transaction is still ending: try again.
     #[error("the last transaction of this id has not ended yet")]
@@ -58,6 +58,6 @@ pub enum TxnError {
         limit: usize,
     },
     /// Nothing was changed: ask again with a fresh producer id. No client sees this.
-    #[error("a fresh producer id is needed")]
+    #[error("a new producer id is needed")]
     NeedsProducerId,
 }

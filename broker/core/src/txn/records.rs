@@ -127,7 +127,7 @@ pub enum RecordError {
     #[error("TransactionLogValue version {0} is unknown")]
     UnknownVersion(i16),
     /// Kafka has no such state, or never writes it.
-    #[error("no transaction is stored in state {0}")]
+    #[error("invalid stored transaction state {0}")]
     UnknownState(i8),
 }
 

@@ -338,11 +338,8 @@ fn check_id(id: &str) -> Result<(), TxnError> {
         return Err(TxnError::InvalidRequest("the transactional id must not be empty".to_owned()));
     }
     if id.len() > limits::MAX_NAME {
-        let message = format!(
-            "a transactional id of {} bytes is longer than the {} bytes it may have",
-            id.len(),
-            limits::MAX_NAME
-        );
+        let message =
+            format!("a transactional id of {} bytes exceeds the limit of {} bytes", id.len(), limits::MAX_NAME);
         return Err(TxnError::InvalidRequest(message));
     }
     Ok(())

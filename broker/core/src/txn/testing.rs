@@ -1,4 +1,4 @@
-//! A shard with what is around it, for tests: its log, its timers, the markers that are on their way.
+//! A test harness for one coordinator shard, with its log, its timers and its in-flight transaction markers.
 
 use std::collections::BTreeMap;
 

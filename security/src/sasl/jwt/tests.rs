@@ -107,7 +107,7 @@ fn who_has_no_key_of_the_set_cannot_make_a_token() {
     let ((key, public), (stranger, _)) = (signer("one"), signer("two"));
     let keys = set(&[&public]);
     let wrong = rules().check(&sign(&stranger, Some("one"), &claims()), &keys, NOW);
-    assert_eq!(wrong, Err(Invalid::Other("its signature is wrong".to_owned())));
+    assert_eq!(wrong, Err(Invalid::Other("its signature is invalid".to_owned())));
     let unknown = rules().check(&sign(&stranger, Some("two"), &claims()), &keys, NOW);
     assert_eq!(unknown, Err(Invalid::UnknownKey(Some("two".to_owned()))));
     // With the secret key that somebody has put into a public set.

@@ -36,14 +36,15 @@ impl Greeted {
         let mut attributes = text.split(',');
         let nonce = attributes.next().and_then(|part| attribute(part, 'r'));
         let nonce = nonce.filter(|nonce| nonce.len() > self.nonce.len() && nonce.starts_with(&self.nonce));
-        let nonce = nonce.ok_or("the server's challenge has another nonce")?;
+        let nonce = nonce.ok_or("the nonce in the server's challenge does not match")?;
         let salt = attributes.next().and_then(|part| decode(attribute(part, 's')?));
         let salt = salt.ok_or("the server's challenge has no salt")?;
         let iterations = attributes.next().and_then(|part| attribute(part, 'i')?.parse::<i32>().ok());
-        let iterations = iterations.ok_or("the server's challenge has no number of iterations")?;
+        let iterations = iterations.ok_or("the server's challenge has no iteration count")?;
         if !(MIN_ITERATIONS..=MOST_ITERATIONS).contains(&iterations) {
             return Err(format!(
-                "the server asks for {iterations} iterations; {MIN_ITERATIONS} to {MOST_ITERATIONS} are done"
+                "the server requests {iterations} iterations; the supported range is {MIN_ITERATIONS} to \
+                 {MOST_ITERATIONS}"
             ));
         }
         let salted = self.hash.salted_password(self.password.reveal().as_bytes(), &salt, iterations);
@@ -63,12 +64,16 @@ impl Proven {
         let text = std::str::from_utf8(answer).unwrap_or_default();
         let first = text.split(',').next().unwrap_or_default();
         if let Some(error) = attribute(first, 'e') {
-            return Err(format!("the server says {error}"));
+            return Err(format!("the server returned the error {error}"));
         }
         let proof = attribute(first, 'v').and_then(decode);
         match proof.is_some_and(|proof| is_same(&proof, &self.expected)) {
             true => Ok(()),
-            false => Err("the server does not prove that it knows the user: it is not who it says".to_owned()),
+            false => {
+                Err("the server signature is invalid: the server does not have this user's credentials and may be an \
+                 impostor"
+                    .to_owned())
+            }
         }
     }
 }

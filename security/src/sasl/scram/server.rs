@@ -39,7 +39,7 @@ impl Hello {
     pub fn parse(message: &[u8]) -> Result<Hello, Refusal> {
         let malformed = |why: &str| Refusal::silent(format!("the first SCRAM message {why}"));
         if message.len() > MOST_BYTES {
-            return Err(malformed("is longer than a name and a nonce need"));
+            return Err(malformed("is too long"));
         }
         let text = std::str::from_utf8(message).map_err(|_| malformed("is not UTF-8"))?;
         let mut parts = text.splitn(3, ',');
@@ -47,12 +47,12 @@ impl Hello {
             return Err(malformed("ends within its header"));
         };
         if !matches!(binding, "n" | "y") {
-            return Err(malformed("asks for channel binding, which is not served"));
+            return Err(malformed("requests channel binding, which is not supported"));
         }
         let mut attributes = bare.split(',');
         // A mandatory extension (m=) would stand in front of the name, and none is known.
         let name = attributes.next().and_then(|part| unescape(attribute(part, 'n')?)).filter(|name| !name.is_empty());
-        let name = name.ok_or_else(|| malformed("names no user"))?;
+        let name = name.ok_or_else(|| malformed("has no username"))?;
         let nonce = attributes.next().and_then(|part| attribute(part, 'r'));
         let is_printable = |nonce: &&str| !nonce.is_empty() && nonce.bytes().all(|byte| byte.is_ascii_graphic());
         let nonce = nonce.filter(is_printable).ok_or_else(|| malformed("has no nonce"))?;
@@ -84,19 +84,19 @@ impl Hello {
 impl Challenged {
     /// Checks the client's proof; the answer proves that this server knows the credential.
     pub fn finish(self, message: &[u8]) -> Result<Vec<u8>, Refusal> {
-        let malformed = |why: &str| Refusal::silent(format!("the last SCRAM message {why}"));
+        let malformed = |why: &str| Refusal::silent(format!("the final SCRAM message {why}"));
         let text = std::str::from_utf8(message).map_err(|_| malformed("is not UTF-8"))?;
         let (without_proof, proof) = text.rsplit_once(",p=").ok_or_else(|| malformed("has no proof"))?;
         let mut attributes = without_proof.split(',');
         let header = attributes.next().and_then(|part| decode(attribute(part, 'c')?));
         if header.as_deref() != Some(self.header.as_bytes()) {
-            return Err(malformed("begins with another header than the first"));
+            return Err(malformed("has a different header than the first message"));
         }
         if attributes.next().and_then(|part| attribute(part, 'r')) != Some(&self.nonce) {
-            return Err(malformed("has another nonce"));
+            return Err(malformed("has a nonce that does not match"));
         }
         let proof = decode(proof).filter(|proof| proof.len() == self.hash.size());
-        let proof = proof.ok_or_else(|| malformed("has a proof of a wrong length"))?;
+        let proof = proof.ok_or_else(|| malformed("has a proof of the wrong length"))?;
         let said = format!("{},{without_proof}", self.said);
         let signature = self.hash.hmac(&self.credential.stored_key, said.as_bytes());
         let client_key = xor(&proof, &signature);

@@ -57,7 +57,7 @@ pub fn parse_with_credentials(text: &str) -> Result<(ScramUser, Option<Credentia
         (None, Some(salted), Some(salt)) => {
             Credential::of_salted(hash, &base64(salted, "saltedpassword")?, salt, iterations)
         }
-        (None, Some(_), None) => return Err("a saltedpassword needs the salt beside it".to_owned()),
+        (None, Some(_), None) => return Err("saltedpassword requires salt".to_owned()),
         _ => return Err(format!("it needs either a password or a saltedpassword: {example}")),
     };
     if !parts.is_empty() {

@@ -88,7 +88,7 @@ fn an_unknown_setting_is_warned_about_with_the_nearest_known_one_and_its_place()
     for part in [
         "num.partition has no effect; did you mean num.partitions?",
         "server.properties:1",
-        "before version 4",
+        "removed in Kafka 4",
         "unknown setting foo has no effect; remove it",
     ] {
         assert!(text.contains(part), "{part:?} is not in: {text}");
@@ -214,7 +214,7 @@ fn what_is_wrong_with_listeners_is_said_with_the_way_out() {
         (&[("listeners", "HOME://:9092")], &["HOME has no security protocol", "HOME:PLAINTEXT"]),
         (&[("listener.security.protocol.map", "PLAINTEXT=PLAINTEXT")], &["NAME:PROTOCOL"]),
         (&[("listener.security.protocol.map", "PLAINTEXT:TLS")], &["PLAINTEXT:TLS", "SASL_SSL"]),
-        (&[("listeners", "SASL_SSL://:9093")], &["SASL_SSL is to accept GSSAPI", "SCRAM-SHA-512"]),
+        (&[("listeners", "SASL_SSL://:9093")], &["SASL_SSL enables GSSAPI", "SCRAM-SHA-512"]),
         (&[("advertised.listeners", "PLAINTEXT://0.0.0.0:9092")], &["0.0.0.0", "advertised.listeners cannot"]),
         (&[("advertised.listeners", "OTHER://x:9092")], &["OTHER", "use one of PLAINTEXT"]),
         // Alone, a node needs no address that others know.
@@ -224,7 +224,7 @@ fn what_is_wrong_with_listeners_is_said_with_the_way_out() {
                 ("controller.quorum.bootstrap.servers", "a:9093"),
                 ("listeners", "PLAINTEXT://0.0.0.0:1"),
             ],
-            &["every address of this machine", "Set advertised.listeners=PLAINTEXT://HOST:1"],
+            &["all addresses of this machine", "Set advertised.listeners=PLAINTEXT://HOST:1"],
         ),
         (&[("inter.broker.listener.name", "X")], &["inter.broker.listener.name=X", "one of PLAINTEXT"]),
         (&[("listeners", "CONTROLLER://:9093")], &["No listener is left for clients"]),
@@ -311,8 +311,8 @@ fn nonsense_about_the_quorum_is_refused_with_the_way_out() {
         (&[("process.roles", "controller")][..], &["process.roles=controller", "PLAINTEXT", "broker,controller"][..]),
         (&[("process.roles", "")], &["process.roles must be"]),
         (&[("process.roles", "broker")], &["process.roles=broker needs controllers", BOOTSTRAP]),
-        (&[("process.roles", "broker"), (BOOTSTRAP, "a:1"), LISTENERS], &["is no controller", "CONTROLLER"]),
-        (&[("process.roles", "broker"), (VOTERS, "1@a:1")], &["names node.id=1, which is no controller"]),
+        (&[("process.roles", "broker"), (BOOTSTRAP, "a:1"), LISTENERS], &["is not a controller", "CONTROLLER"]),
+        (&[("process.roles", "broker"), (VOTERS, "1@a:1")], &["names node.id=1, which is not a controller"]),
         (&[(VOTERS, "1@a:1,2@b:1,3@c:1")], &["listeners has none of", "CONTROLLER://host:port"]),
         (&[(VOTERS, "2@a:1")], &["does not name node.id=1", "1@host:port"]),
         (&[(VOTERS, "a:1")], &["id@host:port"]),
@@ -327,7 +327,7 @@ fn nonsense_about_the_quorum_is_refused_with_the_way_out() {
                 LISTENERS,
                 ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_SSL"),
             ],
-            &["CONTROLLER is to accept GSSAPI"],
+            &["CONTROLLER enables GSSAPI"],
         ),
     ] {
         assert_names(&refused(overrides), parts);
@@ -379,7 +379,7 @@ fn brokers_that_found_each_other_by_zookeeper_are_told_what_to_write_instead() {
         let (_dir, sources) = file(settings);
         let parts = [
             "zookeeper.connect",
-            "cluster of its own",
+            "form its own cluster",
             "controller.quorum.voters=",
             "controller.listener.names=CONTROLLER",
         ];

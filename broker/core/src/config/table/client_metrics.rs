@@ -14,8 +14,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(100, 3_600_000),
         Medium,
         ClusterWide,
-        "Known, without effect: how often clients would push these metrics. Clients are not asked for any, as on Apache Kafka \
-         where no reporter takes them.",
+        "Has no effect: the interval at which clients would push these metrics. The broker requests no client \
+         metrics, like Apache Kafka without a reporter for them.",
     ),
     row(
         "match",
@@ -24,9 +24,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Known, without effect: whose metrics are meant, as NAME=REGULAR EXPRESSION. Names are client_instance_id, client_id, \
-         client_software_name, client_software_version, client_source_address and client_source_port. Clients are not asked for \
-         metrics, as on Apache Kafka where no reporter takes them.",
+        "Has no effect: selects the clients of this subscription, as NAME=REGULAR EXPRESSION. Names are \
+         client_instance_id, client_id, client_software_name, client_software_version, client_source_address and \
+         client_source_port. The broker requests no client metrics, like Apache Kafka without a reporter for them.",
     ),
     row(
         "metrics",
@@ -35,7 +35,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Known, without effect: the beginnings of the names of the metrics that are wanted, * for all. Clients are not asked for \
-         metrics, as on Apache Kafka where no reporter takes them.",
+        "Has no effect: the name prefixes of the subscribed metrics, or * for all. The broker requests no client \
+         metrics, like Apache Kafka without a reporter for them.",
     ),
 ];

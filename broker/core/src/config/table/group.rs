@@ -14,8 +14,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_INT),
         Medium,
         ReadOnly,
-        "Known, without effect: writes of groups share one sync with all others of the moment, without waiting \
-         for more.",
+        "Has no effect: concurrent group writes share one sync, without waiting for more.",
     ),
     row(
         "group.coordinator.background.threads",
@@ -24,7 +23,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: groups run on the broker's workers.",
+        "Has no effect: the group coordinator runs on the broker's worker threads.",
     ),
     row(
         "group.coordinator.cached.buffer.max.bytes",
@@ -33,7 +32,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(524288, MAX_INT),
         Medium,
         ClusterWide,
-        "Known, without effect: groups keep no buffers.",
+        "Has no effect: the group coordinator caches no buffers.",
     ),
     row(
         "group.coordinator.rebalance.protocols",
@@ -42,7 +41,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::ListOf { words: &["consumer", "classic", "share", "streams"], may_be_empty: false },
         Medium,
         ReadOnly,
-        "Known, without effect: groups of the classic protocol are served, no others yet.",
+        "Has no effect: only the classic group protocol is supported.",
     ),
     row(
         "group.coordinator.threads",
@@ -51,7 +50,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: groups run on the broker's workers.",
+        "Has no effect: the group coordinator runs on the broker's worker threads.",
     ),
     row(
         "group.initial.rebalance.delay.ms",
@@ -60,8 +59,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "How long the first rebalance of an empty group waits for more members; each newcomer prolongs it, up \
-         to their rebalance timeout.",
+        "How long the first rebalance of an empty group waits for more members. Each new member extends the wait, up \
+         to the rebalance timeout.",
     ),
     row(
         "group.max.session.timeout.ms",
@@ -70,7 +69,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "The longest session timeout that a member may ask for.",
+        "The maximum session timeout that a member may request.",
     ),
     row(
         "group.max.size",
@@ -79,7 +78,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The most members of a group.",
+        "The maximum number of members in a group.",
     ),
     row(
         "group.min.session.timeout.ms",
@@ -88,7 +87,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "The shortest session timeout that a member may ask for.",
+        "The minimum session timeout that a member may request.",
     ),
     row(
         "offset.metadata.max.bytes",
@@ -97,7 +96,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "The longest note that may come with a committed offset.",
+        "The maximum size of the metadata string of a committed offset.",
     ),
     row(
         "offsets.commit.timeout.ms",
@@ -106,7 +105,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "How long a commit may wait to be safe before its client is told to try again.",
+        "How long an offset commit may wait to become durable before it fails with a retriable error.",
     ),
     row(
         "offsets.load.buffer.size",
@@ -115,7 +114,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: a partition of __consumer_offsets is loaded in steps of 1 MiB.",
+        "Has no effect: a partition of __consumer_offsets is loaded in steps of 1 MiB.",
     ),
     row(
         "offsets.retention.check.interval.ms",
@@ -124,7 +123,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         High,
         ReadOnly,
-        "How often committed offsets to forget are looked for.",
+        "How often the coordinator checks for expired offsets.",
     ),
     row(
         "offsets.retention.minutes",
@@ -133,8 +132,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "How long committed offsets outlive their group's last member, or the last commit of a consumer without \
-         a group.",
+        "How long committed offsets are retained after the group becomes empty, or after the last commit of a \
+         consumer that is not a group member.",
     ),
     row(
         "offsets.topic.compression.codec",
@@ -143,7 +142,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "How __consumer_offsets is compressed: 0 not at all, 1 gzip, 2 snappy, 3 lz4, 4 zstd.",
+        "The compression codec of __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.",
     ),
     row(
         "offsets.topic.num.partitions",
@@ -152,7 +151,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Partitions of __consumer_offsets. Not to be changed once it exists.",
+        "The number of partitions of __consumer_offsets. Do not change it after the topic is created.",
     ),
     row(
         "offsets.topic.replication.factor",
@@ -161,7 +160,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_SHORT),
         High,
         ReadOnly,
-        "Replicas of __consumer_offsets, at most as many as there are brokers.",
+        "The replication factor of __consumer_offsets, limited to the number of brokers.",
     ),
     row(
         "offsets.topic.segment.bytes",
@@ -170,6 +169,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Segment size of __consumer_offsets when it is made; at least 1048576, as for any topic.",
+        "The segment size with which __consumer_offsets is created; at least 1048576, as for any topic.",
     ),
 ];

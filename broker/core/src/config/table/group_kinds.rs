@@ -15,7 +15,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "How often a new assignment may be computed.",
+        "The minimum interval between assignment computations.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -25,7 +25,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "How partitions are spread over members.",
+        "The assignors that distribute partitions among members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -35,7 +35,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How often members heartbeat.",
+        "The heartbeat interval of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -45,7 +45,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how often a new assignment may be computed.",
+        "Upper limit for the per-group setting: the minimum interval between assignment computations.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -55,7 +55,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how often members heartbeat.",
+        "Upper limit for the per-group setting: the heartbeat interval of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -65,7 +65,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how long a silent member stays.",
+        "Upper limit for the per-group setting: the session timeout of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -75,7 +75,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The most members of a group.",
+        "The maximum number of members in a group.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -85,7 +85,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOfIgnoringCase(&["DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]),
         Medium,
         ReadOnly,
-        "Whether groups may move between the classic and the new protocol.",
+        "Whether groups may migrate between the classic and the consumer protocol.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -95,7 +95,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how often a new assignment may be computed.",
+        "Lower limit for the per-group setting: the minimum interval between assignment computations.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -105,7 +105,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how often members heartbeat.",
+        "Lower limit for the per-group setting: the heartbeat interval of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -115,7 +115,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how long a silent member stays.",
+        "Lower limit for the per-group setting: the session timeout of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -125,7 +125,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(10000, MAX_INT),
         Medium,
         ReadOnly,
-        "How often subscriptions by pattern are matched again.",
+        "How often regular expression subscriptions are matched against the topics again.",
     )
     .needs(ConsumerProtocol)
     .internal(),
@@ -136,7 +136,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How long a silent member stays.",
+        "The session timeout of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -146,7 +146,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "How often a new assignment may be computed.",
+        "The minimum interval between assignment computations.",
     )
     .needs(ShareGroups),
     row(
@@ -156,7 +156,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "How partitions are spread over members.",
+        "The assignors that distribute partitions among members.",
     )
     .needs(ShareGroups),
     row(
@@ -166,7 +166,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(2, 10),
         Medium,
         ReadOnly,
-        "How often a record is handed out before it is given up.",
+        "The maximum number of delivery attempts for a record.",
     )
     .needs(ShareGroups),
     row(
@@ -176,7 +176,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How often members heartbeat.",
+        "The heartbeat interval of members.",
     )
     .needs(ShareGroups),
     row(
@@ -186,7 +186,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "The wait before setting up a partition is tried again.",
+        "The delay before a failed initialization of a share partition is retried.",
     )
     .needs(ShareGroups)
     .internal(),
@@ -197,7 +197,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how often a new assignment may be computed.",
+        "Upper limit for the per-group setting: the minimum interval between assignment computations.",
     )
     .needs(ShareGroups),
     row(
@@ -207,7 +207,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(5, 25),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how often a record is handed out before it is given up.",
+        "Upper limit for the per-group setting: the maximum number of delivery attempts for a record.",
     )
     .needs(ShareGroups),
     row(
@@ -217,7 +217,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how often members heartbeat.",
+        "Upper limit for the per-group setting: the heartbeat interval of members.",
     )
     .needs(ShareGroups),
     row(
@@ -227,7 +227,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(2000, 10000),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: the most records of a partition in hand at a time.",
+        "Upper limit for the per-group setting: the maximum number of locked records per partition.",
     )
     .needs(ShareGroups),
     row(
@@ -237,7 +237,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(30000, 3600000),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how long a record stays in hand.",
+        "Upper limit for the per-group setting: the duration of a consumer's lock on a record.",
     )
     .needs(ShareGroups),
     row(
@@ -247,7 +247,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how long a silent member stays.",
+        "Upper limit for the per-group setting: the session timeout of members.",
     )
     .needs(ShareGroups),
     row(
@@ -257,7 +257,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The most share sessions kept.",
+        "The maximum number of share sessions.",
     )
     .needs(ShareGroups),
     row(
@@ -267,7 +267,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, 1000),
         Medium,
         ReadOnly,
-        "The most members of a group.",
+        "The maximum number of members in a group.",
     )
     .needs(ShareGroups),
     row(
@@ -277,7 +277,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how often a new assignment may be computed.",
+        "Lower limit for the per-group setting: the minimum interval between assignment computations.",
     )
     .needs(ShareGroups),
     row(
@@ -287,7 +287,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(2, 5),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how often a record is handed out before it is given up.",
+        "Lower limit for the per-group setting: the maximum number of delivery attempts for a record.",
     )
     .needs(ShareGroups),
     row(
@@ -297,7 +297,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how often members heartbeat.",
+        "Lower limit for the per-group setting: the heartbeat interval of members.",
     )
     .needs(ShareGroups),
     row(
@@ -307,7 +307,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(100, 2000),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: the most records of a partition in hand at a time.",
+        "Lower limit for the per-group setting: the maximum number of locked records per partition.",
     )
     .needs(ShareGroups),
     row(
@@ -317,7 +317,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1000, 30000),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how long a record stays in hand.",
+        "Lower limit for the per-group setting: the duration of a consumer's lock on a record.",
     )
     .needs(ShareGroups),
     row(
@@ -327,7 +327,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how long a silent member stays.",
+        "Lower limit for the per-group setting: the session timeout of members.",
     )
     .needs(ShareGroups),
     row(
@@ -337,7 +337,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(100, 10000),
         Medium,
         ReadOnly,
-        "The most records of a partition in hand at a time.",
+        "The maximum number of locked records per partition.",
     )
     .needs(ShareGroups),
     row(
@@ -347,7 +347,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Where the state of share groups is kept.",
+        "The class that stores the state of share groups.",
     )
     .needs(ShareGroups)
     .internal(),
@@ -358,7 +358,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1000, 3600000),
         Medium,
         ReadOnly,
-        "How long a record stays in hand.",
+        "The duration of a consumer's lock on a record.",
     )
     .needs(ShareGroups),
     row(
@@ -368,7 +368,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How long a silent member stays.",
+        "The session timeout of members.",
     )
     .needs(ShareGroups),
     row(
@@ -378,7 +378,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "How often a new assignment may be computed.",
+        "The minimum interval between assignment computations.",
     )
     .needs(StreamsGroups),
     row(
@@ -388,7 +388,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How often members heartbeat.",
+        "The heartbeat interval of members.",
     )
     .needs(StreamsGroups),
     row(
@@ -408,7 +408,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how often a new assignment may be computed.",
+        "Upper limit for the per-group setting: the minimum interval between assignment computations.",
     )
     .needs(StreamsGroups),
     row(
@@ -418,7 +418,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how often members heartbeat.",
+        "Upper limit for the per-group setting: the heartbeat interval of members.",
     )
     .needs(StreamsGroups),
     row(
@@ -428,7 +428,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Upper bound of what one group may choose: how long a silent member stays.",
+        "Upper limit for the per-group setting: the session timeout of members.",
     )
     .needs(StreamsGroups),
     row(
@@ -438,7 +438,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The most members of a group.",
+        "The maximum number of members in a group.",
     )
     .needs(StreamsGroups),
     row(
@@ -448,7 +448,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "The most standby copies that a group may ask for.",
+        "The maximum number of standby replicas that a group may request.",
     )
     .needs(StreamsGroups),
     row(
@@ -458,7 +458,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how often a new assignment may be computed.",
+        "Lower limit for the per-group setting: the minimum interval between assignment computations.",
     )
     .needs(StreamsGroups),
     row(
@@ -468,7 +468,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how often members heartbeat.",
+        "Lower limit for the per-group setting: the heartbeat interval of members.",
     )
     .needs(StreamsGroups),
     row(
@@ -478,7 +478,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Lower bound of what one group may choose: how long a silent member stays.",
+        "Lower limit for the per-group setting: the session timeout of members.",
     )
     .needs(StreamsGroups),
     row(
@@ -488,7 +488,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Standby copies of each state store.",
+        "The number of standby replicas of each state store.",
     )
     .needs(StreamsGroups),
     row(
@@ -498,7 +498,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How long a silent member stays.",
+        "The session timeout of members.",
     )
     .needs(StreamsGroups),
 ];

@@ -15,7 +15,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "How often a new assignment may be computed.",
+        "The minimum interval between assignment computations.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -25,7 +25,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "How often members heartbeat.",
+        "The heartbeat interval of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -35,7 +35,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "How long a silent member stays.",
+        "The session timeout of members.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -45,7 +45,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "How often a new assignment may be computed.",
+        "The minimum interval between assignment computations.",
     )
     .needs(ShareGroups),
     row(
@@ -65,7 +65,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(2, MAX_INT),
         Medium,
         ClusterWide,
-        "How often a record is handed out before it is given up.",
+        "The maximum number of delivery attempts for a record.",
     )
     .needs(ShareGroups),
     row(
@@ -75,7 +75,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "How often members heartbeat.",
+        "The heartbeat interval of members.",
     )
     .needs(ShareGroups),
     row(
@@ -85,7 +85,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOf(&["read_committed", "read_uncommitted"]),
         Medium,
         ClusterWide,
-        "Whether records of open and aborted transactions are handed out.",
+        "Whether records of open and aborted transactions are delivered.",
     )
     .needs(ShareGroups),
     row(
@@ -95,7 +95,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(100, MAX_INT),
         Medium,
         ClusterWide,
-        "The most records of a partition in hand at a time.",
+        "The maximum number of locked records per partition.",
     )
     .needs(ShareGroups),
     row(
@@ -105,7 +105,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1000, MAX_INT),
         Medium,
         ClusterWide,
-        "How long a record stays in hand.",
+        "The duration of a consumer's lock on a record.",
     )
     .needs(ShareGroups),
     row(
@@ -115,7 +115,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Whether a consumer may prolong its hold on a record.",
+        "Whether a consumer may renew its lock on a record.",
     )
     .needs(ShareGroups),
     row(
@@ -125,7 +125,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "How long a silent member stays.",
+        "The session timeout of members.",
     )
     .needs(ShareGroups),
     row(
@@ -135,7 +135,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "How often a new assignment may be computed.",
+        "The minimum interval between assignment computations.",
     )
     .needs(StreamsGroups),
     row(
@@ -145,7 +145,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "How often members heartbeat.",
+        "The heartbeat interval of members.",
     )
     .needs(StreamsGroups),
     row(
@@ -165,7 +165,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "Standby copies of each state store.",
+        "The number of standby replicas of each state store.",
     )
     .needs(StreamsGroups),
     row(
@@ -175,7 +175,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "How long a silent member stays.",
+        "The session timeout of members.",
     )
     .needs(StreamsGroups),
 ];

@@ -15,7 +15,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::GzipLevel,
         Medium,
         ClusterWide,
-        "Default of the topic setting of that name.",
+        "Default of the topic setting of the same name.",
     ),
     row(
         "compression.lz4.level",
@@ -24,7 +24,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, 17),
         Medium,
         ClusterWide,
-        "Default of the topic setting of that name.",
+        "Default of the topic setting of the same name.",
     ),
     row(
         "compression.type",
@@ -33,7 +33,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]),
         High,
         ClusterWide,
-        "Default of the topic setting of that name.",
+        "Default of the topic setting of the same name.",
     ),
     row(
         "compression.zstd.level",
@@ -42,7 +42,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-131072, 22),
         Medium,
         ClusterWide,
-        "Default of the topic setting of that name.",
+        "Default of the topic setting of the same name.",
     ),
     row(
         "cordoned.log.dirs",
@@ -51,7 +51,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Log directories that get no new partition, and into which none can be moved: entries of log.dirs, or * for all.",
+        "Log directories that accept no new or moved partitions: entries of log.dirs, or * for all.",
     ),
     row(
         "log.cleaner.backoff.ms",
@@ -60,7 +60,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "How long the cleaner rests when there was nothing to compact.",
+        "How long the log cleaner sleeps when there is nothing to compact.",
     ),
     row(
         "log.cleaner.dedupe.buffer.size",
@@ -69,7 +69,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Memory for the keys of one round of compaction, all cleaner threads together.",
+        "The memory for the key map of a compaction pass, shared by all cleaner threads.",
     ),
     row(
         "log.cleaner.delete.retention.ms",
@@ -87,7 +87,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Whether compacted topics are compacted.",
+        "Whether the log cleaner compacts topics with cleanup.policy=compact.",
     ),
     row(
         "log.cleaner.io.buffer.load.factor",
@@ -96,7 +96,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "How full the cleaner's map of keys may be: the rest of log.cleaner.dedupe.buffer.size keeps its searches short.",
+        "The maximum load factor of the cleaner's key map. A lower value keeps lookups short, but holds fewer keys \
+         in log.cleaner.dedupe.buffer.size.",
     ),
     row(
         "log.cleaner.io.buffer.size",
@@ -105,7 +106,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "Memory that the cleaner reads and writes through.",
+        "The memory for the log cleaner's read and write buffers.",
     ),
     row(
         "log.cleaner.io.max.bytes.per.second",
@@ -114,7 +115,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "The most that the cleaner reads and writes per second.",
+        "The maximum bytes per second that the log cleaner reads and writes.",
     ),
     row(
         "log.cleaner.max.compaction.lag.ms",
@@ -150,7 +151,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "Logs that are compacted at the same time.",
+        "The number of logs that are compacted concurrently.",
     ),
     row(
         "log.cleanup.policy",
@@ -168,8 +169,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "The folder for the data, where log.dirs is not set. Jackdaw's default is jackdaw-data in the working \
-         folder; Kafka's is in /tmp, which does not keep things.",
+        "The data directory, used if log.dirs is not set. Jackdaw's default is jackdaw-data in the working \
+         directory; Kafka's is in /tmp, which is not persistent.",
     ),
     row(
         "log.dir.failure.timeout.ms",
@@ -178,7 +179,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "Known, without effect: the controller learns of a failed directory within a second.",
+        "Has no effect: the controller learns of a failed log directory within a second.",
     ),
     row(
         "log.dirs",
@@ -187,8 +188,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Folders for the data, best one for each disk. A folder whose disk fails goes offline with its \
-         partitions, the others stay.",
+        "The log directories, ideally one per disk. If a disk fails, its directory and partitions go offline and the \
+         others stay online.",
     ),
     row(
         "log.flush.interval.messages",
@@ -207,8 +208,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: replica.high.watermark.checkpoint.interval.ms says how often all checkpoints are \
-         written.",
+        "Has no effect: replica.high.watermark.checkpoint.interval.ms sets the interval for all checkpoints.",
     ),
     row(
         "log.flush.scheduler.interval.ms",
@@ -217,8 +217,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Default of flush.ms where log.flush.interval.ms is not set. Acknowledged data does not depend on it: \
-         acks=all waits for the disk.",
+        "Default of flush.ms if log.flush.interval.ms is not set. Acknowledged data does not depend on it: acks=all \
+         waits for the disk.",
     ),
     row(
         "log.flush.start.offset.checkpoint.interval.ms",
@@ -227,8 +227,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: replica.high.watermark.checkpoint.interval.ms says how often all checkpoints are \
-         written.",
+        "Has no effect: replica.high.watermark.checkpoint.interval.ms sets the interval for all checkpoints.",
     ),
     row(
         "log.index.interval.bytes",
@@ -255,7 +254,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Low,
         ReadOnly,
-        "Known, without effect: housekeeping starts with the broker.",
+        "Has no effect: background log tasks start with the broker.",
     )
     .internal(),
     row(
@@ -321,7 +320,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ClusterWide,
-        "Default of the topic setting retention.bytes. Counts for each partition, not for the broker.",
+        "Default of the topic setting retention.bytes. The limit applies to each partition, not to the broker.",
     ),
     row(
         "log.retention.check.interval.ms",
@@ -330,7 +329,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ReadOnly,
-        "How often segments past their retention are looked for.",
+        "How often the broker checks for segments that are past their retention.",
     ),
     row(
         "log.retention.hours",
@@ -339,8 +338,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Default of the topic setting retention.ms, in hours, where log.retention.minutes and log.retention.ms \
-         are not set.",
+        "Default of the topic setting retention.ms, in hours, if log.retention.minutes and log.retention.ms are not \
+         set.",
     ),
     row(
         "log.retention.minutes",
@@ -349,7 +348,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Default of the topic setting retention.ms, in minutes, where log.retention.ms is not set.",
+        "Default of the topic setting retention.ms, in minutes, if log.retention.ms is not set.",
     ),
     row(
         "log.retention.ms",
@@ -358,7 +357,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ClusterWide,
-        "Default of the topic setting retention.ms. -1 keeps records for ever.",
+        "Default of the topic setting retention.ms. -1 keeps records forever.",
     ),
     row(
         "log.roll.hours",
@@ -367,7 +366,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Default of the topic setting segment.ms, in hours, where log.roll.ms is not set.",
+        "Default of the topic setting segment.ms, in hours, if log.roll.ms is not set.",
     ),
     row(
         "log.roll.jitter.hours",
@@ -376,7 +375,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "Default of the topic setting segment.jitter.ms, in hours, where log.roll.jitter.ms is not set.",
+        "Default of the topic setting segment.jitter.ms, in hours, if log.roll.jitter.ms is not set.",
     ),
     row(
         "log.roll.jitter.ms",
@@ -413,7 +412,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ClusterWide,
-        "Default of the topic setting max.message.bytes: the largest batch taken. See replica.fetch.max.bytes.",
+        "Default of the topic setting max.message.bytes: the largest record batch that is accepted. See \
+         replica.fetch.max.bytes.",
     ),
     row(
         "min.insync.replicas",
@@ -422,7 +422,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "Default of the topic setting of that name.",
+        "Default of the topic setting of the same name.",
     ),
     row(
         "num.recovery.threads.per.data.dir",
@@ -431,7 +431,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "Logs of one folder that are opened, and after a crash checked, at the same time. A start reads it from the \
-         broker's own configuration: a value that is set at run time is kept and shown, without effect.",
+        "The number of logs per log directory that are loaded, and after a crash recovered, concurrently. It is read \
+         at startup from the broker's static configuration: a dynamic value is stored and shown, but has no effect.",
     ),
 ];

@@ -32,9 +32,9 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
         Check::Any,
         High,
         ClusterWide,
-        "Jackdaw's own. false: acks=all is answered when the data is on disk (fdatasync) on every in-sync replica. \
-         true: when it is in their page caches, as Kafka does it; a power cut of all replicas at once may then lose \
-         acknowledged records.",
+        "Jackdaw only. false: acks=all is acknowledged when the data is on disk (fdatasync) on every in-sync \
+         replica. true: when it is in their page caches, as in Kafka; a power loss on all replicas at once may then \
+         lose acknowledged records.",
     ),
     row(
         RETENTION_HOLD_GROUPS,
@@ -43,9 +43,9 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Jackdaw's own. Groups that must have consumed (committed past) a segment before retention drops it, within \
-         retention.hold.max.ms and retention.hold.max.bytes. A group that never committed, or does not exist, holds \
-         everything within these bounds. DeleteRecords is not held up.",
+        "Jackdaw only. Consumer groups that must have committed past a segment before retention deletes it, within \
+         retention.hold.max.ms and retention.hold.max.bytes. A group that has never committed, or does not exist, \
+         holds everything within these limits. DeleteRecords is not delayed.",
     ),
     row(
         RETENTION_HOLD_MAX_BYTES,
@@ -54,8 +54,8 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "Jackdaw's own. The most bytes past their retention that a partition keeps for retention.hold.groups; beyond it \
-         the oldest segments go, read or not.",
+        "Jackdaw only. The maximum bytes past their retention that a partition keeps for retention.hold.groups. \
+         Above it, the oldest segments are deleted even if they are unread.",
     ),
     row(
         RETENTION_HOLD_MAX_MS,
@@ -64,8 +64,8 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "Jackdaw's own. How long past retention.ms a segment is kept at most for retention.hold.groups. Where \
-         retention.ms is -1, only retention.hold.max.bytes bounds the hold.",
+        "Jackdaw only. The maximum time past retention.ms that a segment is kept for retention.hold.groups. If \
+         retention.ms is -1, only retention.hold.max.bytes limits the hold.",
     ),
 ];
 
@@ -77,7 +77,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw's own. How long past delete.retention.ms compaction keeps a tombstone or transaction marker that an \
+        "Jackdaw only. How long past delete.retention.ms compaction keeps a tombstone or transaction marker that an \
          assigned replica lacks. A replica that returns after its removal copies the partition again.",
     ),
     row(
@@ -87,8 +87,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Low,
         ReadOnly,
-        "Jackdaw's own. How large the journal of a log directory may grow, in which one sync makes small appends to many \
-         partitions durable. 0: there is none, and each partition is synced by itself.",
+        "Jackdaw only. The maximum size of a log directory's journal, which makes small appends to many partitions \
+         durable with one sync. 0 disables the journal: each partition is then synced separately.",
     ),
     row(
         "log.write.caching",
@@ -97,7 +97,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Any,
         High,
         ClusterWide,
-        "Jackdaw's own. The default of the topic setting write.caching.",
+        "Jackdaw only. The default of the topic setting write.caching.",
     ),
     row(
         CHECK_COMPRESSED_RECORDS,
@@ -106,9 +106,9 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Jackdaw's own. true: compressed records are unpacked when they are produced, as Kafka does it, and what consumers \
-         could not read is refused. false: they are stored unseen, which takes less of the processor; one broken \
-         producer may then stop every consumer of its partition.",
+        "Jackdaw only. true: compressed records are decompressed and validated when they are produced, as in Kafka, \
+         and batches that consumers could not read are rejected. false: they are stored unchecked, which uses less \
+         CPU; one faulty producer may then block every consumer of its partition.",
     ),
     row(
         METRICS_LISTENER,
@@ -117,8 +117,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Jackdaw's own. HOST:PORT at which GET /metrics answers in the text format of Prometheus; empty: nowhere. \
-         There is no authentication: listen where only those reach it who may see names of topics and groups.",
+        "Jackdaw only. The HOST:PORT that serves GET /metrics in the Prometheus text format; empty disables it. \
+         There is no authentication: expose it only to clients that may see topic and group names.",
     ),
     row(
         "admin.response.max.bytes",
@@ -127,7 +127,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(65_536, 2_000_000_000),
         Low,
         ClusterWide,
-        "Jackdaw's own. The largest response to a list or describe request. Large responses that clients have not \
+        "Jackdaw only. The largest response to a list or describe request. Large responses that clients have not \
          read yet can use twice as much in total.",
     ),
     row(
@@ -137,7 +137,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(65_536, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw's own. The memory for all groups that a broker coordinates: three quarters for groups and offsets, \
+        "Jackdaw only. The memory for all groups that a broker coordinates: three quarters for groups and offsets, \
          one quarter for members and the offsets of open transactions. Requests that would add more are rejected.",
     ),
     row(
@@ -147,7 +147,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw's own. The cluster can have this many partitions for each registered broker. More are rejected, \
+        "Jackdaw only. The cluster can have this many partitions for each registered broker. More are rejected, \
          except for the internal topics.",
     ),
     row(
@@ -157,7 +157,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(65_536, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw's own. The memory for each type of metadata that clients can create: ACLs, SCRAM credentials, \
+        "Jackdaw only. The memory for each type of metadata that clients can create: ACLs, SCRAM credentials, \
          quotas, delegation tokens, client metrics subscriptions, and the configs of topics, brokers and groups. \
          Changes that would add more are rejected.",
     ),
@@ -168,8 +168,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(65_536, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw's own. The memory for the sequence numbers of producers in all partitions of a broker. When it is full, \
-         the producers that have been idle longest are evicted before producer.id.expiration.ms.",
+        "Jackdaw only. The memory for the sequence numbers of producers in all partitions of a broker. When it is \
+         full, the producers that have been idle longest are evicted before producer.id.expiration.ms.",
     ),
     row(
         "transaction.state.max.bytes",
@@ -178,7 +178,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(65_536, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw's own. The memory for all transactions that a broker coordinates: three quarters for transactional \
+        "Jackdaw only. The memory for all transactions that a broker coordinates: three quarters for transactional \
          ids, one quarter for the partitions of open transactions. When it is full, a new id evicts the oldest idle \
          ids, or is rejected.",
     ),
@@ -189,7 +189,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw's own. How long a transactional id must be idle before a new id can evict it. Ids are evicted only \
+        "Jackdaw only. How long a transactional id must be idle before a new id can evict it. Ids are evicted only \
          when transaction.state.max.bytes is reached.",
     ),
 ];
@@ -214,8 +214,8 @@ pub(super) const RUN_TIME_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "Bytes per second that this broker may send for the replicas named in \
-         leader.replication.throttled.replicas that are not in sync.",
+        "Bytes per second that this broker may send to followers outside the ISR, for the replicas named in \
+         leader.replication.throttled.replicas.",
     )
     .internal(),
     row(

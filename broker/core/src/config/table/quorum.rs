@@ -14,8 +14,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "How often a broker tells the active controller that it is there. One that ends is noticed sooner, by its \
-         connection.",
+        "How often a broker sends a heartbeat to the active controller. If a broker's process exits, the controller \
+         detects it sooner, from the closed connection.",
     ),
     row(
         "broker.session.timeout.ms",
@@ -24,7 +24,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "A broker that is not heard for so long is fenced: others lead its partitions. Measured by the monotonic clock.",
+        "A broker that sends no heartbeat for this long is fenced, and its partitions get new leaders. Measured by \
+         the monotonic clock.",
     ),
     row(
         "controller.listener.names",
@@ -33,8 +34,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Listeners for controllers. A node that is the whole cluster needs none, and does not open those \
-         named here.",
+        "The names of the controller listeners. A single-node cluster needs none, and does not open those named here.",
     ),
     row(
         "controller.performance.always.log.threshold.ms",
@@ -43,7 +43,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ReadOnly,
-        "Known, without effect: changes of the metadata are not timed one by one.",
+        "Has no effect: metadata changes are not timed individually.",
     )
     .internal(),
     row(
@@ -53,7 +53,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(100, MAX_LONG),
         Medium,
         ReadOnly,
-        "Known, without effect: changes of the metadata are not timed one by one.",
+        "Has no effect: metadata changes are not timed individually.",
     )
     .internal(),
     row(
@@ -63,7 +63,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Known, without effect: changes that wait while others are written go with the next write.",
+        "Has no effect: changes that arrive during a write are batched into the next write.",
     ),
     row(
         "controller.quorum.auto.join.enable",
@@ -72,7 +72,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Known, without effect: controllers join with `jackdaw cluster add-voter`.",
+        "Has no effect: controllers join with `jackdaw cluster add-voter`.",
     ),
     row(
         "controller.quorum.bootstrap.servers",
@@ -81,8 +81,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Where to find the controllers: host:port,... A controller that names other nodes here and has an \
-         empty directory waits to be added with `jackdaw cluster add-voter`.",
+        "The controller addresses for discovering the quorum: host:port,... A controller that lists other nodes here \
+         and has an empty directory waits to be added with `jackdaw cluster add-voter`.",
     ),
     row(
         "controller.quorum.election.backoff.max.ms",
@@ -91,7 +91,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: elections follow each other by controller.quorum.election.timeout.ms.",
+        "Has no effect: controller.quorum.election.timeout.ms sets the interval between elections.",
     ),
     row(
         "controller.quorum.election.timeout.ms",
@@ -100,8 +100,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "A controller that leads and is not heard for so long is given up, and another elected within half of \
-         it; at once where its process is gone.",
+        "If the active controller sends no heartbeat for this long, another is elected within half of this time. If \
+         its process has exited, the election starts immediately.",
     ),
     row(
         "controller.quorum.fetch.max.bytes",
@@ -110,7 +110,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: the leader sends entries to the other controllers, 256 at most at once.",
+        "Has no effect: the leader pushes entries to the other controllers, at most 256 at a time.",
     ),
     row(
         "controller.quorum.fetch.snapshot.max.bytes",
@@ -119,7 +119,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: a snapshot is sent in pieces that fit into a message.",
+        "Has no effect: a snapshot is sent in chunks that fit into a message.",
     ),
     row(
         "controller.quorum.fetch.timeout.ms",
@@ -128,7 +128,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: controller.quorum.election.timeout.ms says when a leader is given up.",
+        "Has no effect: controller.quorum.election.timeout.ms determines when a leader is considered lost.",
     ),
     row(
         "controller.quorum.request.timeout.ms",
@@ -137,7 +137,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "Known, without effect: each request between nodes has a deadline of its own.",
+        "Has no effect: each request between nodes has its own timeout.",
     ),
     row(
         "controller.quorum.retry.backoff.ms",
@@ -146,7 +146,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: the pauses between tries have fixed lengths.",
+        "Has no effect: the retry backoff is fixed.",
     ),
     row(
         "controller.quorum.voters",
@@ -155,8 +155,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "The controllers of a new cluster: id@host:port,... They can change afterwards: `jackdaw cluster \
-         add-voter`.",
+        "The voters of a new cluster: id@host:port,... To change them later, use `jackdaw cluster add-voter`.",
     ),
     row(
         "controller.quota.window.num",
@@ -165,7 +164,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "The quota for changes of topics may be used at once for so many windows.",
+        "The number of windows over which the controller mutation quota is measured. A client may use the quota of \
+         all windows in one burst.",
     ),
     row(
         "controller.quota.window.size.seconds",
@@ -174,7 +174,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "How long such a window is.",
+        "The length of each window of controller.quota.window.num.",
     ),
     row(
         "controller.socket.timeout.ms",
@@ -183,7 +183,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Known, without effect: each request between nodes has a deadline of its own.",
+        "Has no effect: each request between nodes has its own timeout.",
     ),
     row(
         "initial.broker.registration.timeout.ms",
@@ -192,8 +192,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "How long a starting broker whose node.id another process has waits for that one to be gone, before it \
-         gives up. A broker that reaches no controller goes on trying.",
+        "How long a starting broker waits for another process to release its node.id before startup fails. A broker \
+         that cannot reach a controller keeps retrying.",
     ),
     row(
         "internal.metadata.delete.delay.millis",
@@ -202,7 +202,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Known, without effect: the journal of the metadata is one file.",
+        "Has no effect: the metadata journal is a single file.",
     )
     .internal(),
     row(
@@ -212,7 +212,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Known, without effect: the journal of the metadata is one file.",
+        "Has no effect: the metadata journal is a single file.",
     )
     .internal(),
     row(
@@ -222,7 +222,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Known, without effect: a change of the metadata is one entry of the journal.",
+        "Has no effect: a metadata change is one journal entry.",
     )
     .internal(),
     row(
@@ -232,7 +232,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "The folder for the metadata of a controller. Unset: the first of log.dirs.",
+        "The directory for a controller's metadata. If not set, the first of log.dirs.",
     ),
     row(
         "metadata.log.max.record.bytes.between.snapshots",
@@ -241,7 +241,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         High,
         ReadOnly,
-        "Bytes of changes of the metadata after which a controller makes a snapshot and drops them.",
+        "The bytes of metadata changes after which a controller writes a snapshot and discards those changes.",
     ),
     row(
         "metadata.log.max.snapshot.interval.ms",
@@ -250,8 +250,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         High,
         ReadOnly,
-        "Or so long after the first change that no snapshot holds; 0 for never. A controller that stops makes one too, where \
-         there is much.",
+        "The maximum time from the first change after a snapshot to the next snapshot; 0 disables this limit. A \
+         controller also writes a snapshot at shutdown if many changes have accumulated.",
     ),
     row(
         "metadata.log.segment.bytes",
@@ -260,8 +260,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(8388608, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: the journal of the metadata is one file, rewritten when most of it is in a \
-         snapshot.",
+        "Has no effect: the metadata journal is a single file, rewritten when a snapshot covers most of it.",
     ),
     row(
         "metadata.log.segment.ms",
@@ -270,8 +269,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: the journal of the metadata is one file, rewritten when most of it is in a \
-         snapshot.",
+        "Has no effect: the metadata journal is a single file, rewritten when a snapshot covers most of it.",
     ),
     row(
         "metadata.max.idle.interval.ms",
@@ -280,7 +278,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: the journal of the metadata gets no entries while nothing changes.",
+        "Has no effect: nothing is written to the metadata journal while the metadata is unchanged.",
     ),
     row(
         "metadata.max.retention.bytes",
@@ -289,7 +287,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: one snapshot of the metadata is kept, and what came after it.",
+        "Has no effect: one metadata snapshot is kept, with the changes after it.",
     ),
     row(
         "metadata.max.retention.ms",
@@ -298,7 +296,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: one snapshot of the metadata is kept, and what came after it.",
+        "Has no effect: one metadata snapshot is kept, with the changes after it.",
     ),
     row(
         "process.roles",
@@ -307,7 +305,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::ListOf { words: &["broker", "controller"], may_be_empty: false },
         High,
         ReadOnly,
-        "What this node is: broker, controller or both. Jackdaw's controllers are brokers too. Jackdaw's \
+        "The roles of this node: broker, controller or both. Jackdaw's controllers are brokers too. Jackdaw's \
          default is both.",
     ),
     row(
@@ -317,7 +315,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ReadOnly,
-        "Known, without effect: the broker starts as fast as its disks allow.",
+        "Has no effect: startup has no time limit.",
     )
     .internal(),
     row(
@@ -327,7 +325,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: every API served is ready for use.",
+        "Has no effect: every supported API is stable.",
     )
     .internal(),
     row(
@@ -337,7 +335,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: every feature served is ready for use.",
+        "Has no effect: every supported feature is stable.",
     )
     .internal(),
 ];

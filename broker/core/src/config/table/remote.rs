@@ -15,7 +15,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Whether an empty follower leaves out the records that are in remote storage already.",
+        "Whether an empty follower skips the records that are already in remote storage.",
     )
     .needs(TieredStorage),
     row(
@@ -25,7 +25,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "The longest that a Fetch waits for records from remote storage.",
+        "The maximum time that a Fetch request waits for records from remote storage.",
     )
     .needs(TieredStorage),
     row(
@@ -35,7 +35,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The longest that a ListOffsets waits for an answer from remote storage.",
+        "The maximum time that a ListOffsets request waits for remote storage.",
     )
     .needs(TieredStorage),
     row(
@@ -55,7 +55,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_LONG),
         Low,
         ReadOnly,
-        "How long an index from remote storage is kept after its last use. -1: while there is room.",
+        "How long an index from remote storage is cached after its last use. -1: until the cache is full.",
     )
     .needs(TieredStorage)
     .internal(),
@@ -76,7 +76,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The most bytes a second that the broker copies to remote storage.",
+        "The maximum bytes per second that the broker copies to remote storage.",
     )
     .needs(TieredStorage),
     row(
@@ -86,7 +86,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "For how many windows it is remembered how much was copied to remote storage.",
+        "The number of windows over which the rate of copies to remote storage is measured.",
     )
     .needs(TieredStorage),
     row(
@@ -96,7 +96,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How long a window of remote.log.manager.copy.quota.window.num is.",
+        "The length of each window of remote.log.manager.copy.quota.window.num.",
     )
     .needs(TieredStorage),
     row(
@@ -116,7 +116,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The most bytes a second that the broker reads from remote storage.",
+        "The maximum bytes per second that the broker reads from remote storage.",
     )
     .needs(TieredStorage),
     row(
@@ -126,7 +126,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "For how many windows it is remembered how much was read from remote storage.",
+        "The number of windows over which the rate of reads from remote storage is measured.",
     )
     .needs(TieredStorage),
     row(
@@ -136,7 +136,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "How long a window of remote.log.manager.fetch.quota.window.num is.",
+        "The length of each window of remote.log.manager.fetch.quota.window.num.",
     )
     .needs(TieredStorage),
     row(
@@ -146,7 +146,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "Threads by which followers learn how far their partitions are in remote storage.",
+        "Threads with which followers look up the highest offset of their partitions in remote storage.",
     )
     .needs(TieredStorage),
     row(
@@ -156,7 +156,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "How often segments to copy to remote storage, or to delete there, are looked for.",
+        "How often the broker checks for segments to copy to remote storage or to delete from it.",
     )
     .needs(TieredStorage),
     row(
@@ -166,7 +166,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "Meant as the longest wait before a failed task is tried again. Apache Kafka does not read it either.",
+        "Intended as the maximum backoff before a failed task is retried. Apache Kafka does not read it either.",
     )
     .needs(TieredStorage)
     .internal(),
@@ -177,7 +177,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "Meant as the first wait before a failed task is tried again. Apache Kafka does not read it either.",
+        "Intended as the initial backoff before a failed task is retried. Apache Kafka does not read it either.",
     )
     .needs(TieredStorage)
     .internal(),
@@ -188,7 +188,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Fraction(0.0, 0.5),
         Low,
         ReadOnly,
-        "Meant as the random part of the waits between tries. Apache Kafka does not read it either.",
+        "Intended as the jitter of the retry backoff. Apache Kafka does not read it either.",
     )
     .needs(TieredStorage)
     .internal(),
@@ -209,7 +209,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Low,
         ReadOnly,
-        "The most metadata of its own that a storage plugin may add to a segment.",
+        "The maximum size of the custom metadata that a storage plugin may add to a segment.",
     )
     .needs(TieredStorage),
     row(
@@ -239,7 +239,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::NotEmpty,
         Medium,
         ReadOnly,
-        "How the names of settings for remote.log.metadata.manager.class.name begin.",
+        "The name prefix of the settings for remote.log.metadata.manager.class.name.",
     )
     .needs(TieredStorage),
     row(
@@ -259,7 +259,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The most reads from remote storage that may wait for a thread. With more, a Fetch gets an error.",
+        "The maximum number of queued reads from remote storage. Above it, a Fetch request fails.",
     )
     .needs(TieredStorage),
     row(
@@ -279,7 +279,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::NotEmpty,
         Medium,
         ReadOnly,
-        "The Java class that writes segments to remote storage and reads them there.",
+        "The Java class that writes segments to remote storage and reads them back.",
     )
     .needs(TieredStorage),
     row(
@@ -299,7 +299,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::NotEmpty,
         Medium,
         ReadOnly,
-        "How the names of settings for remote.log.storage.manager.class.name begin.",
+        "The name prefix of the settings for remote.log.storage.manager.class.name.",
     )
     .needs(TieredStorage),
     row(
@@ -309,6 +309,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Tiered storage is not there yet: true is refused.",
+        "Tiered storage is not supported yet: true is rejected.",
     ),
 ];

@@ -14,7 +14,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: throttles average over a fixed time.",
+        "Has no effect: throttles average over a fixed time.",
     ),
     row(
         "alter.log.dirs.replication.quota.window.size.seconds",
@@ -23,7 +23,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: throttles average over a fixed time.",
+        "Has no effect: throttles average over a fixed time.",
     ),
     row(
         "auto.leader.rebalance.enable",
@@ -32,7 +32,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Whether replicas that come first in their lists are made leaders again, now and then.",
+        "Whether leadership is periodically moved back to each partition's preferred replica, the first in its \
+         assignment.",
     ),
     row(
         "default.replication.factor",
@@ -41,7 +42,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Replicas of a topic that is made without saying how many.",
+        "The replication factor of a topic that is created without one.",
     ),
     row(
         "leader.imbalance.check.interval.seconds",
@@ -50,7 +51,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         High,
         ReadOnly,
-        "How often it is looked for partitions that others than their preferred leaders lead.",
+        "How often the controller checks for partitions that are not led by their preferred replica.",
     ),
     row(
         "num.replica.alter.log.dirs.threads",
@@ -59,7 +60,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: one thread moves replicas between log directories.",
+        "Has no effect: one thread moves replicas between log directories.",
     ),
     row(
         "num.replica.fetchers",
@@ -68,7 +69,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "Connections by which this broker follows each other broker.",
+        "The number of replica fetcher connections from this broker to each other broker.",
     ),
     row(
         "replica.fetch.backoff.ms",
@@ -77,7 +78,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "The longest pause after a fetch from a leader that failed.",
+        "The maximum backoff after a failed fetch from a leader.",
     ),
     row(
         "replica.fetch.max.bytes",
@@ -86,9 +87,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "The most that a follower asks for per partition. Must not be less than message.max.bytes or any \
-         topic's max.message.bytes: what would break that is refused. Best left unset: it then follows the \
-         largest of them.",
+        "The maximum bytes that a follower fetches per partition. It must not be less than message.max.bytes or any \
+         topic's max.message.bytes; changes that would break this rule are rejected. Best left unset: it then \
+         follows the largest of them.",
     ),
     row(
         "replica.fetch.min.bytes",
@@ -97,7 +98,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Bytes that a leader waits for before it answers a follower; 1 for any.",
+        "The bytes that a leader waits for before it responds to a follower's fetch; 1 means any data.",
     ),
     row(
         "replica.fetch.response.max.bytes",
@@ -106,7 +107,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "The most that a follower is sent at once, unless the first batch alone is larger.",
+        "The maximum size of a fetch response to a follower, unless the first batch alone is larger.",
     ),
     row(
         "replica.fetch.wait.max.ms",
@@ -115,7 +116,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "How long a leader may hold back its answer to a follower that has everything.",
+        "How long a leader may delay its fetch response to a follower that is caught up.",
     ),
     row(
         "replica.high.watermark.checkpoint.interval.ms",
@@ -133,7 +134,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "A follower that was not caught up for so long leaves the in-sync replicas.",
+        "A follower that has not caught up for this long is removed from the ISR.",
     ),
     row(
         "replica.selector.class",
@@ -142,8 +143,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "org.apache.kafka.common.replica.RackAwareReplicaSelector sends a consumer that names its rack \
-         (client.rack) to a replica there. Other classes are not loaded, and consumers read from the leader.",
+        "org.apache.kafka.common.replica.RackAwareReplicaSelector directs a consumer that sets client.rack to a \
+         replica in that rack. Other classes are not loaded, and consumers then read from the leader.",
     ),
     row(
         "replica.socket.receive.buffer.bytes",
@@ -152,7 +153,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: the system sizes its receive buffers by itself.",
+        "Has no effect: the operating system sizes receive buffers automatically.",
     ),
     row(
         "replica.socket.timeout.ms",
@@ -161,7 +162,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "How long a follower waits for an answer beyond what it asked the leader to wait.",
+        "How long a follower waits for a fetch response, in addition to the wait time that it requested.",
     ),
     row(
         "replication.quota.window.num",
@@ -170,7 +171,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: throttles average over a fixed time.",
+        "Has no effect: throttles average over a fixed time.",
     ),
     row(
         "replication.quota.window.size.seconds",
@@ -179,7 +180,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: throttles average over a fixed time.",
+        "Has no effect: throttles average over a fixed time.",
     ),
     row(
         "unclean.leader.election.enable",
@@ -188,7 +189,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ClusterWide,
-        "Default of the topic setting of that name.",
+        "Default of the topic setting of the same name.",
     ),
     row(
         "unclean.leader.election.interval.ms",
@@ -197,8 +198,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ReadOnly,
-        "Known, without effect: unclean elections, where allowed, follow at once when no other replica is \
-         left.",
+        "Has no effect: where allowed, an unclean election happens as soon as no other replica is left.",
     )
     .internal(),
 ];

@@ -14,9 +14,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "org.apache.kafka.metadata.authorizer.StandardAuthorizer has every request judged by the cluster's access rules (ACLs); \
-         without it everybody may do everything. super.users=User:a;User:b names who is above the rules, \
-         allow.everyone.if.no.acl.found=true leaves open what no rule is about.",
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer authorizes every request against the cluster's \
+         ACLs; without it, all requests are allowed. super.users=User:a;User:b lists the principals that bypass \
+         ACLs, and allow.everyone.if.no.acl.found=true allows access to resources without any ACL.",
     ),
     row(
         "connection.failed.authentication.delay.ms",
@@ -25,7 +25,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Low,
         ReadOnly,
-        "How long a client that is refused waits for its answer, and for the end of its connection.",
+        "How long the broker delays the response, and the closing of the connection, after a failed authentication.",
     ),
     row(
         "connections.max.reauth.ms",
@@ -34,9 +34,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "How long a login holds; then the client has to log in again on the same connection, or is disconnected. \
-         0: as long as the connection. A delegation token or a token of OAUTHBEARER may end it sooner. Also for \
-         one listener, or one mechanism of it: listener.name.NAME.MECHANISM.connections.max.reauth.ms.",
+        "The lifetime of a SASL session; the client must then re-authenticate on the same connection, or is \
+         disconnected. 0: no limit. A delegation token or an OAUTHBEARER token may end the session sooner. Can be \
+         set per listener, or per mechanism: listener.name.NAME.MECHANISM.connections.max.reauth.ms.",
     ),
     row(
         "delegation.token.expiry.check.interval.ms",
@@ -54,7 +54,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ReadOnly,
-        "How long a delegation token holds unless it is renewed, and from each renewal on.",
+        "How long a delegation token is valid after it is created or renewed.",
     ),
     row(
         "delegation.token.max.lifetime.ms",
@@ -63,7 +63,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ReadOnly,
-        "The greatest age of a delegation token, however often it is renewed.",
+        "The maximum lifetime of a delegation token, regardless of renewals.",
     ),
     row(
         "delegation.token.secret.key",
@@ -72,8 +72,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "What delegation tokens are made and checked with: the same on all nodes. Without it there are no such \
-         tokens.",
+        "The secret with which delegation tokens are created and verified; it must be the same on all nodes. Without \
+         it, delegation tokens are disabled.",
     ),
     row(
         "early.start.listeners",
@@ -82,7 +82,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect: listeners of controllers open first, those for clients once the access rules are there.",
+        "Has no effect: controller listeners open first, and client listeners open once the ACLs are loaded.",
     ),
     row(
         "principal.builder.class",
@@ -101,8 +101,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "How clients may log in at listeners that speak SASL: some of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, \
-         OAUTHBEARER. The default of Kafka, GSSAPI, is not served. Also for one listener: \
+        "The SASL mechanisms that clients may authenticate with: any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, \
+         OAUTHBEARER. Kafka's default, GSSAPI, is not supported. Can be set per listener: \
          listener.name.NAME.sasl.enabled.mechanisms.",
     ),
     row(
@@ -112,9 +112,10 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "For listener.name.NAME.plain.sasl.jaas.config: who may log in by PLAIN (user_ALICE=\"password\"). For \
-         any mechanism: as whom this node logs in at other nodes (username, password). Without a listener and a \
-         mechanism in front it stands for all that have none of their own.",
+        "As listener.name.NAME.plain.sasl.jaas.config: the users that may authenticate with PLAIN \
+         (user_ALICE=\"password\"). For any mechanism: the credentials with which this node authenticates to other \
+         nodes (username, password). Without a listener and mechanism prefix, it applies to all that have no value \
+         of their own.",
     ),
     row("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Check::Any, Medium, PerBroker, NO_KERBEROS),
     row("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Check::Any, Medium, PerBroker, NO_KERBEROS),
@@ -139,7 +140,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "How this node logs in at controllers whose listener speaks SASL.",
+        "The SASL mechanism with which this node authenticates to controllers.",
     ),
     row(
         "sasl.mechanism.inter.broker.protocol",
@@ -148,7 +149,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "How this node logs in at other brokers whose listener speaks SASL.",
+        "The SASL mechanism with which this node authenticates to other brokers.",
     ),
     row(
         "sasl.oauthbearer.assertion.algorithm",
@@ -218,7 +219,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "How far the clocks of this node and of who makes the tokens of OAUTHBEARER may be apart.",
+        "The allowed clock skew between this node and the issuer of OAUTHBEARER tokens.",
     ),
     row(
         "sasl.oauthbearer.expected.audience",
@@ -227,8 +228,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Whom tokens of OAUTHBEARER must be for: one of these. If it is empty, a token that says whom it is for \
-         is refused, as with Kafka.",
+        "The accepted audiences of OAUTHBEARER tokens; a token must name one of them. If it is empty, a token that \
+         has an audience is rejected, as in Kafka.",
     ),
     row(
         "sasl.oauthbearer.expected.issuer",
@@ -237,7 +238,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Who must have made a token of OAUTHBEARER. If it is not set, anybody whose key is in the set.",
+        "The required issuer of OAUTHBEARER tokens. If not set, any issuer whose key is in the key set is accepted.",
     ),
     row(
         "sasl.oauthbearer.jwks.endpoint.refresh.ms",
@@ -246,8 +247,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "How often the keys of sasl.oauthbearer.jwks.endpoint.url are read again. A token that names an unknown \
-         key has them read sooner.",
+        "How often the keys at sasl.oauthbearer.jwks.endpoint.url are reloaded. A token that names an unknown key \
+         triggers an earlier reload.",
     ),
     row(
         "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
@@ -256,7 +257,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "The longest pause before the keys are asked for again that did not come.",
+        "The maximum backoff before a failed request for the key set is retried.",
     ),
     row(
         "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
@@ -265,7 +266,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "The first such pause; it is doubled each time.",
+        "The initial backoff before a failed request for the key set is retried; it doubles with each retry.",
     ),
     row(
         "sasl.oauthbearer.jwks.endpoint.url",
@@ -274,9 +275,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Where the public keys are (a JSON Web Key Set) that sign tokens of OAUTHBEARER: file:///PATH, or an http \
-         or https URL. If neither this nor sasl.server.callback.handler.class is set, tokens that nobody has \
-         signed are taken, as with Kafka: for trials only.",
+        "The location of the public keys (a JSON Web Key Set) that verify OAUTHBEARER tokens: file:///PATH, or an \
+         http or https URL. If neither this nor sasl.server.callback.handler.class is set, unsigned tokens are \
+         accepted, as in Kafka: use that for testing only.",
     ),
     row(
         "sasl.oauthbearer.jwt.retriever.class",
@@ -304,7 +305,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "The claim with the scopes of a token of OAUTHBEARER, which must name none twice.",
+        "The claim that holds the scopes of an OAUTHBEARER token. It must not contain duplicates.",
     ),
     row(
         "sasl.oauthbearer.sub.claim.name",
@@ -313,7 +314,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "The claim that names the user of a token of OAUTHBEARER.",
+        "The claim that holds the principal name of an OAUTHBEARER token.",
     ),
     row(
         "sasl.oauthbearer.token.endpoint.url",
@@ -322,8 +323,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "file:///PATH: the token by which this node logs in at others whose mechanism is OAUTHBEARER. It is read \
-         for each login.",
+        "file:///PATH of the token with which this node authenticates to other nodes by OAUTHBEARER. The file is \
+         read for each authentication.",
     ),
     row(
         "sasl.server.callback.handler.class",
@@ -342,7 +343,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "The longest request before the login. Unless it is set, 32 KiB are taken: no mechanism that is served \
+        "The maximum request size before authentication. If not set, the limit is 32 KiB: no supported mechanism \
          needs more.",
     ),
     row(
@@ -352,7 +353,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
         Medium,
         ReadOnly,
-        "The protocol among brokers, which names their listener too where inter.broker.listener.name is not \
+        "The security protocol between brokers. It also names their listener if inter.broker.listener.name is not \
          set.",
     ),
     row("security.providers", String, None, Check::Any, Low, ReadOnly, ONLY_BUILT_IN),

@@ -14,8 +14,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "What clients are told to connect to, by listener: NAME://host:port,... Unset: the address listened on, \
-         or, for a listener on every address, the one by which the client came in.",
+        "The addresses that clients are given to connect to, per listener: NAME://host:port,... If not set, the \
+         listener's address or, for a listener on all addresses, the address that the client connected to.",
     ),
     row(
         "alter.config.policy.class.name",
@@ -24,8 +24,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Known, without effect: Java classes are not loaded. So no reporter takes the metrics of clients, and these are not asked for \
-         any, as on Apache Kafka without such a reporter.",
+        "Has no effect: Java classes are not loaded. No reporter receives client metrics, so the broker requests \
+         none, like Apache Kafka without such a reporter.",
     ),
     row(
         "auto.create.topics.enable",
@@ -34,7 +34,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Whether a topic that a client asks for is made if it does not exist, with num.partitions and \
+        "Whether a topic that a client requests is created if it does not exist, with num.partitions and \
          default.replication.factor.",
     ),
     row(
@@ -44,7 +44,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "Known, without effect: background work runs on the broker's own tasks.",
+        "Has no effect: background work runs on the broker's own tasks.",
     ),
     row("broker.id", Int, Some("-1"), Check::Any, High, ReadOnly, "The old name of node.id."),
     row(
@@ -54,7 +54,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Where this broker stands. Clients are told, so that they can read from a near replica.",
+        "The rack of this broker. It is reported to clients, so that they can read from a nearby replica.",
     ),
     row("client.quota.callback.class", Class, None, Check::Any, Low, ReadOnly, NO_JAVA_CLASSES),
     row(
@@ -64,8 +64,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ClusterWide,
-        "Known, without effect: Java classes are not loaded. A value that names one of them is refused; give it \
-         by environment variable.",
+        "Has no effect: Java classes are not loaded. A value that refers to a config provider is rejected; pass it \
+         in an environment variable instead.",
     ),
     row(
         "connections.max.idle.ms",
@@ -74,7 +74,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "A connection on which nothing happens for so long is closed. Negative: never.",
+        "A connection that is idle for this long is closed. A negative value disables the timeout.",
     ),
     row(
         "controlled.shutdown.enable",
@@ -83,7 +83,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Whether a stopping broker has others lead its partitions first. It always finishes what it has acknowledged.",
+        "Whether a broker moves the leadership of its partitions to other brokers before it shuts down. It always \
+         completes the writes that it has acknowledged.",
     ),
     row("create.topic.policy.class.name", Class, None, Check::Any, Low, ReadOnly, NO_JAVA_CLASSES),
     row(
@@ -93,7 +94,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Known, without effect: waiting requests are removed as soon as they are answered.",
+        "Has no effect: delayed requests are removed as soon as they complete.",
     ),
     row("delete.topic.enable", Boolean, Some("true"), Check::Any, High, ReadOnly, "Whether clients may delete topics."),
     row(
@@ -103,7 +104,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1024, MAX_INT),
         Medium,
         ReadOnly,
-        "The most that one Fetch is answered with, unless the first batch alone is larger.",
+        "The maximum size of a Fetch response, unless the first batch alone is larger.",
     ),
     row(
         "fetch.purgatory.purge.interval.requests",
@@ -112,7 +113,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Known, without effect: waiting requests are removed as soon as they are answered.",
+        "Has no effect: delayed requests are removed as soon as they complete.",
     ),
     row(
         "inter.broker.listener.name",
@@ -121,8 +122,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "The listener that brokers use among themselves. Unset: the one named by \
-         security.inter.broker.protocol, or the only one.",
+        "The listener for traffic between brokers. If not set, the one named by security.inter.broker.protocol, or \
+         the only listener.",
     ),
     row(
         "kafka.metrics.polling.interval.secs",
@@ -151,8 +152,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         PerBroker,
-        "Where to listen: NAME://host:port,... An empty host is every address, port 0 any free port. Without a \
-         configuration file: PLAINTEXT://127.0.0.1:9092.",
+        "The addresses to listen on: NAME://host:port,... An empty host means all addresses, and port 0 any free \
+         port. Without a configuration file: PLAINTEXT://127.0.0.1:9092.",
     ),
     row(
         "max.connection.creation.rate",
@@ -161,8 +162,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "The most connections a second; those beyond wait to be accepted. As \
-         listener.name.NAME.max.connection.creation.rate, those of one listener.",
+        "The maximum number of new connections per second; further connections wait to be accepted. Can be set per \
+         listener: listener.name.NAME.max.connection.creation.rate.",
     ),
     row(
         "max.connections",
@@ -171,7 +172,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "The most connections at a time; as listener.name.NAME.max.connections, those of one listener.",
+        "The maximum number of open connections. Can be set per listener: listener.name.NAME.max.connections.",
     ),
     row(
         "max.connections.per.ip",
@@ -180,7 +181,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "The most connections at a time from one address. 0 needs exceptions in max.connections.per.ip.overrides.",
+        "The maximum number of open connections from one IP address. 0 requires exceptions in \
+         max.connections.per.ip.overrides.",
     ),
     row(
         "max.connections.per.ip.overrides",
@@ -189,8 +191,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Other limits for some clients: address:limit,... A host name stands for the addresses that it has when \
-         it is first looked up.",
+        "Overrides of max.connections.per.ip: address:limit,... A host name is resolved once, at its first lookup.",
     ),
     row(
         "max.incremental.fetch.session.cache.slots",
@@ -199,8 +200,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ReadOnly,
-        "The most incremental fetch sessions kept (KIP-227). A client without one sends its whole list of \
-         partitions each time.",
+        "The maximum number of incremental fetch sessions (KIP-227). A client without a session sends its full list \
+         of partitions in each request.",
     ),
     row(
         "max.request.partition.size.limit",
@@ -209,7 +210,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The most partitions in one answer to DescribeTopicPartitions; the client asks on from there.",
+        "The maximum number of partitions in a DescribeTopicPartitions response; the client requests the rest with \
+         the returned cursor.",
     ),
     row(
         "metric.reporters",
@@ -227,7 +229,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: metrics are counters, read when asked for.",
+        "Has no effect: metrics are counters that are read on request.",
     ),
     row(
         "metrics.recording.level",
@@ -236,7 +238,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Known, without effect: all metrics are kept.",
+        "Has no effect: all metrics are recorded.",
     ),
     row(
         "metrics.sample.window.ms",
@@ -245,7 +247,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "Known, without effect: metrics are counters, read when asked for.",
+        "Has no effect: metrics are counters that are read on request.",
     ),
     row(
         "node.id",
@@ -254,7 +256,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "The number of this node, unique in its cluster. The data folder belongs to it. Jackdaw's default is 1.",
+        "The id of this node, unique in its cluster. The data directory is bound to it. Jackdaw's default is 1.",
     ),
     row(
         "num.io.threads",
@@ -263,7 +265,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "Known, without effect: the broker runs one worker per core.",
+        "Has no effect: the broker runs one worker per core.",
     ),
     row(
         "num.network.threads",
@@ -272,7 +274,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "Known, without effect: the broker runs one worker per core.",
+        "Has no effect: the broker runs one worker per core.",
     ),
     row(
         "num.partitions",
@@ -281,7 +283,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Partitions of a topic that is made without saying how many.",
+        "The number of partitions of a topic that is created without a partition count.",
     ),
     row(
         "producer.purgatory.purge.interval.requests",
@@ -290,7 +292,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Known, without effect: waiting requests are removed as soon as they are answered.",
+        "Has no effect: delayed requests are removed as soon as they complete.",
     ),
     row(
         "queued.max.request.bytes",
@@ -299,8 +301,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Budget of memory for requests being read or worked on; beyond it connections wait. -1 or 0: a bound of the \
-         broker's own.",
+        "The memory budget for requests that are being read or processed; above it, connections wait. -1 or 0: the \
+         broker's built-in limit.",
     ),
     row(
         "queued.max.requests",
@@ -309,7 +311,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: requests in work are bounded per connection and by queued.max.request.bytes.",
+        "Has no effect: in-flight requests are limited per connection and by queued.max.request.bytes.",
     ),
     row(
         "quota.window.num",
@@ -318,7 +320,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "For how many windows it is remembered what a client used of its quotas, the last of which has just begun.",
+        "The number of windows over which a client's quota usage is measured, including the current one.",
     ),
     row(
         "quota.window.size.seconds",
@@ -327,7 +329,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "How long such a window is. Nobody waits longer at a time for a quota of thread time or connections.",
+        "The length of each quota window. It is also the maximum throttle time for request quotas and connection \
+         quotas.",
     ),
     row(
         "request.timeout.ms",
@@ -336,7 +339,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "How long a broker waits for another one's answer, or for replicas to take part in a change.",
+        "How long a broker waits for another broker's response, or for replicas to apply a change.",
     ),
     row(
         "socket.connection.setup.timeout.max.ms",
@@ -345,8 +348,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Known, without effect: a connection to another node may take a second or a few, depending on what it \
-         is for.",
+        "Has no effect: the timeout for connecting to another node is one to a few seconds, depending on the purpose.",
     ),
     row(
         "socket.connection.setup.timeout.ms",
@@ -355,8 +357,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Known, without effect: a connection to another node may take a second or a few, depending on what it \
-         is for.",
+        "Has no effect: the timeout for connecting to another node is one to a few seconds, depending on the purpose.",
     ),
     row(
         "socket.listen.backlog.size",
@@ -365,8 +366,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Connections that the system may hold before they are accepted, within its own limit. Jackdaw's default is \
-         1024, so that many clients may come at once.",
+        "The number of pending connections that the operating system may queue, up to its own limit. Jackdaw's \
+         default is 1024, so that many clients can connect at once.",
     ),
     row(
         "socket.receive.buffer.bytes",
@@ -375,7 +376,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect so far: the system sizes its receive buffers by itself. -1 asks for just that.",
+        "Has no effect: the operating system sizes receive buffers automatically, as with -1.",
     ),
     row(
         "socket.request.max.bytes",
@@ -384,7 +385,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "The largest request read; a client that announces a larger one is disconnected.",
+        "The maximum request size; a client that announces a larger request is disconnected.",
     ),
     row(
         "socket.send.buffer.bytes",
@@ -393,7 +394,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Known, without effect so far: the system sizes its send buffers by itself. -1 asks for just that.",
+        "Has no effect: the operating system sizes send buffers automatically, as with -1.",
     ),
     row(
         "telemetry.max.bytes",
@@ -402,6 +403,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: clients are not asked for metrics, as on Apache Kafka where no metric reporter takes them.",
+        "Has no effect: the broker requests no client metrics, like Apache Kafka without a reporter for them.",
     ),
 ];

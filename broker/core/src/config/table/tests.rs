@@ -1,5 +1,5 @@
 //! Each setting does what it says: it changes what the broker is told, somebody reads that, and a test of that names it; or its
-//! documentation begins with "Known," and says that it has no effect.
+//! documentation begins with "Has no effect".
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests")]
 
@@ -32,7 +32,7 @@ const NOT_ALONE: &[&str] = &[
 ];
 
 fn says_that_it_has_no_effect(def: &Def) -> bool {
-    def.documentation().starts_with("Known, ")
+    def.documentation().starts_with("Has no effect")
 }
 
 #[test]
@@ -47,12 +47,12 @@ fn a_name_that_is_too_long_to_be_meant_for_a_known_one_is_not_compared_with_all(
 fn a_setting_names_the_feature_that_it_waits_for() {
     assert_eq!(
         group()["share.auto.offset.reset"].documentation(),
-        "Known, for share groups (KIP-932), which the broker does not serve yet: where a group starts to read: latest, \
+        "Has no effect until the broker supports share groups (KIP-932): where a group starts to read: latest, \
          earliest or by_duration:PERIOD."
     );
     assert_eq!(
         broker()["remote.log.reader.threads"].documentation(),
-        "Known, for tiered storage (KIP-405), which the broker does not serve yet: threads that read from remote \
+        "Has no effect until the broker supports tiered storage (KIP-405): threads that read from remote \
          storage."
     );
 }

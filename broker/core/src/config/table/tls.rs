@@ -14,7 +14,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Whether a key that replaces another while the broker runs may be of another name.",
+        "Whether a certificate that replaces another while the broker runs may have a different distinguished name.",
     ),
     row(
         "ssl.allow.san.changes",
@@ -23,7 +23,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Whether a key that replaces another while the broker runs may be for fewer hosts.",
+        "Whether a certificate that replaces another while the broker runs may omit some of its subject alternative \
+         names.",
     ),
     row(
         "ssl.cipher.suites",
@@ -32,7 +33,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Cipher suites by their IANA names; nothing means all that are served: AES-GCM and ChaCha20-Poly1305 with ECDHE. Others in the list are passed over.",
+        "The cipher suites, by their IANA names; empty means all that are supported: AES-GCM and ChaCha20-Poly1305 \
+         with ECDHE. Others in the list are ignored.",
     ),
     row(
         "ssl.client.auth",
@@ -41,7 +43,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOf(&["required", "requested", "none"]),
         Medium,
         PerBroker,
-        "Whether clients of SSL listeners show a certificate: required, requested (those that have one), none. With SASL_SSL it counts only with the listener's prefix.",
+        "Whether clients of SSL listeners authenticate with a certificate: required, requested (optional) or none. \
+         For SASL_SSL it applies only if set with the listener's prefix.",
     ),
     row(
         "ssl.enabled.protocols",
@@ -50,7 +53,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "TLSv1.2 and TLSv1.3 are served; older ones in the list are passed over.",
+        "The enabled TLS versions. TLSv1.2 and TLSv1.3 are supported; older versions in the list are ignored.",
     ),
     row(
         "ssl.endpoint.identification.algorithm",
@@ -59,7 +62,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         PerBroker,
-        "Empty: other nodes' certificates need not name the host that is dialled. Anything else checks it.",
+        "Empty disables host name verification of other nodes' certificates. Any other value enables it.",
     ),
     row("ssl.engine.factory.class", Class, None, Check::Any, Low, PerBroker, ONLY_BUILT_IN),
     row(
@@ -69,7 +72,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Of the private key, where it has another one than its keystore, or is encrypted PEM.",
+        "The password of the private key, if it differs from the keystore's, or if the key is encrypted PEM.",
     ),
     row(
         "ssl.keymanager.algorithm",
@@ -78,7 +81,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Known, without effect: there is one way to use a key.",
+        "Has no effect: there is only one key manager.",
     ),
     row(
         "ssl.keystore.certificate.chain",
@@ -87,7 +90,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "PEM: the certificate of ssl.keystore.key, then those that vouch for it.",
+        "The certificate chain in PEM: the certificate of ssl.keystore.key, followed by its issuers.",
     ),
     row(
         "ssl.keystore.key",
@@ -96,7 +99,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "PEM: a private key in PKCS8, PKCS1 or SEC1; instead of ssl.keystore.location.",
+        "The private key in PEM (PKCS8, PKCS1 or SEC1), as an alternative to ssl.keystore.location.",
     ),
     row(
         "ssl.keystore.location",
@@ -105,9 +108,18 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "File with the private key and its certificates: PEM, PKCS12 or JKS. A new one is taken without a restart.",
+        "The file with the private key and its certificate chain: PEM, PKCS12 or JKS. A new file is loaded without a \
+         restart.",
     ),
-    row("ssl.keystore.password", Password, None, Check::Any, Medium, PerBroker, "Opens a PKCS12 or JKS keystore."),
+    row(
+        "ssl.keystore.password",
+        Password,
+        None,
+        Check::Any,
+        Medium,
+        PerBroker,
+        "The password of a PKCS12 or JKS keystore.",
+    ),
     row(
         "ssl.keystore.type",
         String,
@@ -115,7 +127,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Known, without effect: the bytes of the file say what it is.",
+        "Has no effect: the format is detected from the file's content.",
     ),
     row(
         "ssl.principal.mapping.rules",
@@ -124,7 +136,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Makes a user's name of a certificate's: the first rule that fits, RULE:pattern/replacement/ with L or U for lower or upper case, or DEFAULT.",
+        "Rules that map a certificate's distinguished name to a principal name. The first matching rule applies: \
+         RULE:pattern/replacement/ with an optional L or U for lower or upper case, or DEFAULT.",
     ),
     row(
         "ssl.protocol",
@@ -133,7 +146,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Known, without effect: ssl.enabled.protocols decides.",
+        "Has no effect: ssl.enabled.protocols selects the TLS versions.",
     ),
     row("ssl.provider", String, None, Check::Any, Medium, PerBroker, ONLY_BUILT_IN),
     row(
@@ -143,7 +156,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         PerBroker,
-        "Known, without effect: the system's random numbers are used.",
+        "Has no effect: the operating system's random number generator is used.",
     ),
     row(
         "ssl.trustmanager.algorithm",
@@ -152,7 +165,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Known, without effect: certificates are checked as PKIX says.",
+        "Has no effect: certificates are always validated according to PKIX.",
     ),
     row(
         "ssl.truststore.certificates",
@@ -161,7 +174,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "PEM: whom to trust; instead of ssl.truststore.location.",
+        "The trusted certificates in PEM, as an alternative to ssl.truststore.location.",
     ),
     row(
         "ssl.truststore.location",
@@ -170,7 +183,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "File with the certificates of authorities, and of single peers, to trust: PEM, PKCS12 or JKS. Without one, those that the system trusts. A new one is taken without a restart.",
+        "The file with the trusted certificates of CAs and individual peers: PEM, PKCS12 or JKS. If not set, the \
+         system's trusted certificates are used. A new file is loaded without a restart.",
     ),
     row(
         "ssl.truststore.password",
@@ -179,7 +193,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Opens a PKCS12 truststore; for JKS, shows that nobody changed it.",
+        "The password of a PKCS12 truststore. For JKS, it verifies the file's integrity.",
     ),
     row(
         "ssl.truststore.type",
@@ -188,6 +202,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Known, without effect: the bytes of the file say what it is.",
+        "Has no effect: the format is detected from the file's content.",
     ),
 ];

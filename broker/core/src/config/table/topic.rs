@@ -15,8 +15,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::ListOf { words: &["compact", "delete"], may_be_empty: true },
         Medium,
         ClusterWide,
-        "What happens to old records: delete drops segments past their retention, compact keeps the last record \
-         of each key, both do both; empty keeps everything.",
+        "How old records are removed: delete removes segments past their retention, compact keeps the latest record \
+         of each key, and both together do both. Empty keeps everything.",
     ),
     row(
         "compression.gzip.level",
@@ -25,7 +25,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::GzipLevel,
         Medium,
         ClusterWide,
-        "Level of gzip where the broker itself compresses: 1 to 9, -1 for the library's own.",
+        "The gzip level when the broker compresses: 1 to 9, or -1 for the library's default.",
     ),
     row(
         "compression.lz4.level",
@@ -34,7 +34,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, 17),
         Medium,
         ClusterWide,
-        "Level of lz4 where the broker itself compresses; 9, the default, is its fast method.",
+        "The lz4 level when the broker compresses; 9, the default, selects the fast compressor.",
     ),
     row(
         "compression.type",
@@ -43,8 +43,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]),
         Medium,
         ClusterWide,
-        "How batches are stored. producer keeps them as they came, which costs nothing; any other makes the \
-         broker unpack and pack them again.",
+        "The compression of stored batches. producer keeps the producer's compression, at no cost; any other value \
+         makes the broker recompress them.",
     ),
     row(
         "compression.zstd.level",
@@ -53,7 +53,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-131072, 22),
         Medium,
         ClusterWide,
-        "Level of zstd where the broker itself compresses.",
+        "The zstd level when the broker compresses.",
     ),
     row(
         "delete.retention.ms",
@@ -62,7 +62,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "How long the mark of a deleted key stays in a compacted topic, so that readers from the start see it.",
+        "How long a tombstone stays in a compacted topic, so that consumers that read from the beginning see it.",
     ),
     row(
         "file.delete.delay.ms",
@@ -71,7 +71,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "How long a dropped segment's file stays, renamed, before it is deleted.",
+        "How long the renamed file of a deleted segment stays on disk before it is removed.",
     ),
     row(
         "flush.messages",
@@ -80,8 +80,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ClusterWide,
-        "After how many records a log is synced though nobody waits for it. Acknowledged data does not depend \
-         on it: acks=all waits for the disk.",
+        "The number of records after which a log is synced even if no producer waits for it. Acknowledged data does \
+         not depend on it: acks=all waits for the disk.",
     ),
     row(
         "flush.ms",
@@ -90,8 +90,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "After how long a log is synced though nobody waits for it. Acknowledged data does not depend on it: \
-         acks=all waits for the disk.",
+        "The time after which a log is synced even if no producer waits for it. Acknowledged data does not depend on \
+         it: acks=all waits for the disk.",
     ),
     row(
         "follower.replication.throttled.replicas",
@@ -100,7 +100,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::ThrottledReplicas,
         Medium,
         ClusterWide,
-        "Replicas that are throttled while they follow: partition:broker,... or *. The rate is the broker's \
+        "The replicas that are throttled as followers: partition:broker,... or *. The rate is the broker's \
          follower.replication.throttled.rate.",
     ),
     row(
@@ -110,7 +110,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "One index entry for about so many bytes. Fewer entries, smaller index, longer search.",
+        "The approximate number of bytes between index entries. A larger value gives a smaller index and longer \
+         lookups.",
     ),
     row(
         "internal.segment.bytes",
@@ -119,7 +120,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(256, MAX_INT),
         Medium,
         ClusterWide,
-        "For tests: a segment.bytes below its lower bound.",
+        "For tests: overrides segment.bytes, and may be below its minimum.",
     )
     .internal(),
     row(
@@ -129,8 +130,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::ThrottledReplicas,
         Medium,
         ClusterWide,
-        "Replicas that throttle what they send to followers that are not in sync: partition:broker,... or *. \
-         The rate is the broker's leader.replication.throttled.rate.",
+        "The replicas that, as leaders, throttle followers outside the ISR: partition:broker,... or *. The rate is \
+         the broker's leader.replication.throttled.rate.",
     ),
     row(
         "local.retention.bytes",
@@ -139,7 +140,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-2, MAX_LONG),
         Medium,
         ClusterWide,
-        "How much of a partition the broker's disk keeps once it is in remote storage. -2: retention.bytes.",
+        "The bytes of a partition that stay on local disk after they are copied to remote storage. -2: \
+         retention.bytes.",
     )
     .needs(TieredStorage),
     row(
@@ -149,7 +151,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-2, MAX_LONG),
         Medium,
         ClusterWide,
-        "How long the broker's disk keeps a segment that is in remote storage. -2: retention.ms.",
+        "How long a segment that is in remote storage stays on local disk. -2: retention.ms.",
     )
     .needs(TieredStorage),
     row(
@@ -159,7 +161,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ClusterWide,
-        "After how long a record is compacted at the latest, however few there are to compact.",
+        "The maximum time that a record stays uncompacted, regardless of min.cleanable.dirty.ratio.",
     ),
     row(
         "max.message.bytes",
@@ -168,7 +170,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "The largest batch taken, after compression by its producer. See the broker's replica.fetch.max.bytes.",
+        "The largest record batch that is accepted, measured after the producer's compression. See the broker's \
+         replica.fetch.max.bytes.",
     ),
     row(
         "message.timestamp.after.max.ms",
@@ -177,8 +180,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "How far a record's timestamp may lie ahead of the broker's clock; further ahead is refused. Only for \
-         CreateTime.",
+        "How far a record's timestamp may be ahead of the broker's clock; later timestamps are rejected. Applies \
+         only to CreateTime.",
     ),
     row(
         "message.timestamp.before.max.ms",
@@ -187,8 +190,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "How far a record's timestamp may lie behind the broker's clock; further behind is refused. Only for \
-         CreateTime.",
+        "How far a record's timestamp may be behind the broker's clock; earlier timestamps are rejected. Applies \
+         only to CreateTime.",
     ),
     row(
         "message.timestamp.type",
@@ -197,7 +200,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOf(&["CreateTime", "LogAppendTime"]),
         Medium,
         ClusterWide,
-        "Whose clock stamps records: the producer's (CreateTime) or the broker's at append (LogAppendTime).",
+        "The source of record timestamps: the producer's clock (CreateTime) or the broker's clock at append \
+         (LogAppendTime).",
     ),
     row(
         "min.cleanable.dirty.ratio",
@@ -206,7 +210,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Fraction(0.0, 1.0),
         Medium,
         ClusterWide,
-        "The share of a log that must be new since the last compaction for the next one to be worthwhile.",
+        "The share of a log that must be uncompacted before the log is compacted again.",
     ),
     row(
         "min.compaction.lag.ms",
@@ -215,7 +219,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "How long a record is safe from compaction.",
+        "The minimum time that a record stays uncompacted.",
     ),
     row(
         "min.insync.replicas",
@@ -224,7 +228,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "Replicas that must be in sync for acks=all to be taken; with fewer such writes are refused.",
+        "The minimum ISR size for writes with acks=all; with fewer in-sync replicas, such writes are rejected.",
     ),
     row(
         "preallocate",
@@ -233,7 +237,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Whether a new segment's file gets all its disk blocks at once. Otherwise they come in steps.",
+        "Whether all disk blocks of a new segment file are allocated at once. Otherwise they are allocated in steps.",
     ),
     row(
         "remote.log.copy.disable",
@@ -242,7 +246,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Whether no more segments are copied to remote storage. Those that are there stay readable.",
+        "Whether copying segments to remote storage is disabled. Segments that were already copied stay readable.",
     )
     .needs(TieredStorage),
     row(
@@ -262,7 +266,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Tiered storage is not there yet: true is refused.",
+        "Tiered storage is not supported yet: true is rejected.",
     ),
     row(
         "retention.bytes",
@@ -271,7 +275,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "How large a partition may grow before its oldest segments are dropped. -1: without bound.",
+        "The size that a partition may reach before its oldest segments are deleted. -1: no limit.",
     ),
     row(
         "retention.ms",
@@ -280,7 +284,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_LONG),
         Medium,
         ClusterWide,
-        "How long a segment is kept after its newest record's time. -1: for ever.",
+        "How long a segment is retained after the timestamp of its newest record. -1: forever.",
     ),
     row(
         "segment.bytes",
@@ -289,7 +293,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1048576, MAX_INT),
         Medium,
         ClusterWide,
-        "Size at which the next segment is begun.",
+        "The segment size at which the log rolls a new segment.",
     ),
     row(
         "segment.index.bytes",
@@ -298,7 +302,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(4, MAX_INT),
         Medium,
         ClusterWide,
-        "Size of an index at which the next segment is begun.",
+        "The index size at which the log rolls a new segment.",
     ),
     row(
         "segment.jitter.ms",
@@ -307,8 +311,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "The next segment is begun up to so much earlier than segment.ms, at random, so that not all partitions \
-         do so at once.",
+        "The maximum random time subtracted from segment.ms, so that partitions do not all roll at once.",
     ),
     row(
         "segment.ms",
@@ -317,7 +320,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ClusterWide,
-        "Age at which the next segment is begun though it is not full.",
+        "The segment age at which the log rolls a new segment, even if the current one is not full.",
     ),
     row(
         "unclean.leader.election.enable",
@@ -326,6 +329,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Whether a replica that is not in sync may lead when no other is left. Loses acknowledged records.",
+        "Whether a replica outside the ISR may become leader when no other is left. This loses acknowledged records.",
     ),
 ];

@@ -15,8 +15,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         High,
         ReadOnly,
-        "How long adding a partition to a transaction is tried again while the one before it still ends, before the \
-         producer is told to try again.",
+        "How long the broker retries adding a partition to a transaction while the previous transaction is \
+         completing, before it returns a retriable error to the producer.",
     ),
     row(
         "add.partitions.to.txn.retry.backoff.ms",
@@ -25,7 +25,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "The wait before adding a partition to a transaction is tried again, while the one before it still ends.",
+        "The backoff between attempts to add a partition to a transaction while the previous transaction is \
+         completing.",
     ),
     row(
         "producer.id.expiration.check.interval.ms",
@@ -34,7 +35,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "How often logs look for producers to forget.",
+        "How often the broker checks for expired producer ids.",
     )
     .internal(),
     row(
@@ -44,8 +45,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ClusterWide,
-        "How long a log remembers a producer that has stopped writing. Until then its repeated batches are \
-         recognized.",
+        "How long a partition keeps the state of an idle producer. Until then, duplicates of its batches are \
+         detected.",
     ),
     row(
         "share.coordinator.append.linger.ms",
@@ -54,7 +55,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_INT),
         Medium,
         ReadOnly,
-        "How long the share coordinator gathers writes before it appends them. -1: as the load suggests.",
+        "How long the share coordinator batches writes before it appends them. -1: adapt to the load.",
     )
     .needs(ShareGroups),
     row(
@@ -74,7 +75,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "How often the whole state of partitions that do not change is written again.",
+        "How often the state of idle share partitions is written as a new snapshot.",
     )
     .needs(ShareGroups)
     .internal(),
@@ -95,7 +96,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, 500),
         Medium,
         ReadOnly,
-        "How many changes of a partition's state are written before its whole state is written again.",
+        "The number of updates to a share partition's state between two snapshots.",
     )
     .needs(ShareGroups),
     row(
@@ -105,7 +106,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "Compression of __share_group_state, by its number in record batches. 0: none.",
+        "The compression codec of __share_group_state, by its number in record batches. 0: none.",
     )
     .needs(ShareGroups),
     row(
@@ -115,7 +116,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_SHORT),
         High,
         ReadOnly,
-        "min.insync.replicas of __share_group_state when it is made.",
+        "The min.insync.replicas with which __share_group_state is created.",
     )
     .needs(ShareGroups),
     row(
@@ -125,7 +126,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Partitions of __share_group_state. Not to be changed once it exists.",
+        "The number of partitions of __share_group_state. Do not change it after the topic is created.",
     )
     .needs(ShareGroups),
     row(
@@ -135,7 +136,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "How often records of __share_group_state that nobody needs any more are deleted.",
+        "How often obsolete records of __share_group_state are deleted.",
     )
     .needs(ShareGroups)
     .internal(),
@@ -146,7 +147,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_SHORT),
         High,
         ReadOnly,
-        "Replicas of __share_group_state when it is made.",
+        "The replication factor with which __share_group_state is created.",
     )
     .needs(ShareGroups),
     row(
@@ -156,7 +157,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Segment size of __share_group_state when it is made.",
+        "The segment size with which __share_group_state is created.",
     )
     .needs(ShareGroups),
     row(
@@ -186,7 +187,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Known, without effect: waiting requests are removed as soon as they are answered.",
+        "Has no effect: delayed requests are removed as soon as they complete.",
     ),
     row(
         "transaction.abort.timed.out.transaction.cleanup.interval.ms",
@@ -195,7 +196,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Known, without effect: a transaction is aborted as soon as its timeout has passed.",
+        "Has no effect: a transaction is aborted as soon as its timeout has passed.",
     ),
     row(
         "transaction.max.timeout.ms",
@@ -204,7 +205,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "The longest transaction.timeout.ms that a producer may ask for.",
+        "The maximum transaction.timeout.ms that a producer may request.",
     ),
     row(
         "transaction.partition.verification.enable",
@@ -213,8 +214,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ClusterWide,
-        "Whether a partition asks the coordinator before it takes the first write of a transaction. Off, a write that \
-         comes late can open a transaction that nobody ends.",
+        "Whether a partition verifies a transaction with the coordinator before it accepts the first write. If \
+         disabled, a late write can cause a hanging transaction.",
     ),
     row(
         "transaction.remove.expired.transaction.cleanup.interval.ms",
@@ -223,7 +224,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "How often transactional ids to forget are looked for.",
+        "How often the coordinator checks for expired transactional ids.",
     ),
     row(
         "transaction.state.log.load.buffer.size",
@@ -232,7 +233,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Known, without effect: partitions of __transaction_state are read a MiB at a time.",
+        "Has no effect: partitions of __transaction_state are loaded in steps of 1 MiB.",
     ),
     row(
         "transaction.state.log.min.isr",
@@ -241,7 +242,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "min.insync.replicas of __transaction_state when it is made.",
+        "The min.insync.replicas with which __transaction_state is created.",
     ),
     row(
         "transaction.state.log.num.partitions",
@@ -250,7 +251,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Partitions of __transaction_state. Not to be changed once it exists.",
+        "The number of partitions of __transaction_state. Do not change it after the topic is created.",
     ),
     row(
         "transaction.state.log.replication.factor",
@@ -259,7 +260,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_SHORT),
         High,
         ReadOnly,
-        "Replicas of __transaction_state. A broker that is a cluster of its own makes it with one.",
+        "The replication factor of __transaction_state. A single-node cluster creates it with one replica.",
     ),
     row(
         "transaction.state.log.segment.bytes",
@@ -268,7 +269,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "Segment size of __transaction_state when it is made; at least 1048576, as for any topic.",
+        "The segment size with which __transaction_state is created; at least 1048576, as for any topic.",
     ),
     row(
         "transaction.two.phase.commit.enable",
@@ -277,7 +278,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Known, without effect: clients may not take part in two-phase commit (KIP-939).",
+        "Has no effect: two-phase commit (KIP-939) is not supported.",
     ),
     row(
         "transactional.id.expiration.ms",
@@ -286,6 +287,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "How long an idle transactional id is remembered.",
+        "How long the coordinator keeps an idle transactional id.",
     ),
 ];

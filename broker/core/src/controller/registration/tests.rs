@@ -110,7 +110,7 @@ fn a_node_id_is_refused_while_another_process_has_it() {
     let other = Application { listeners: wish(5).listeners, ..again(1, -1) };
     let try_with = |presence, wish: &Application| register(catalog.image(), "c", presence, wish, DEFAULTS);
     let error = try_with(Presence::Here, &other).unwrap_err();
-    assert!(error.may_heal() && error.to_string().contains("node id 1 is in use by a broker that is alive, at h:9001"));
+    assert!(error.may_heal() && error.to_string().contains("node id 1 is in use by a live broker at h:9001"));
     assert!(try_with(Presence::Doubtful, &other).is_err());
     assert!(try_with(Presence::Gone, &other).is_ok());
     // It listens where the other one did, whose connection is closed: that one has ended.
@@ -127,16 +127,16 @@ fn another_cluster_a_copied_disk_and_a_nameless_process_are_refused() {
         error.to_string()
     };
     let foreign = refused(Application { cluster_id: "x".into(), ..wish(4) });
-    assert!(foreign.contains("broker 4 is of cluster x, this is cluster c"), "{foreign}");
+    assert!(foreign.contains("broker 4 belongs to cluster x, but this is cluster c"), "{foreign}");
     let copied = refused(Application { dirs: wish(2).dirs, ..wish(4) });
-    assert!(copied.contains("is that of broker 2 too"), "{copied}");
+    assert!(copied.contains("is also used by broker 2"), "{copied}");
     let twice = [wish(4).dirs, wish(4).dirs].concat();
     assert!(refused(Application { dirs: twice, ..wish(4) }).contains("two of its log directories"));
     assert!(refused(Application { dirs: vec![Uuid::nil()], ..wish(4) }).contains("reserved"));
     assert!(refused(Application { incarnation: Uuid::nil(), ..wish(4) }).contains("incarnation"));
     assert!(refused(Application { listeners: Vec::new(), ..wish(4) }).contains("listener"));
     assert!(refused(Application { broker: -1, ..wish(4) }).contains("negative"));
-    assert!(refused(Application { extras: Extras::default(), ..wish(4) }).contains("only Jackdaw's brokers"));
+    assert!(refused(Application { extras: Extras::default(), ..wish(4) }).contains("only Jackdaw brokers"));
 }
 
 #[test]

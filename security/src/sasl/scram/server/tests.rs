@@ -51,7 +51,7 @@ fn each_prefix_and_each_change_of_a_message_is_refused() {
 fn a_nonce_that_only_ends_as_ours_is_refused() {
     // CVE-2024-56128.
     let longer = LAST.replace("r=", "r=x");
-    assert!(challenged(FIRST).finish(longer.as_bytes()).unwrap_err().why.contains("another nonce"));
+    assert!(challenged(FIRST).finish(longer.as_bytes()).unwrap_err().why.contains("nonce that does not match"));
 }
 
 #[test]
