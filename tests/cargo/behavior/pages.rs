@@ -193,7 +193,7 @@ node() { # ID ROLES [OPTION...]: one of the cluster in docs/cluster.md
   begin "data/$1" "jackdaw serve --config examples/three-nodes.properties --override node.id=$1 --data-dir data/$1 \
     --override listeners=$listeners --override process.roles=$2 ${*:3}"
 }
-listens() { until grep -q 'controller listener is open' "said-data_$1"; do sleep 0.02; done; } # ID
+listens() { until grep -q 'controller listener started' "said-data_$1"; do sleep 0.02; done; } # ID
 settle() {
   local dir tries
   for dir in "${!pids[@]}"; do

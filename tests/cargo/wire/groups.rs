@@ -382,5 +382,5 @@ fn a_group_for_which_there_is_no_place_is_refused_and_the_log_says_why_once() {
     }
     assert_eq!(commit(MOST..MOST + 3), [15; 3], "COORDINATOR_NOT_AVAILABLE");
     broker.wait_for_log("holds 20000 groups already: delete some");
-    assert_eq!(broker.said().matches("a new group is refused").count(), 1);
+    assert_eq!(broker.said().matches("rejected a new group").count(), 1);
 }
