@@ -264,7 +264,12 @@ impl Way {
         let heard = heard.entry(node).or_default();
         // It is asked with every heartbeat, and need not be complained of as often.
         if heard.refused.as_ref() != Some(&why) {
-            tracing::warn!(node, address, error = why, "a request to a member of the metadata quorum failed");
+            tracing::warn!(
+                node,
+                address,
+                error = why,
+                "a member of the metadata quorum rejected a request or sent an invalid response"
+            );
             heard.refused = Some(why);
         }
         AskError::Unreachable(AnyError::new(error))

@@ -356,7 +356,7 @@ async fn a_topic_whose_logs_cannot_be_made_is_not_created() {
     std::fs::write(broker.data_dir().join("t-1"), b"in the way").unwrap();
     let command = CreateTopic { partitions: 3, ..CreateTopic::with_defaults("t") };
     let error = broker.broker().topics.create(std::slice::from_ref(&command), false).remove(0).unwrap_err();
-    assert!(error.to_string().contains("t-1 exists already"), "{error}");
+    assert!(error.to_string().contains("t-1 already exists"), "{error}");
     assert!(broker.broker().topics.topic("t").is_none());
     assert!(!broker.data_dir().join("t-0").exists());
     std::fs::remove_file(broker.data_dir().join("t-1")).unwrap();

@@ -73,7 +73,7 @@ fn a_disk_that_turns_read_only_refuses_producers_and_serves_readers() {
     volume.turn_read_only();
     let answer = requests::produce_bytes(&mut client, TOPIC, 0, Batch::of(["after"]).bytes());
     assert_eq!(answer.error_code, 56, "{answer:?}");
-    broker.wait_for_log("log directory goes offline");
+    broker.wait_for_log("taking the log directory offline");
     let found = requests::read_all(&mut client, TOPIC, 0);
     assert!(found.first().is_some_and(|record| record.text() == "before"), "{found:?}");
     // A commit of offsets needs the same disk; other requests do not, and nobody is disconnected.

@@ -103,7 +103,7 @@ fn a_disk_that_turns_read_only_goes_offline_alone_and_what_it_holds_can_be_saved
     let idle = i32::from(place(&mut client, "idle", 0) != "failing");
     pair.volume.turn_read_only();
     assert_eq!(produce(&mut client, pair.failing), STORAGE_ERROR);
-    pair.broker.wait_for_log("log directory goes offline");
+    pair.broker.wait_for_log("taking the log directory offline");
     pair.only_the_sound_one_serves(&mut client);
     requests::create_topic(&mut client, "new", 2);
     assert_eq!([0, 1].map(|partition| place(&mut client, "new", partition)), ["sound", "sound"]);
