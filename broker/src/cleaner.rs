@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
@@ -40,14 +41,12 @@ pub struct CleanerStats {
     pub max_dirty_percent: AtomicU64,
 }
 
-type Key = (Arc<str>, i32);
-
 /// Who works, on what, and what is better left alone.
 #[derive(Default)]
 struct Work {
     workers: usize,
-    busy: HashSet<Key>,
-    uncleanable: HashMap<Key, Weak<Log>>,
+    busy: HashSet<TopicPartition>,
+    uncleanable: HashMap<TopicPartition, Weak<Log>>,
 }
 
 /// The cleaner's state, shared by its workers.
@@ -106,7 +105,7 @@ fn memory(config: &Config) -> CleanerMemory {
 }
 
 /// A log that a worker is at.
-struct Busy<'a>(&'a Cleaner, Key);
+struct Busy<'a>(&'a Cleaner, TopicPartition);
 
 impl Drop for Busy<'_> {
     fn drop(&mut self) {
@@ -114,8 +113,8 @@ impl Drop for Busy<'_> {
     }
 }
 
-fn key_of(log: &Log) -> Key {
-    (Arc::from(log.topic()), log.partition())
+fn key_of(log: &Log) -> TopicPartition {
+    TopicPartition::new(log.topic(), log.partition())
 }
 
 impl Cleaner {
@@ -192,7 +191,7 @@ impl Cleaner {
         }
     }
 
-    fn take_due(&self, tried: &HashSet<Key>) -> Option<Due> {
+    fn take_due(&self, tried: &HashSet<TopicPartition>) -> Option<Due> {
         loop {
             let due = self.find_due(tried)?;
             // Another worker may have been faster.
@@ -203,7 +202,7 @@ impl Cleaner {
     }
 
     /// The log with the largest share of dirty bytes, of those that are due and nobody is at.
-    fn find_due(&self, tried: &HashSet<Key>) -> Option<Due> {
+    fn find_due(&self, tried: &HashSet<TopicPartition>) -> Option<Due> {
         let now_ms = self.clock.now_ms();
         let (mut dirtiest, mut best) = (0.0f64, None::<Due>);
         for flusher in &self.flushers {
@@ -236,7 +235,7 @@ impl Cleaner {
         best
     }
 
-    fn is_to_be_left_alone(&self, log: &Arc<Log>, tried: &HashSet<Key>) -> bool {
+    fn is_to_be_left_alone(&self, log: &Arc<Log>, tried: &HashSet<TopicPartition>) -> bool {
         let key = key_of(log);
         let mut work = self.work.lock();
         work.uncleanable.retain(|_, log| log.strong_count() > 0);

@@ -39,7 +39,7 @@ struct GroupPartition {
 }
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-pub(crate) struct TopicPartition {
+pub(crate) struct PartitionLabels {
     pub(crate) topic: String,
     pub(crate) partition: i32,
 }
@@ -132,7 +132,7 @@ impl Metrics {
             self.lost_records.clone(),
         );
         let at_risk = Family::<GroupPartition, Gauge>::default();
-        let held = Family::<TopicPartition, Gauge>::default();
+        let held = Family::<PartitionLabels, Gauge>::default();
         let state = self.retention.lock();
         for risk in &state.at_risk {
             let AtRisk { group, topic, partition, records } = risk;
@@ -140,7 +140,7 @@ impl Metrics {
             at_risk.get_or_create(&labels).set(*records);
         }
         for (topic, partition, bytes) in &state.held {
-            let labels = TopicPartition { topic: topic.to_string(), partition: *partition };
+            let labels = PartitionLabels { topic: topic.to_string(), partition: *partition };
             held.get_or_create(&labels).set(i64::try_from(*bytes).unwrap_or(i64::MAX));
         }
         registry.register(

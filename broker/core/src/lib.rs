@@ -3,8 +3,8 @@
 //! This crate has no async code, so it compiles quickly and its tests need no runtime. The second layer may import the
 //! first, and not the reverse.
 //!
-//! 1. [`limits`], [`budget`], [`clock`], [`config`], [`metadata`], and the state machines [`group`], [`txn`], [`fetch`] and
-//!    [`quota`]
+//! 1. [`limits`], [`budget`], [`clock`], [`config`], [`metadata`], [`TopicPartition`], and the state machines [`group`], [`txn`],
+//!    [`fetch`] and [`quota`]
 //! 2. [`controller`]: the active controller's decisions about the metadata
 //!
 //! Only [`config`] opens a file, and only [`clock`] reads the time.
@@ -19,4 +19,7 @@ pub mod group;
 pub mod limits;
 pub mod metadata;
 pub mod quota;
+mod topic_partition;
 pub mod txn;
+
+pub use topic_partition::{AsTopicPartition, TopicPartition};

@@ -34,7 +34,7 @@ pub use transaction::{EndTxn, InitProducer};
 
 /// A transactional id, as the client gave it.
 pub type TransactionalId = Arc<str>;
-/// Topics and partitions, sorted, each once.
+/// Topics and partitions, sorted, each once. They are pairs, not [`crate::TopicPartition`]s, because released fields have this type.
 pub type Partitions = Vec<(Arc<str>, i32)>;
 
 /// The versions of transactions that clients speak, and that `transaction.version` names.

@@ -1,6 +1,7 @@
 //! AddOffsetsToTxn, 0 to 4: the transaction will commit offsets of a group, so it writes to the group's partition of
 //! `__consumer_offsets`. Version 2 knows PRODUCER_FENCED.
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::txn::TxnVersion;
 use jackdaw_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
@@ -25,7 +26,7 @@ impl Handler for AddOffsetsToTxnRequest {
         let partitions = ctx.broker.topics.image().topic(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
         let index = i32::try_from(partition_for(&self.group_id, partitions)).unwrap_or_default();
         let producer = (self.producer_id.0, self.producer_epoch);
-        let partition = vec![(CONSUMER_OFFSETS.into(), index)];
+        let partition = vec![TopicPartition::new(CONSUMER_OFFSETS, index)];
         let id = owned(&self.transactional_id);
         reply(ctx.broker.transactions.add_partitions(&id, producer, partition, TxnVersion::V0), move |answer| {
             let code = answer.map_or_else(|error| refusal(&error, version, FENCED_SINCE).code(), |()| 0);

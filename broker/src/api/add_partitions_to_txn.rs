@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::txn::TxnVersion;
 use jackdaw_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -73,7 +74,7 @@ fn begin(ctx: &Context<'_>, transaction: AddPartitionsToTxnTransaction) -> (Topi
     let mut partitions = Vec::new();
     for topic in &transaction.topics {
         let name: Arc<str> = topic.name.as_str().into();
-        partitions.extend(topic.partitions.iter().map(|index| (name.clone(), *index)));
+        partitions.extend(topic.partitions.iter().map(|index| TopicPartition::new(name.clone(), *index)));
     }
     let version = if ctx.api_version >= EPOCH_RISES_SINCE { TxnVersion::V2 } else { TxnVersion::V0 };
     let producer = (transaction.producer_id.0, transaction.producer_epoch);

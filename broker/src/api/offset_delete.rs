@@ -1,7 +1,6 @@
 //! OffsetDelete, 0: forgets committed offsets of topics that no member of the group reads any more (KIP-496).
 
-use std::sync::Arc;
-
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use jackdaw_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse, ResponseError};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -18,7 +17,7 @@ impl Handler for OffsetDeleteRequest {
         if self.group_id.is_empty() {
             return Reply::Now(OffsetDeleteResponse::default().with_error_code(ResponseError::InvalidGroupId.code()));
         }
-        let mut wanted: Vec<(Arc<str>, i32)> = Vec::new();
+        let mut wanted: Vec<TopicPartition> = Vec::new();
         let mut response = OffsetDeleteResponse::default();
         let mut places = Vec::new();
         for topic in &self.topics {
@@ -34,7 +33,7 @@ impl Handler for OffsetDeleteRequest {
                     answer.error_code = denied.error.code();
                 } else if usize::try_from(index).is_ok_and(|index| index < partitions) {
                     places.push((response.topics.len(), answers.len()));
-                    wanted.push((name.clone(), index));
+                    wanted.push(TopicPartition::new(name.clone(), index));
                 } else {
                     answer.error_code = ResponseError::UnknownTopicOrPartition.code();
                 }

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::shard::FetchedOffset;
 use jackdaw_protocol::messages::offset_fetch_request::{
@@ -33,7 +34,7 @@ const MANY_GROUPS_SINCE: i16 = 8;
 /// The fixed fields of a partition in the response.
 const PARTITION_BYTES: usize = 20;
 
-type Asked = Vec<(Arc<str>, i32)>;
+type Asked = Vec<TopicPartition>;
 type Fetched = Vec<(Arc<str>, i32, FetchedOffset)>;
 /// The same, with what the client may not know.
 type Told = Vec<(Arc<str>, i32, Result<FetchedOffset, ResponseError>)>;
@@ -130,9 +131,9 @@ fn topics(fetched: Told, version: i16, error_code: i16) -> Vec<OffsetFetchRespon
     by_topic(fetched, partition, topic)
 }
 
-fn asked<'a>(topic: &StrBytes, partitions: &'a [i32]) -> impl Iterator<Item = (Arc<str>, i32)> + use<'a> {
+fn asked<'a>(topic: &StrBytes, partitions: &'a [i32]) -> impl Iterator<Item = TopicPartition> + use<'a> {
     let topic = owned(topic);
-    partitions.iter().map(move |partition| (topic.clone(), *partition))
+    partitions.iter().map(move |partition| TopicPartition::new(topic.clone(), *partition))
 }
 
 fn fetch(
@@ -153,7 +154,7 @@ fn fetch(
         let seen = fetched.filter(|(topic, ..)| !is_all || viewer.sees_topic(topic));
         let told = seen.map(|(topic, index, offset)| (topic, index, Ok(offset)));
         let denied = denied.unwrap_or_default().into_iter();
-        let denied = denied.map(|(topic, index)| (topic, index, Err(ResponseError::TopicAuthorizationFailed)));
+        let denied = denied.map(|it| (it.topic, it.partition, Err(ResponseError::TopicAuthorizationFailed)));
         let all: Told = told.chain(denied).collect();
         limit.lock().take(response_bytes(&all)).map_err(|too_large| too_large.consumer_error())?;
         Ok(all)
@@ -176,8 +177,8 @@ fn sort_out(ctx: &Context<'_>, wanted: Asked) -> (Asked, Asked) {
         return (wanted, Asked::new());
     }
     let (mut allowed, mut denied) = (Asked::new(), Asked::new());
-    for of_topic in wanted.chunk_by(|(one, _), (other, _)| one == other) {
-        let topic = of_topic.first().map_or("", |(topic, _)| topic);
+    for of_topic in wanted.chunk_by(|one, other| one.topic == other.topic) {
+        let topic = of_topic.first().map_or("", |first| &first.topic);
         let is_allowed = ctx.is_allowed(Operation::Describe, ResourceType::Topic, topic);
         let place = if is_allowed { &mut allowed } else { &mut denied };
         place.extend_from_slice(of_topic);
@@ -226,7 +227,7 @@ fn read(
     let wanted = once(wanted, Clone::clone, |_, _| {});
     broker.groups.fetch(group, &wanted, require_stable).map(move |answer| {
         let is_replaced = replaced();
-        let one = |((topic, partition), offset): ((Arc<str>, i32), FetchedOffset)| {
+        let one = |(TopicPartition { topic, partition }, offset): (TopicPartition, FetchedOffset)| {
             let offset = if is_replaced(&topic, &offset) { FetchedOffset::Missing } else { offset };
             (topic, partition, offset)
         };

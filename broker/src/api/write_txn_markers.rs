@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use jackdaw_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -42,7 +43,7 @@ impl Handler for WriteTxnMarkersRequest {
             for topic in topics {
                 let name: Arc<str> = topic.name.as_str().into();
                 let indexes = once(topic.partition_indexes, |index| *index, |_, _| {});
-                partitions.extend(indexes.into_iter().map(|index| (name.clone(), index)));
+                partitions.extend(indexes.into_iter().map(|index| TopicPartition::new(name.clone(), index)));
             }
             (marker.producer_id, partitions.clone(), write(ctx.broker.clone(), marker, partitions))
         };
@@ -72,16 +73,13 @@ fn denied(asked: WritableTxnMarker) -> WritableTxnMarkerResult {
     WritableTxnMarkerResult::default().with_producer_id(asked.producer_id).with_topics(topics)
 }
 
-fn answer(
-    partitions: &[(Arc<str>, i32)],
-    results: Vec<Result<(), ResponseError>>,
-) -> Vec<WritableTxnMarkerTopicResult> {
+fn answer(partitions: &[TopicPartition], results: Vec<Result<(), ResponseError>>) -> Vec<WritableTxnMarkerTopicResult> {
     let mut results = results.into_iter();
-    let topics = partitions.chunk_by(|(a, _), (b, _)| Arc::ptr_eq(a, b)).map(|partitions| {
-        let name = partitions.first().map_or("", |(topic, _)| topic);
-        let partitions = partitions.iter().zip(results.by_ref()).map(|((_, index), result)| {
+    let topics = partitions.chunk_by(|a, b| Arc::ptr_eq(&a.topic, &b.topic)).map(|partitions| {
+        let name = partitions.first().map_or("", |first| &first.topic);
+        let partitions = partitions.iter().zip(results.by_ref()).map(|(written, result)| {
             let code = result.err().map_or(0, |error| error.code());
-            WritableTxnMarkerPartitionResult::default().with_partition_index(*index).with_error_code(code)
+            WritableTxnMarkerPartitionResult::default().with_partition_index(written.partition).with_error_code(code)
         });
         let name = TopicName(StrBytes::from_string(name.to_owned()));
         WritableTxnMarkerTopicResult::default().with_name(name).with_partitions(partitions.collect())

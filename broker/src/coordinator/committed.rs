@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::group::shard::FetchedOffset;
 use jackdaw_broker_core::group::{GroupError, GroupId};
 
@@ -31,7 +32,7 @@ impl Groups {
     pub fn fetch(
         &self,
         group: &GroupId,
-        partitions: &[(Arc<str>, i32)],
+        partitions: &[impl AsTopicPartition],
         require_stable: bool,
     ) -> Outcome<Result<Vec<FetchedOffset>, GroupError>> {
         if let Err(error) = self.coordination_confirmed(group) {

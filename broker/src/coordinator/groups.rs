@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
@@ -142,7 +143,7 @@ impl Groups {
     pub fn delete_offsets(
         &self,
         group: &GroupId,
-        partitions: &[(Arc<str>, i32)],
+        partitions: &[impl AsTopicPartition],
     ) -> Outcome<Result<Verdicts, GroupError>> {
         self.step(group, |shard, step| shard.delete_offsets(group, partitions, step))
     }

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicI16, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
@@ -174,7 +175,7 @@ impl Transactions {
         &self,
         id: &TransactionalId,
         (producer_id, epoch): (i64, i16),
-        partitions: Vec<(Arc<str>, i32)>,
+        partitions: Vec<impl AsTopicPartition>,
         version: TxnVersion,
     ) -> Outcome<Result<(), TxnError>> {
         let (shards, id) = (self.shards.clone(), id.clone());
@@ -207,7 +208,7 @@ impl Transactions {
         &self,
         id: &TransactionalId,
         (producer_id, epoch): (i64, i16),
-        partitions: &[(Arc<str>, i32)],
+        partitions: &[impl AsTopicPartition],
     ) -> Outcome<Result<Vec<Result<(), TxnError>>, TxnError>> {
         self.shards.step(id, |shard, _| shard.verify(id, producer_id, epoch, partitions))
     }

@@ -14,7 +14,7 @@ use prometheus_client::registry::{Registry, Unit};
 
 use crate::broker::Broker;
 use crate::cleaner::CleanerStats;
-use crate::metrics::TopicPartition;
+use crate::metrics::PartitionLabels;
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfTopic {
@@ -138,11 +138,11 @@ fn register_quotas(registry: &mut Registry, broker: &Broker) {
 }
 
 fn register_damage(registry: &mut Registry, broker: &Broker) {
-    let damaged = Family::<TopicPartition, Gauge>::default();
+    let damaged = Family::<PartitionLabels, Gauge>::default();
     let mut quarantined = BTreeSet::new();
     for range in broker.flushers().iter().flat_map(|flusher| flusher.dir().damaged_ranges()).take(limits::METRIC_SERIES)
     {
-        let labels = TopicPartition { topic: range.topic.to_string(), partition: range.partition };
+        let labels = PartitionLabels { topic: range.topic.to_string(), partition: range.partition };
         damaged.get_or_create(&labels).inc();
         if range.quarantined {
             quarantined.insert((range.topic, range.partition));

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_storage::{FutureLog, Log, StorageError};
@@ -61,7 +62,7 @@ struct State {
     busy: Vec<usize>,
     threads: Vec<JoinHandle<()>>,
     /// Where partitions that do not exist yet shall be made, by index of the directory.
-    wishes: HashMap<(String, i32), usize>,
+    wishes: HashMap<TopicPartition, usize>,
     stopping: bool,
 }
 
@@ -86,7 +87,7 @@ impl Moves {
         if state.wishes.is_empty() {
             return None;
         }
-        state.wishes.remove(&(topic.to_owned(), partition))
+        state.wishes.remove(&TopicPartition::new(topic, partition))
     }
 
     fn wish(&self, topic: &str, partition: i32, dir: usize) {
@@ -95,7 +96,7 @@ impl Moves {
             return;
         }
         let mut state = self.state.lock();
-        let key = (topic.to_owned(), partition);
+        let key = TopicPartition::new(topic, partition);
         if state.wishes.len() < limits::REMEMBERED_LOG_DIRS || state.wishes.contains_key(&key) {
             state.wishes.insert(key, dir);
         }

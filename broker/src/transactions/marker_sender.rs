@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::txn::{Partitions, Shard};
+use jackdaw_broker_core::txn::Shard;
 use jackdaw_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use jackdaw_protocol::messages::{ResponseError, StrBytes, TopicName, WriteTxnMarkersRequest};
 
@@ -44,7 +45,7 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
         }
         rest(&mut pause).await;
     }
-    let mut left = ending.partitions.clone();
+    let mut left: Vec<_> = ending.partitions.iter().cloned().map(TopicPartition::from).collect();
     let mut pause = PAUSE;
     loop {
         // Another broker coordinates it now, or this one has read it again, and another task goes on with its end. A
@@ -65,7 +66,7 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
             match result {
                 Ok(()) => ended.push(partition),
                 Err(ResponseError::TransactionCoordinatorFenced) => {
-                    let (topic, index) = &partition;
+                    let TopicPartition { topic, partition: index } = &partition;
                     tracing::warn!(
                         topic = %topic, partition = index, id = ?ending.id, coordinator_epoch = marker.coordinator_epoch,
                         "transaction marker rejected with TRANSACTION_COORDINATOR_FENCED: the partition has a marker of a \
@@ -74,7 +75,7 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
                     return;
                 }
                 Err(ResponseError::InvalidProducerEpoch) => {
-                    let (topic, index) = &partition;
+                    let TopicPartition { topic, partition: index } = &partition;
                     tracing::warn!(topic = %topic, partition = index, id = %ending.id, "a later transaction of the producer is there already");
                     ended.push(partition);
                 }
@@ -97,27 +98,30 @@ async fn rest(pause: &mut Duration) {
 }
 
 /// The partitions by who leads them now, without those that have no leader; and those that are gone.
-fn by_leader(image: &Image, partitions: &Partitions) -> (BTreeMap<i32, Partitions>, Partitions) {
-    let (mut by_leader, mut gone) = (BTreeMap::<i32, Partitions>::new(), Partitions::new());
-    for (topic, index) in partitions {
-        match leader_of(image, topic, *index) {
-            Some(leader) if leader >= 0 => by_leader.entry(leader).or_default().push((topic.clone(), *index)),
+fn by_leader(
+    image: &Image,
+    partitions: &[TopicPartition],
+) -> (BTreeMap<i32, Vec<TopicPartition>>, Vec<TopicPartition>) {
+    let (mut by_leader, mut gone) = (BTreeMap::<i32, Vec<_>>::new(), Vec::new());
+    for partition in partitions {
+        match leader_of(image, partition) {
+            Some(leader) if leader >= 0 => by_leader.entry(leader).or_default().push(partition.clone()),
             Some(_) => {}
-            None => gone.push((topic.clone(), *index)),
+            None => gone.push(partition.clone()),
         }
     }
     (by_leader, gone)
 }
 
 /// `None` of a partition that is gone.
-fn leader_of(image: &Image, topic: &str, index: i32) -> Option<i32> {
-    Some(image.topic(topic)?.partitions.get(usize::try_from(index).ok()?)?.leader)
+fn leader_of(image: &Image, TopicPartition { topic, partition }: &TopicPartition) -> Option<i32> {
+    Some(image.topic(topic)?.partitions.get(usize::try_from(*partition).ok()?)?.leader)
 }
 
-type Told = Vec<((Arc<str>, i32), Result<(), ResponseError>)>;
+type Told = Vec<(TopicPartition, Result<(), ResponseError>)>;
 
 /// Has one broker write a marker into partitions that it leads.
-async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Partitions) -> Told {
+async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Vec<TopicPartition>) -> Told {
     if leader == broker.node_id() {
         let results = write(broker.clone(), marker, partitions.clone()).await;
         return partitions.into_iter().zip(results).collect();
@@ -128,18 +132,22 @@ async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Par
     }
 }
 
-async fn tell_elsewhere(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: &Partitions) -> Option<Told> {
+async fn tell_elsewhere(
+    broker: &Arc<Broker>,
+    leader: i32,
+    marker: Marker,
+    partitions: &[TopicPartition],
+) -> Option<Told> {
     let peer = broker.channel.broker_for_markers(&broker.topics.image(), leader)?;
-    let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
-        let name = topic.first().map_or("", |(name, _)| name);
+    let topics = partitions.chunk_by(|a, b| a.topic == b.topic).map(|topic| {
+        let name = topic.first().map_or("", |first| &first.topic);
         WritableTxnMarkerTopic::default()
             .with_name(TopicName(StrBytes::from_string(name.to_owned())))
-            .with_partition_indexes(topic.iter().map(|(_, index)| *index).collect())
+            .with_partition_indexes(topic.iter().map(|it| it.partition).collect())
     });
     let request = WriteTxnMarkersRequest::default().with_markers(vec![marker.to_request(topics.collect())]);
     let within = Duration::from_millis(broker.config().request_timeout_ms);
-    let leads_all =
-        |image: &Image| partitions.iter().all(|(topic, index)| leader_of(image, topic, *index) == Some(leader));
+    let leads_all = |image: &Image| partitions.iter().all(|partition| leader_of(image, partition) == Some(leader));
     let answer = match broker.topics.call_while(leads_all, peer.call(&request, VERSION, within)).await? {
         Ok(answer) => answer,
         Err(error) => {
@@ -151,7 +159,10 @@ async fn tell_elsewhere(broker: &Arc<Broker>, leader: i32, marker: Marker, parti
     let told = topics.flat_map(|topic| {
         let name: Arc<str> = topic.name.as_str().into();
         let result = |code| ResponseError::try_from_code(code).map_or(Ok(()), Err);
-        topic.partitions.into_iter().map(move |it| ((name.clone(), it.partition_index), result(it.error_code)))
+        topic
+            .partitions
+            .into_iter()
+            .map(move |it| (TopicPartition::new(name.clone(), it.partition_index), result(it.error_code)))
     });
     Some(told.collect())
 }

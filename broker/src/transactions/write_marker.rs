@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::extensions::TRANSACTION_VERSION_TAG;
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -75,22 +76,23 @@ impl Marker {
 ///
 /// The markers are in the logs when this returns; the future is done when they are durable and replicated, or after
 /// `request.timeout.ms`. All errors but `InvalidProducerEpoch` and `TransactionCoordinatorFenced` mean: try again.
-pub fn write(
+pub fn write<P: AsTopicPartition>(
     broker: Arc<Broker>,
     marker: Marker,
-    partitions: Vec<(Arc<str>, i32)>,
-) -> impl Future<Output = Vec<Result<(), ResponseError>>> + Send + use<> {
+    partitions: Vec<P>,
+) -> impl Future<Output = Vec<Result<(), ResponseError>>> + Send + use<P> {
     let check = if marker.transaction_version >= EPOCH_RISES_SINCE { TxnCheck::EarlierEpoch } else { TxnCheck::None };
-    let write = |(topic, index): &(Arc<str>, i32)| {
+    let write = |place: &P| {
+        let (topic, index) = (place.topic(), place.partition());
         let marker = marker.checked()?;
         if **topic == *CONSUMER_OFFSETS {
             // Their coordinator ends the transaction in its memory and in the log at once.
             return Ok(broker
                 .groups
-                .end_transaction(*index, marker, check)
+                .end_transaction(index, marker, check)
                 .map(|ended| ended.map_err(|error| for_groups(&error))));
         }
-        write_one(&broker, marker, check, topic, *index)
+        write_one(&broker, marker, check, topic, index)
     };
     let write = |place| write(place).unwrap_or_else(|error| Outcome::Now(Err(error)));
     let begun: Vec<_> = partitions.iter().map(write).collect();

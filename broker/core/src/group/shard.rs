@@ -17,6 +17,7 @@ use super::records::{OffsetValue, Record};
 use super::replaced::Replaced;
 use super::{Answer, GroupError, GroupId, JoinRefused, Step, TimerKey, TimerKind, limits};
 use crate::budget::{Account, Usage};
+use crate::{AsTopicPartition, TopicPartition};
 pub use deleted_topics::Successors;
 
 /// The groups of one partition, in memory.
@@ -259,20 +260,20 @@ impl Shard {
         &self,
         below: i64,
         group: &str,
-        partitions: &[(Arc<str>, i32)],
+        partitions: &[impl AsTopicPartition],
         require_stable: bool,
     ) -> Vec<FetchedOffset> {
         let replaced = self.replaced.of_group(group, below);
-        let one = |(topic, partition): &(Arc<str>, i32)| {
-            let Some(before) = replaced.get(&(&**topic, *partition)) else {
-                return self.fetch(group, topic, *partition, require_stable);
+        let one = |topic: &str, partition: i32| {
+            let Some(before) = replaced.get(&(topic, partition)) else {
+                return self.fetch(group, topic, partition, require_stable);
             };
-            if require_stable && (before.by_transaction || self.transactions.hold(group, topic, *partition)) {
+            if require_stable && (before.by_transaction || self.transactions.hold(group, topic, partition)) {
                 return FetchedOffset::Unstable;
             }
             before.value.cloned().map_or(FetchedOffset::Missing, FetchedOffset::Committed)
         };
-        partitions.iter().map(one).collect()
+        partitions.iter().map(|it| one(it.topic(), it.partition())).collect()
     }
 
     /// As [`Shard::fetch_below`], of everything that the group committed.
@@ -286,13 +287,13 @@ impl Shard {
         if replaced.is_empty() {
             return self.fetch_all(group, require_stable);
         }
-        let mut places: BTreeSet<(Arc<str>, i32)> =
-            replaced.into_keys().map(|(topic, partition)| (topic.into(), partition)).collect();
+        let mut places: BTreeSet<TopicPartition> =
+            replaced.into_keys().map(|(topic, partition)| TopicPartition::new(topic, partition)).collect();
         let present = self.groups.get(group).into_iter().flat_map(|group| group.offsets.iter());
-        places.extend(present.map(|(topic, partition, _)| (topic.clone(), partition)));
-        let places: Vec<(Arc<str>, i32)> = places.into_iter().collect();
+        places.extend(present.map(|(topic, partition, _)| TopicPartition::new(topic.clone(), partition)));
+        let places: Vec<TopicPartition> = places.into_iter().collect();
         let answers = self.fetch_below(below, group, &places, require_stable);
-        let all = places.into_iter().zip(answers).map(|((topic, partition), answer)| (topic, partition, answer));
+        let all = places.into_iter().zip(answers).map(|(place, answer)| (place.topic, place.partition, answer));
         all.filter(|(_, _, answer)| *answer != FetchedOffset::Missing).collect()
     }
 
@@ -300,7 +301,7 @@ impl Shard {
     pub fn delete_offsets(
         &mut self,
         group: &GroupId,
-        partitions: &[(Arc<str>, i32)],
+        partitions: &[impl AsTopicPartition],
         step: &mut Step,
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
         let present = self.groups.get(group).ok_or(GroupError::GroupIdNotFound)?;
@@ -310,11 +311,11 @@ impl Shard {
         let in_use = |topic: &str| present.classic.is_subscribed_to(topic);
         let verdicts: Vec<_> = partitions
             .iter()
-            .map(|(topic, _)| if in_use(topic) { Err(GroupError::GroupSubscribedToTopic) } else { Ok(()) })
+            .map(|it| if in_use(it.topic()) { Err(GroupError::GroupSubscribedToTopic) } else { Ok(()) })
             .collect();
-        for ((topic, partition), verdict) in partitions.iter().zip(&verdicts) {
-            if verdict.is_ok() && self.has_offset(group, topic, *partition) {
-                self.write_tombstone(group, topic.clone(), *partition, step);
+        for (place, verdict) in partitions.iter().zip(&verdicts) {
+            if verdict.is_ok() && self.has_offset(group, place.topic(), place.partition()) {
+                self.write_tombstone(group, place.topic().clone(), place.partition(), step);
             }
         }
         Ok(verdicts)
@@ -327,18 +328,20 @@ impl Shard {
 
     /// DeleteGroups.
     pub fn delete_group(&mut self, group: &GroupId, step: &mut Step) -> Result<(), GroupError> {
-        let mut offsets: BTreeSet<(Arc<str>, i32)> = self.transactions.of_group(group).collect();
+        let mut offsets: BTreeSet<_> = self.transactions.of_group(group).map(TopicPartition::from).collect();
         match self.groups.get_mut(group) {
             Some(present) if !present.classic.is_empty() => return Err(GroupError::NonEmptyGroup),
             Some(present) => {
                 present.classic.drop_pending(step);
-                offsets.extend(present.offsets.iter().map(|(topic, partition, _)| (topic.clone(), partition)));
+                offsets.extend(
+                    present.offsets.iter().map(|(topic, partition, _)| TopicPartition::new(topic.clone(), partition)),
+                );
             }
             // It would be there as soon as the transaction commits.
             None if !offsets.is_empty() => {}
             None => return Err(GroupError::GroupIdNotFound),
         }
-        for (topic, partition) in offsets {
+        for TopicPartition { topic, partition } in offsets {
             self.write_tombstone(group, topic, partition, step);
         }
         self.write(Record::Group { group: group.clone(), value: None }, step);

@@ -4,11 +4,11 @@ mod eviction;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::sync::Arc;
 
 use super::records::{Record, State};
 use super::transaction::{EndTxn, InitProducer, Transaction};
 use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, TxnVersion, limits};
+use crate::AsTopicPartition;
 use crate::budget::{Account, Usage};
 
 /// The transactional ids of one partition, in memory.
@@ -108,13 +108,13 @@ impl Shard {
         id: &str,
         producer_id: i64,
         producer_epoch: i16,
-        partitions: &[(Arc<str>, i32)],
+        partitions: &[impl AsTopicPartition],
         version: TxnVersion,
         step: &mut Step,
     ) -> Result<(), TxnError> {
         let (id, transaction) = self.present(id)?;
         transaction.admit(producer_id, producer_epoch)?;
-        if transaction.is_ongoing() && partitions.iter().all(|(topic, index)| transaction.holds(topic, *index)) {
+        if transaction.is_ongoing() && partitions.iter().all(|it| transaction.holds(it.topic(), it.partition())) {
             return Ok(());
         }
         let next = transaction.add(partitions, version, step);
@@ -134,15 +134,15 @@ impl Shard {
         id: &str,
         producer_id: i64,
         producer_epoch: i16,
-        partitions: &[(Arc<str>, i32)],
+        partitions: &[impl AsTopicPartition],
     ) -> Result<Vec<Result<(), TxnError>>, TxnError> {
         let (_, transaction) = self.present(id)?;
         transaction.admit(producer_id, producer_epoch)?;
-        let verdict = |(topic, index): &(Arc<str>, i32)| match transaction.holds(topic, *index) {
+        let verdict = |topic: &str, index: i32| match transaction.holds(topic, index) {
             true => Ok(()),
             false => Err(TxnError::TransactionAbortable),
         };
-        Ok(partitions.iter().map(verdict).collect())
+        Ok(partitions.iter().map(|it| verdict(it.topic(), it.partition())).collect())
     }
 
     /// EndTxn: the producer id and epoch that the producer has for its next transaction.
@@ -162,14 +162,14 @@ impl Shard {
     }
 
     /// These partitions of a transaction that ends have their markers, or are gone. After the last one it is complete.
-    pub fn partition_ended(&mut self, ending: &Ending, partitions: &[(Arc<str>, i32)], step: &mut Step) {
+    pub fn partition_ended(&mut self, ending: &Ending, partitions: &[impl AsTopicPartition], step: &mut Step) {
         if !self.is_ending(ending) {
             return;
         }
         let Some(entry) = self.ids.get_mut(&ending.id) else { return };
-        let mut ended: Vec<_> = partitions.iter().collect();
+        let mut ended: Vec<_> = partitions.iter().map(|it| (it.topic(), it.partition())).collect();
         ended.sort();
-        entry.transaction.value.partitions.retain(|partition| ended.binary_search(&partition).is_err());
+        entry.transaction.value.partitions.retain(|(topic, index)| ended.binary_search(&(topic, *index)).is_err());
         if entry.transaction.value.partitions.is_empty() {
             let next = entry.transaction.complete(step);
             self.write(&ending.id, next, step);

@@ -17,10 +17,9 @@
 //! The last epoch of a producer id is never given to a producer: there must be one left to fence it with. Where epochs run
 //! out, the next producer id takes over.
 
-use std::sync::Arc;
-
 use super::records::{NO_PRODUCER_ID, NO_TIME, State, TransactionValue};
 use super::{Step, TxnError, TxnVersion};
+use crate::AsTopicPartition;
 
 /// The epoch of no producer.
 const NO_EPOCH: i16 = -1;
@@ -195,14 +194,14 @@ impl Transaction {
     }
 
     /// These partitions become part of the transaction, which begins with the first ones.
-    pub(super) fn add(&self, added: &[(Arc<str>, i32)], version: TxnVersion, step: &Step) -> Transaction {
+    pub(super) fn add(&self, added: &[impl AsTopicPartition], version: TxnVersion, step: &Step) -> Transaction {
         let mut next = self.step(State::Ongoing, step);
         if !self.is_ongoing() {
             next.value.started_ms = step.now_ms;
         }
         next.value.client_version = version;
         let partitions = &mut next.value.partitions;
-        partitions.extend_from_slice(added);
+        partitions.extend(added.iter().map(|it| (it.topic().clone(), it.partition())));
         partitions.sort();
         partitions.dedup();
         // One copy of each name.

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_storage::{Origin, Ticket, TxnCheck};
 use tokio::sync::oneshot;
@@ -42,7 +43,6 @@ impl InTransaction {
 
 /// Who asks for a transaction: transactional id, producer id, its epoch, and whether partitions are added.
 type Producer = (Arc<str>, i64, i16, bool);
-type Place = (Arc<str>, i32);
 
 /// A run whose records are not all appended yet: it ends with its task.
 pub(super) struct Unfinished(oneshot::Receiver<()>);
@@ -90,7 +90,7 @@ impl ProduceRun {
     /// Asks for the transactions that are not open where the run writes to, and appends what is confirmed.
     async fn begin_transactions(&mut self, broker: &Arc<Broker>) {
         let unopened = std::mem::take(&mut self.unopened);
-        let mut asked: BTreeMap<Producer, BTreeMap<Place, Result<(), ResponseError>>> = BTreeMap::new();
+        let mut asked: BTreeMap<Producer, BTreeMap<TopicPartition, Result<(), ResponseError>>> = BTreeMap::new();
         let mut tickets = Vec::with_capacity(unopened.len());
         for begun in unopened.iter().map(|at| &self.transactions[*at]) {
             let batch = &self.batches[begun.item];
@@ -116,12 +116,12 @@ impl ProduceRun {
         }
     }
 
-    fn names(&self, begun: &InTransaction) -> (Producer, Place) {
+    fn names(&self, begun: &InTransaction) -> (Producer, TopicPartition) {
         let header = self.batches[begun.item].header();
         let partition = &self.items[begun.item].partition;
         let id = begun.transactional_id.clone();
         let producer = (id, header.producer_id(), header.producer_epoch(), begun.adds());
-        (producer, (partition.topic().clone(), partition.index()))
+        (producer, TopicPartition::new(partition.topic().clone(), partition.index()))
     }
 
     fn append_one(&mut self, item: usize, check: TxnCheck, now_ms: i64) {
@@ -134,9 +134,13 @@ impl ProduceRun {
     }
 }
 
-async fn ask(broker: &Arc<Broker>, producer: &Producer, partitions: &mut BTreeMap<Place, Result<(), ResponseError>>) {
+async fn ask(
+    broker: &Arc<Broker>,
+    producer: &Producer,
+    partitions: &mut BTreeMap<TopicPartition, Result<(), ResponseError>>,
+) {
     let (transactional_id, producer_id, producer_epoch, adds) = producer.clone();
-    let places = partitions.keys().cloned().collect();
+    let places = partitions.keys().map(|it| (it.topic.clone(), it.partition)).collect();
     let question = Question { transactional_id, producer_id, producer_epoch, partitions: places, adds };
     let verdicts = verification::ask(broker, &question).await;
     partitions.values_mut().zip(verdicts).for_each(|(known, verdict)| *known = verdict);

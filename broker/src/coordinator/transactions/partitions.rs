@@ -1,7 +1,6 @@
 //! The partitions of a transaction: added to it, or looked for in it.
 
-use std::sync::Arc;
-
+use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_broker_core::txn::{TransactionalId, TxnError, TxnVersion};
@@ -29,7 +28,7 @@ impl Transactions {
         image: &Image,
         id: &TransactionalId,
         producer: (i64, i16),
-        partitions: Vec<(Arc<str>, i32)>,
+        partitions: Vec<impl AsTopicPartition>,
         version: TxnVersion,
         verify_only: bool,
     ) -> Outcome<Vec<Result<(), NotAdded>>> {
@@ -42,8 +41,8 @@ impl Transactions {
             });
         }
         let from_client = version < TxnVersion::V2;
-        let missing = |(topic, index): &(Arc<str>, i32)| missing(image, topic, *index, from_client);
-        let missing: Vec<_> = partitions.iter().map(missing).collect();
+        let missing: Vec<_> =
+            partitions.iter().map(|it| missing(image, it.topic(), it.partition(), from_client)).collect();
         if missing.iter().any(Option::is_some) {
             let result = |missing: Option<_>| Err(missing.map_or(NotAdded::NotAttempted, NotAdded::NoPartition));
             return Outcome::Now(missing.into_iter().map(result).collect());
