@@ -39,7 +39,10 @@ impl Room {
             let changes = known.is_some() != missing.is_some();
             match missing {
                 Some(error) if changes => {
-                    tracing::error!(%error, "no disk space for the metadata log; writes resume when space is available");
+                    tracing::error!(
+                        %error,
+                        "no disk space for the metadata log; writes resume when space is available"
+                    );
                 }
                 None if changes => tracing::info!("disk space is available again; resuming writes to the metadata log"),
                 _ => {}

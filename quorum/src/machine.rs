@@ -214,7 +214,10 @@ impl<M: Machine> StateMachine<M> {
                         self.room.tell(Some(&error));
                     }
                     if !std::mem::replace(&mut told, true) {
-                        tracing::warn!(%error, "no disk space for a metadata snapshot; it is written when space is available");
+                        tracing::warn!(
+                            %error,
+                            "no disk space for a metadata snapshot; it is written when space is available"
+                        );
                     }
                     tokio::time::sleep(AGAIN).await;
                 }

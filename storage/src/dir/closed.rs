@@ -78,7 +78,10 @@ pub(super) fn load_closed(
 ) -> Believed {
     let Some((mark, bytes)) = index else { return Believed::default() };
     let Some((_, topics)) = decode_closed(&bytes).filter(|(of, _)| *of == mark) else {
-        tracing::info!(dir = %shared.disk.root().display(), "cannot use the index of the last clean shutdown; opening every log");
+        tracing::info!(
+            dir = %shared.disk.root().display(),
+            "cannot use the index of the last clean shutdown; opening every log"
+        );
         return Believed::default();
     };
     let mut believed = Believed { by_topic: HashMap::new(), complete: true };

@@ -71,7 +71,10 @@ impl Disk {
         let mut error = self.space.error.lock();
         self.space.is_full.store(false, Ordering::Relaxed);
         *error = None;
-        tracing::info!(dir = %self.root().display(), usable_bytes = usable, "log directory has free space again: resuming appends");
+        tracing::info!(
+            dir = %self.root().display(), usable_bytes = usable,
+            "log directory has free space again: resuming appends"
+        );
         true
     }
 

@@ -184,7 +184,10 @@ fn first_record(step: &Step<'_>, log_start: i64, wanted: impl Fn(i64) -> bool) -
         })
     });
     found.unwrap_or_else(|error: jackdaw_protocol::records::DecodeError| {
-        tracing::warn!(offset = base_offset, %error, "cannot read the records of a batch; using its header for the timestamp lookup");
+        tracing::warn!(
+            offset = base_offset, %error,
+            "cannot read the records of a batch; using its header for the timestamp lookup"
+        );
         let timestamp = newest_known(&step.header);
         wanted(timestamp).then(|| TimestampOffset { offset: base_offset.max(log_start), timestamp, leader_epoch })
     })

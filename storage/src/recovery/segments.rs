@@ -206,7 +206,8 @@ impl Loader<'_> {
         if let Some((position, reason)) = scan.bad.take() {
             let cut = file_len - position;
             tracing::warn!(
-                path = %log.display(), position, cut_bytes = cut, end_offset = end.offset, reason, "truncated a torn write at the end of the log"
+                path = %log.display(), position, cut_bytes = cut, end_offset = end.offset, reason,
+                "truncated a torn write at the end of the log"
             );
             file.set_len(self.request.disk, position)?; // nothing is mapped yet
             // The next crash must not mix it with the records appended over it. Little waits for the disk here: a
