@@ -219,7 +219,7 @@ impl Cleaner {
                     Ok(None) => continue,
                     Err(error) => {
                         // Segments that were replaced or dropped meanwhile, or a file that cannot be read now.
-                        tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "not looked at");
+                        tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot check whether the log needs compaction");
                         continue;
                     }
                 };
@@ -280,12 +280,12 @@ impl Cleaner {
             }
             Err(CompactError::Interrupted) => false,
             Err(CompactError::Storage(error)) if error.is_full_disk() || error.is_want_of_descriptors() => {
-                tracing::warn!(topic, partition, %error, "not compacted now; tried again later");
+                tracing::warn!(topic, partition, %error, "log compaction failed; retrying later");
                 false
             }
             Err(_) if !dir.is_online() || log.is_deleted() => false,
             Err(error) => {
-                tracing::error!(topic, partition, %error, "partition is not compacted any more until the next start");
+                tracing::error!(topic, partition, %error, "log compaction failed: the partition is uncleanable until the broker restarts");
                 self.work.lock().uncleanable.insert(key_of(log), Arc::downgrade(log));
                 false
             }
@@ -324,10 +324,15 @@ fn forget_if_reset(log: &Log, dirty: &Dirty) {
     }
     let (topic, partition, start) = (log.topic(), log.partition(), dirty.first_dirty_offset);
     if !log.config().delete {
-        tracing::warn!(topic, partition, start, "the compacted part lies outside of the log: the whole log is dirty");
+        tracing::warn!(
+            topic,
+            partition,
+            start,
+            "the cleaner checkpoint is out of range: treating the whole log as dirty"
+        );
     }
     if let Err(error) = log.set_cleaned_offset(start) {
-        tracing::debug!(topic, partition, %error, "cleaner checkpoint not written");
+        tracing::debug!(topic, partition, %error, "cannot write the cleaner checkpoint");
     }
 }
 

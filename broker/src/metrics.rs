@@ -117,12 +117,12 @@ impl Metrics {
     pub(crate) fn register_retention(&self, registry: &mut Registry) {
         registry.register(
             "retention_deleted_segments",
-            "Segments that retention dropped",
+            "Log segments deleted by retention",
             self.deleted_segments.clone(),
         );
         registry.register_with_unit(
             "retention_deleted",
-            "What retention dropped",
+            "Bytes deleted by retention",
             Unit::Bytes,
             self.deleted_bytes.clone(),
         );
@@ -145,12 +145,12 @@ impl Metrics {
         }
         registry.register(
             "retention_records_at_risk",
-            "Records that are due or have 20 % of their retention left, and that the group has not consumed",
+            "Records that the group has not consumed and that are past retention or in its last 20 %",
             at_risk,
         );
         registry.register_with_unit(
             "retention_held",
-            "Past their retention and kept for the topic's retention.hold.groups",
+            "Bytes past retention that are kept for the topic's retention.hold.groups",
             Unit::Bytes,
             held,
         );

@@ -1,4 +1,5 @@
-//! Transactions: the verbs of [`txn::Shard`](jackdaw_broker_core::txn::Shard) over the partitions of `__transaction_state`.
+//! The transaction coordinator: runs the operations of [`txn::Shard`](jackdaw_broker_core::txn::Shard) on the
+//! partitions of `__transaction_state`.
 
 pub(crate) mod machine;
 mod partitions;
@@ -163,7 +164,7 @@ impl Transactions {
             result => return result,
         }
         let fresh = new_id.await.map_err(|error| {
-            tracing::warn!(%error, "no producer id can be had for a transaction");
+            tracing::warn!(%error, "cannot allocate a producer id for a transaction");
             TxnError::LoadInProgress
         })?;
         write(&self.shards, id, |shard, step| verb(shard, Some(fresh), step)).wait().await

@@ -1,4 +1,4 @@
-//! What Prometheus reads: the counters, and the state of logs and directories as of now.
+//! Renders the Prometheus metrics: the counters, and the current state of logs and log directories.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -44,9 +44,9 @@ pub fn text(broker: &Broker) -> Result<String, std::fmt::Error> {
     register_dirs(&mut registry, broker);
     register_cleaner(&mut registry, &broker.cleaner.stats);
     register_quotas(&mut registry, broker);
-    gauge(&mut registry, "connections", "Open connections of clients", broker.connections.count());
-    registry.register("logins", "Logins that succeeded", broker.authentication.logins.clone());
-    let help = "Connections closed because a login failed, did not come in time or was not renewed";
+    gauge(&mut registry, "connections", "Open client connections", broker.connections.count());
+    registry.register("logins", "Successful authentications", broker.authentication.logins.clone());
+    let help = "Connections closed because authentication failed or timed out, or the session expired";
     registry.register("logins_refused", help, broker.authentication.refused.clone());
     let mut text = String::new();
     encode(&mut text, &registry)?;
@@ -77,10 +77,23 @@ fn register_logs(registry: &mut Registry, broker: &Broker) {
         records.get_or_create(&labels).set(span);
         ends.get_or_create(&labels).inc_by(u64::try_from(end).unwrap_or(0));
     }
-    registry.register_with_unit("log_size", "Batches in the logs of the topic", Unit::Bytes, sizes);
-    registry.register("log_offset_span", "Log end offset minus log start offset, all partitions together", records);
-    registry.register("log_end_offset", "Log end offsets of all partitions together: records ever written", ends);
-    gauge(registry, "partitions", "Partitions that are hosted here and online", partitions);
+    registry.register_with_unit(
+        "log_size",
+        "Size of the record batches in the topic's logs on this broker",
+        Unit::Bytes,
+        sizes,
+    );
+    registry.register(
+        "log_offset_span",
+        "Log end offset minus log start offset, summed over the topic's partitions",
+        records,
+    );
+    registry.register(
+        "log_end_offset",
+        "Sum of the log end offsets of the topic's partitions: total records written",
+        ends,
+    );
+    gauge(registry, "partitions", "Online partition replicas on this broker", partitions);
 }
 
 fn register_dirs(registry: &mut Registry, broker: &Broker) {
@@ -96,9 +109,14 @@ fn register_dirs(registry: &mut Registry, broker: &Broker) {
         }
     }
     register_damage(registry, broker);
-    registry.register_with_unit("log_dir_usable", "Free space of the file system", Unit::Bytes, usable);
-    gauge(registry, "log_dirs_offline", "Log directories that failed", offline);
-    gauge(registry, "log_dirs_full", "Log directories that refuse appends until there is space", full);
+    registry.register_with_unit(
+        "log_dir_usable",
+        "Free disk space on the log directory's file system",
+        Unit::Bytes,
+        usable,
+    );
+    gauge(registry, "log_dirs_offline", "Log directories that are offline after a failure", offline);
+    gauge(registry, "log_dirs_full", "Log directories that reject appends because the disk is full", full);
 }
 
 fn register_cleaner(registry: &mut Registry, stats: &CleanerStats) {
@@ -108,12 +126,12 @@ fn register_cleaner(registry: &mut Registry, stats: &CleanerStats) {
         counter
     };
     let size = |value: &AtomicU64| usize::try_from(value.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
-    registry.register("cleaner_rounds", "Rounds of compaction that came to their end", counter(&stats.rounds));
+    registry.register("cleaner_rounds", "Completed log compaction passes", counter(&stats.rounds));
     let read = counter(&stats.read_bytes);
-    registry.register_with_unit("cleaner_read", "Read by compaction", Unit::Bytes, read);
-    let help = "Partitions that are not compacted any more, since a round failed";
+    registry.register_with_unit("cleaner_read", "Bytes read by log compaction", Unit::Bytes, read);
+    let help = "Partitions marked uncleanable after a compaction failure";
     gauge(registry, "cleaner_uncleanable_partitions", help, size(&stats.uncleanable_partitions));
-    let help = "Share of cleanable bytes of the dirtiest log, when last looked at";
+    let help = "Highest dirty ratio of any compacted log at the last check, in percent";
     gauge(registry, "cleaner_max_dirty_percent", help, size(&stats.max_dirty_percent));
 }
 
@@ -132,9 +150,14 @@ fn register_quotas(registry: &mut Registry, broker: &Broker) {
         most.get_or_create(&labels).set(used.limit);
         throttled.get_or_create(&labels).inc_by(used.throttled_ms as f64 / 1000.0);
     }
-    registry.register("quota_rate", "What clients with a quota use a second", rates);
-    registry.register("quota_limit", "What they may use a second", most);
-    registry.register_with_unit("quota_throttled", "How long they were told to wait", Unit::Seconds, throttled);
+    registry.register("quota_rate", "Quota usage per second, by user and client id", rates);
+    registry.register("quota_limit", "Quota limit per second, by user and client id", most);
+    registry.register_with_unit(
+        "quota_throttled",
+        "Total throttle time, by user and client id",
+        Unit::Seconds,
+        throttled,
+    );
 }
 
 fn register_damage(registry: &mut Registry, broker: &Broker) {
@@ -148,8 +171,8 @@ fn register_damage(registry: &mut Registry, broker: &Broker) {
             quarantined.insert((range.topic, range.partition));
         }
     }
-    registry.register("log_damaged_ranges", "Ranges of offsets that cannot be read because of damage", damaged);
-    let help = "Partitions that take no records because a start found damage in them";
+    registry.register("log_damaged_ranges", "Offset ranges that are unreadable because of corruption", damaged);
+    let help = "Partitions that reject writes because corruption was found at startup";
     gauge(registry, "partitions_quarantined", help, quarantined.len());
 }
 

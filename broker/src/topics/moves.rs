@@ -22,11 +22,11 @@ use crate::partition::{Flusher, Partition};
 /// Why a partition is not moved.
 #[derive(Debug, thiserror::Error)]
 pub enum MoveError {
-    #[error("there is no such partition")]
+    #[error("the partition does not exist")]
     UnknownPartition,
     #[error("the partition is offline")]
     Offline,
-    #[error("{} is none of this broker's log directories", .0.display())]
+    #[error("{} is not one of this broker's log directories", .0.display())]
     UnknownDir(PathBuf),
     #[error("log directory {} is offline", .0.display())]
     DirOffline(PathBuf),
@@ -112,9 +112,9 @@ impl Move {
         let Some(future) = self.future.lock().take() else { return };
         let (topic, partition) = (self.partition.topic(), self.partition.index());
         match future.cancel() {
-            Ok(()) => tracing::info!(%topic, partition, "move to another log directory given up"),
+            Ok(()) => tracing::info!(%topic, partition, "cancelled the move to another log directory"),
             Err(error) => {
-                tracing::warn!(%topic, partition, %error, "the copy of a move that was given up stays until the next start");
+                tracing::warn!(%topic, partition, %error, "cannot delete the copy of a cancelled move; it remains until the next startup");
             }
         }
     }
@@ -156,7 +156,7 @@ impl Topics {
             Arc::ptr_eq(&left.flusher, &self.dirs[dir]) && (left.log.topic(), left.log.partition()) == (topic, index)
         });
         let future = self.dirs[dir].dir().begin_move(&partition.log())?;
-        tracing::info!(topic, partition = index, to = path, "move to another log directory begins");
+        tracing::info!(topic, partition = index, to = path, "started the move to another log directory");
         let running = Arc::new(Move { partition, dir, future: Mutex::new(Some(Arc::new(future))) });
         self.moves.state.lock().moves.push(running);
         self.start_mover(dir);
@@ -169,7 +169,7 @@ impl Topics {
             for (topic, partition) in flusher.dir().interrupted_moves() {
                 let path = absolute(flusher.dir().path());
                 if let Err(error) = self.move_partition(topic, *partition, &path.to_string_lossy()) {
-                    tracing::warn!(topic, partition, to = %path.display(), %error, "an interrupted move does not start again");
+                    tracing::warn!(topic, partition, to = %path.display(), %error, "cannot resume an interrupted move to another log directory");
                 }
             }
         }
@@ -232,7 +232,7 @@ impl Topics {
                 state.threads.push(thread);
             }
             Err(error) => {
-                tracing::error!(%error, "no thread for moves between log directories; they begin with the next")
+                tracing::error!(%error, "cannot start the thread for moves between log directories; retrying when the next move is requested")
             }
         }
     }
@@ -321,7 +321,7 @@ impl Topics {
         );
         // The old directory's checkpoint may say more of the log than the new one holds of the next that is moved there.
         if let Err(error) = to.dir().checkpoint() {
-            tracing::warn!(dir = %to.dir().path().display(), %error, "checkpoint not written");
+            tracing::warn!(dir = %to.dir().path().display(), %error, "cannot write the checkpoint");
         }
         Ok(())
     }
@@ -333,7 +333,7 @@ impl Topics {
         if !matches!(error, StorageError::Deleted { .. }) {
             let (topic, partition) = (running.partition.topic(), running.partition.index());
             let to = self.dirs[running.dir].dir().path().display();
-            tracing::error!(%topic, partition, %to, %error, "move to another log directory failed; the partition stays");
+            tracing::error!(%topic, partition, %to, %error, "move to another log directory failed; the partition stays in its current directory");
         }
         self.end_move(running);
     }
@@ -347,7 +347,7 @@ impl Topics {
         }
         if let Err(error) = old.cancel() {
             let (topic, partition) = (running.partition.topic(), running.partition.index());
-            tracing::warn!(%topic, partition, %error, "a copy that is not needed any more stays until the next start");
+            tracing::warn!(%topic, partition, %error, "cannot delete an obsolete copy of a partition; it remains until the next startup");
         }
         drop(old);
         *future = self.dirs[running.dir].dir().begin_move(&running.partition.log()).ok().map(Arc::new);
@@ -375,7 +375,7 @@ impl Topics {
             if let Err(error) = removed {
                 let (topic, partition) = (left.log.topic(), left.log.partition());
                 let dir = dir.path().display();
-                tracing::warn!(topic, partition, %dir, %error, "what a moved partition left behind stays until the next start");
+                tracing::warn!(topic, partition, %dir, %error, "cannot delete the old files of a moved partition; they remain until the next startup");
             }
         }
     }

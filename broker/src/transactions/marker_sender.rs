@@ -1,6 +1,6 @@
-//! Markers: once the end of a transaction is decided, each of its partitions is told, through failovers of their leaders.
+//! Sends the markers of a decided transaction to each of its partitions, and retries across leader failovers.
 //!
-//! The next coordinator goes on where this broker stops: the decisions stand in `__transaction_state`.
+//! The decision is stored in `__transaction_state`, so the next coordinator resumes where this broker stopped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
                 }
                 Err(ResponseError::InvalidProducerEpoch) => {
                     let TopicPartition { topic, partition: index } = &partition;
-                    tracing::warn!(topic = %topic, partition = index, id = %ending.id, "a later transaction of the producer is there already");
+                    tracing::warn!(topic = %topic, partition = index, id = %ending.id, "transaction marker rejected: the partition already has a later transaction of the producer");
                     ended.push(partition);
                 }
                 Err(_) => {}
@@ -151,7 +151,7 @@ async fn tell_elsewhere(
     let answer = match broker.topics.call_while(leads_all, peer.call(&request, VERSION, within)).await? {
         Ok(answer) => answer,
         Err(error) => {
-            tracing::debug!(leader, %error, "cannot tell a broker that a transaction has ended");
+            tracing::debug!(leader, %error, "cannot send transaction markers to a broker");
             return None;
         }
     };

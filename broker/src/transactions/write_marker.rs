@@ -1,4 +1,4 @@
-//! The end of a transaction, and how it gets into the partitions that this broker leads.
+//! Writes the commit or abort marker of a transaction to the partitions that this broker leads.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -163,7 +163,7 @@ fn refusal(error: ResponseError, version: i16) -> Failure {
         | ResponseError::CoordinatorNotAvailable
         | ResponseError::NotCoordinator => Failure::with(
             ResponseError::NotEnoughReplicas,
-            format!("the transaction's coordinator does not confirm the partition yet: {error}"),
+            format!("the transaction coordinator has not verified the partition yet: {error}"),
         ),
         _ => Failure::from(error),
     }
