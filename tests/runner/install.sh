@@ -9,11 +9,11 @@ need() { # TIER or PART: installs missing programs if it can; otherwise names th
   command -v cargo >/dev/null || cannot "Rust 1.95 or later is missing. Install it with rustup."
   case $1 in
     basic) wanted+=(python3 node npm javac mvn) ;;
-    programs) wanted+=(python3) ;;
+    programs) wanted+=(python3 curl) ;;
     scripts) wanted+=(python3 shellcheck) ;;
     instructions) wanted+=(python3 valgrind) ;;
     clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
-    *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind) ;;
+    *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl) ;;
   esac
   case $1 in
     basic) cargo fmt --version &>/dev/null || rustup component add rustfmt || cannot "rustfmt is missing. Add it to the Rust toolchain." ;;

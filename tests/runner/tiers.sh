@@ -60,7 +60,7 @@ extended_cluster_lane() {
   programs "${extended_cluster_programs[@]}"
   succeeded install-extended
   programs kafka
-  scenarios kafka-tools secured rolling-restart
+  scenarios kafka-tools secured rolling-restart mirror-maker
   succeeded install-compiled
   scenarios exactly-once
 }

@@ -13,6 +13,7 @@ mod long_poll;
 mod moves;
 mod pages;
 mod rebalance;
+mod reference;
 mod restart;
 mod retention;
 mod size_rule;

@@ -8,6 +8,7 @@
 
 mod elsewhere;
 mod facts;
+mod links;
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -22,6 +23,14 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ("cargo install", "", "the same"),
     ("packaging/make", "", "the same"),
     ("apt install", "", "the same"),
+    ("systemctl ", "", "needs systemd: tests/packages/run runs the unit's ExecStart and waits for its notification"),
+    ("journalctl ", "", "the same"),
+    (
+        "docker ",
+        "",
+        "needs a container runtime: tests/packages/run runs the image's files with its environment and user",
+    ),
+    ("connect-mirror-maker.sh", "", "needs Apache Kafka: tests/scenarios/mirror-maker runs it with this file"),
     ("cargo test", "", "builds the tests: tests/run types it, for all of them"),
     ("cargo bench", "", "measures: tests/benchmarks/run types it, with little to do"),
     ("benches/peers/kafka install", "benches/peers/kafka install", "is no benchmark"),
@@ -54,7 +63,6 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ),
     ("sudo jackdaw chaos run", "", "takes minutes: tests/run chaos types it"),
     ("jackdaw chaos run --loopback", "", "the same"),
-    ("jackdaw chaos run\n", "", "the same"),
     ("kafka-", "", "would start Java each time: tests/scenarios types it"),
     ("jackdaw user add alice", "echo alice-secret | jackdaw user add alice", "asks for the password"),
     ("jackdaw chaos check HISTORY", "jackdaw chaos check history.jsonl", "has a word to fill in"),
@@ -62,7 +70,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ("jackdaw txn describe ID", "", "takes a transaction that is open: tests/cargo/kafka/commands.rs has one"),
     ("jackdaw txn abort", "", "the same"),
     (
-        "jackdaw bench produce",
+        "jackdaw bench produce --bytes 1073741824",
         "jackdaw bench produce --batch-size 65536 --record-size 1000 --connections 4 --depth 4 --codec lz4 --records 1000",
         "has a word to fill in, and a gigabyte to send",
     ),
@@ -89,15 +97,49 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
 const MEANWHILE: &[(&str, &str, &str)] = &[
     ("README.md", "Kill the broker (`kill -9`", "again jackdaw-data"),
     ("docs/durability.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
+    // The page's configuration for each of its three addresses, which exist only in the session's network namespace.
+    (
+        "docs/deploy.md",
+        "## Three hosts",
+        "settle; end jackdaw-data; for n in 1 2 3; do ip address add 192.0.2.$n/32 dev lo; done; for n in 1 2 3; do \
+         sed -n '/^node.id=/,/^```/p' docs/deploy.md | sed \"/^node.id=/s/1/$n/; /^listeners=/s/2.1:/2.$n:/g; \\$d\" >$n.properties; \
+         begin data/$n \"jackdaw serve --config $n.properties --data-dir data/$n\"; done",
+    ),
+    ("docs/consumer-groups.md", "", "begin jackdaw-data 'jackdaw serve --override group.initial.rebalance.delay.ms=0'"),
+    (
+        "docs/consumer-groups.md",
+        "## Reset or delete",
+        "jackdaw consume orders --group audit --from-beginning --exit >consumed",
+    ),
+    ("docs/kafka.md", "", "begin jackdaw-data 'jackdaw serve --override group.initial.rebalance.delay.ms=0'"),
+    ("docs/load-testing.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/upgrade.md", "", "three_nodes; jackdaw topic create orders"),
+    (
+        "docs/backup.md",
+        "",
+        "three_nodes; jackdaw topic create orders; seq 1000 | jackdaw produce orders; end_three_nodes",
+    ),
+    // Records that the restore must discard.
+    ("docs/backup.md", "3. Start the nodes.", "three_nodes; seq 5 | jackdaw produce orders; end_three_nodes"),
+    ("docs/backup.md", "3. Start the nodes on the restored", "three_nodes"),
+    ("docs/troubleshooting.md", "", "three_nodes; jackdaw topic create orders; seq 1000 | jackdaw produce orders"),
+    ("docs/troubleshooting.md", "## Repair a corrupt partition", "end data/2; corrupt data/2"),
+    ("docs/troubleshooting.md", "3. Start the broker. It copies", "node 2 broker,controller"),
+    (
+        "docs/troubleshooting.md",
+        "### From a copy of the segment",
+        "end_three_nodes; begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders; \
+         seq 1000 | jackdaw produce orders; end jackdaw-data; cp -r jackdaw-data backup; corrupt jackdaw-data",
+    ),
+    ("docs/troubleshooting.md", "3. Start the broker again", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/transactions.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
     (
         "docs/commands.md",
         "",
-        "begin jackdaw-data 'jackdaw serve --override node.id=2 --override group.initial.rebalance.delay.ms=0'; settle; \
+        "begin jackdaw-data 'jackdaw serve --override node.id=2'; settle; \
          for topic in orders copies; do jackdaw topic create $topic --partitions 4; done; \
-         for topic in orders-eu test-1; do jackdaw topic create $topic; done; seq 2000 | jackdaw produce orders; \
-         jackdaw consume orders --group billing --from-beginning --exit >consumed",
+         for topic in orders-eu test-1; do jackdaw topic create $topic; done; seq 2000 | jackdaw produce orders",
     ),
     ("docs/settings.md", "", "echo num.partitions=3 >server.properties"),
     ("docs/settings.md", "| the command line |", "settle; end jackdaw-data; mount -t tmpfs tmpfs /var/lib"),
@@ -108,25 +150,25 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ),
     // A topic, in a log directory without the metadata of KRaft.
     (
-        "docs/kafka.md",
+        "docs/migrate.md",
         "",
         "mount -t tmpfs tmpfs /var/lib; begin old 'jackdaw serve --data-dir /var/lib/kafka'; settle; \
          jackdaw topic create orders; seq 9 | jackdaw produce orders; end old; rm -r /var/lib/kafka/quorum",
     ),
     (
         "docs/security.md",
-        "## Access rules",
+        "## Authorization with ACLs",
         "begin jackdaw-data 'jackdaw serve --override super.users=User:ANONYMOUS \
          --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'",
     ),
-    ("docs/cluster.md", "Started again, it catches up", "again data/2"),
+    ("docs/cluster.md", "Restart the node, and it rejoins", "again data/2; settle; full_isr"),
     ("docs/cluster.md", "| add a broker |", "node 4 broker"),
     (
         "docs/cluster.md",
-        "## Upgrade",
-        "node 2 broker --override controller.quorum.voters=1@127.0.0.1:9093,3@127.0.0.1:9293",
+        "## Behaviour during failures",
+        "node 2 broker --override controller.quorum.voters=1@127.0.0.1:9093,3@127.0.0.1:9293; settle; full_isr",
     ),
-    ("docs/cluster.md", "## Back up and restore", "settle; end data/2; end data/3; end data/1"),
+    ("docs/cluster.md", "## Recover from a lost majority", "end_three_nodes"),
     ("docs/cluster.md", "4. Start that node", "node 1 broker,controller"),
     ("docs/cluster.md", "6. Start each other controller", "node 3 broker,controller"),
     ("docs/cluster.md", "7. Start the brokers", "begin data/2 \"${commands[data/2]}\""),
@@ -139,6 +181,7 @@ const ASKING: &[&str] = &[
     "jackdaw group reset",
     "jackdaw group delete",
     "jackdaw topic trim",
+    "jackdaw topic reassign",
     "jackdaw topic delete",
     "jackdaw acl remove",
     "jackdaw broker drain",
@@ -193,6 +236,13 @@ node() { # ID ROLES [OPTION...]: one of the cluster in docs/cluster.md
   begin "data/$1" "jackdaw serve --config examples/three-nodes.properties --override node.id=$1 --data-dir data/$1 \
     --override listeners=$listeners --override process.roles=$2 ${*:3}"
 }
+three_nodes() { for n in 1 2 3; do node $n broker,controller; done; settle; full_isr; }
+end_three_nodes() { # together, because the last nodes would wait for a controller
+  settle; kill "${pids[data/1]}" "${pids[data/2]}" "${pids[data/3]}"
+  for n in 1 2 3; do end data/$n -0 2>/dev/null; done
+}
+full_isr() { until [[ $(jackdaw cluster status --json | grep -cE '"(without_leader|under_replicated)": 0') == 2 ]]; do sleep 0.1; done; }
+corrupt() { printf XXXX | dd of="$1/orders-0/00000000000000000000.log" bs=1 seek=30 conv=notrunc status=none; } # DATA_DIR
 listens() { until grep -q 'controller listener started' "said-data_$1"; do sleep 0.02; done; } # ID
 settle() {
   local dir tries
@@ -365,7 +415,7 @@ fn run(name: &str) -> Vec<String> {
     let built = scratch.path().join("target/release");
     std::fs::create_dir_all(&built).unwrap();
     std::os::unix::fs::symlink(broker::binary(), built.join("jackdaw")).unwrap();
-    for folder in ["examples", "benches"] {
+    for folder in ["examples", "benches", "docs"] {
         std::os::unix::fs::symlink(repository().join(folder).canonicalize().unwrap(), scratch.path().join(folder))
             .unwrap();
     }
@@ -409,6 +459,7 @@ fn judge(name: &str, number: usize, typed: &Typed, said: &str) -> Option<String>
     if is_same { None } else { complain(&format!("prints\n{printed}instead of\n{}", expected.join("\n"))) }
 }
 
+/// The pages whose commands are run. `docs/reference` is left out: it is generated, and shows usage lines instead of commands.
 fn pages() -> Vec<String> {
     let docs = std::fs::read_dir(repository().join("docs")).unwrap();
     let docs = docs.map(|page| format!("docs/{}", page.unwrap().file_name().to_str().unwrap()));

@@ -1,13 +1,14 @@
-//! What the pages list, compared with the code: APIs, settings, options, Kafka's tools.
+//! What the pages list, compared with the code: APIs, metrics, settings, options, Kafka's tools.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 
 use jackdaw_broker::api::{Row, TABLE};
 use jackdaw_broker_core::config::table;
-use jackdaw_test_support::broker;
+use jackdaw_test_support::Options;
 
 use super::{code, pages, repository};
+use crate::reference::help_texts;
+use crate::retention::metrics;
 
 /// The options of commands behind which settings stand.
 const GIVE_SETTINGS: &[&str] = &["--override", "--config", "--topic-config", "--set", "--add-config"];
@@ -57,6 +58,42 @@ fn the_page_on_settings_has_every_default_that_is_not_kafkas() {
     assert_eq!(told, names.collect::<Vec<_>>());
 }
 
+/// The metric families that a source file registers, without the `_total` suffix of counters.
+fn registered_metrics(source: &str) -> Vec<String> {
+    let calls =
+        [".register(", ".register_with_unit(", " gauge("].into_iter().flat_map(|call| source.split(call).skip(1));
+    let family = |rest: &str| {
+        let (arguments, _) = rest.split_once(");\n")?;
+        let name = arguments.split('"').nth(1)?;
+        let unit = arguments.split_once("Unit::").and_then(|(_, unit)| unit.split(',').next());
+        Some(format!("jackdaw_{name}{}", unit.map(|unit| format!("_{}", unit.to_lowercase())).unwrap_or_default()))
+    };
+    calls.filter_map(family).collect()
+}
+
+#[test]
+fn the_monitoring_page_lists_every_metric() {
+    let page = read("docs/monitoring.md");
+    let mut listed = BTreeSet::new();
+    for row in cells(&page, "| metric | type | labels | meaning |") {
+        let name = row[0].trim_matches('`');
+        assert_eq!(name.ends_with("_total"), row[1] == "counter", "{name}");
+        listed.insert(name.trim_end_matches("_total").to_owned());
+    }
+    // A scrape omits the families that have no series, so the complete list comes from the source.
+    let sources = ["broker/src/http/metrics.rs", "broker/src/metrics.rs"];
+    let registered: BTreeSet<String> = sources.iter().flat_map(|path| registered_metrics(&read(path))).collect();
+    assert_eq!(listed, registered);
+    let scrape = metrics(&Options::new().set("metrics.listener", "127.0.0.1:0").start());
+    let families: Vec<&str> = scrape.lines().filter_map(|line| line.strip_prefix("# TYPE ")).collect();
+    assert!(!families.is_empty(), "{scrape}");
+    for family in families {
+        let (name, kind) = family.split_once(' ').unwrap();
+        let suffix = if kind == "counter" { "_total" } else { "" };
+        assert!(page.contains(&format!("| `{name}{suffix}` | {kind} |")), "docs/monitoring.md lacks {family}");
+    }
+}
+
 /// The settings that a page gives values to: in blocks of properties, and behind the options of commands.
 fn settings(page: &str) -> Vec<&str> {
     let mut in_properties = false;
@@ -101,27 +138,9 @@ fn settings_are_found_in_blocks_and_behind_options() {
     assert!(is_setting("listener.name.x.ssl.client.auth") && !is_setting("b.c"));
 }
 
-/// What `jackdaw help` prints of all commands.
-fn help() -> String {
-    let mut all = String::new();
-    let mut left: Vec<Vec<String>> = vec![Vec::new()];
-    while let Some(command) = left.pop() {
-        let output = Command::new(broker::binary()).arg("help").args(&command).output().unwrap();
-        assert!(output.status.success(), "{command:?}: {output:?}");
-        let text = String::from_utf8(output.stdout).unwrap();
-        let (_, list) = text.split_once("\nCommands:\n").unwrap_or_default();
-        // Lines that are further in go on with the text of a command.
-        let lines = list.lines().take_while(|line| !line.is_empty()).filter_map(|line| line.strip_prefix("  "));
-        let names = lines.filter_map(|line| line.split(' ').next()).filter(|name| !["", "help"].contains(name));
-        left.extend(names.map(|name| [&command[..], &[name.to_owned()]].concat()));
-        all.push_str(&text);
-    }
-    all
-}
-
 #[test]
 fn options_that_sentences_name_exist() {
-    let help = help();
+    let help: String = help_texts(&[]).into_iter().map(|(_, text)| text).collect();
     let known: BTreeSet<&str> = help.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').collect();
     assert!(known.contains("--data-dir") && known.contains("--overlap"), "{known:?}");
     for page in pages().into_iter().filter(|page| !ON_BENCHMARKS.contains(&page.as_str())) {
