@@ -289,7 +289,7 @@ pub static TABLE: &[Row] = &[
     PRODUCE,
     row::<FetchRequest>("Fetch").asks(&[(Read, Topic), (ClusterAction, Cluster)]),
     row::<ListOffsetsRequest>("ListOffsets").asks(&[(Describe, Topic)]),
-    row::<MetadataRequest>("Metadata").asks(&[
+    row::<MetadataRequest>("Metadata").exclusive().asks(&[
         (Describe, Topic),
         (Create, Topic),
         (Create, Cluster),

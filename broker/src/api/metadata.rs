@@ -8,8 +8,10 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::BytesMut;
+use jackdaw_broker_core::limits::{LARGE_RESPONSE_BYTES, UNSENT_RESPONSES};
 use jackdaw_broker_core::metadata::catalog::{CreateTopic, CreateTopicError};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -29,43 +31,81 @@ use super::shared::throttle::MutationQuota;
 use super::shared::topology::{self, Brokers, OPERATIONS_NOT_ASKED};
 use super::{Context, Handler, Reply};
 use crate::control_plane::auto_create;
+use crate::net::{unsent_below, unsent_bytes};
 use crate::topics::{Registry, Topic};
 
 const TOPICS_BY_ID_SINCE: i16 = 12;
 const LISTENER_NOT_FOUND_SINCE: i16 = 6;
 /// The cluster's allowed operations moved to DescribeCluster in version 11.
 const CLUSTER_OPERATIONS_IN: std::ops::RangeInclusive<i16> = 8..=10;
+const NO_MEMORY: &str =
+    "no memory for a large Metadata response: unread responses fill the memory that admin.response.max.bytes allows";
 
 impl Handler for MetadataRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<MetadataResponse> {
-        let topic_operations = self.include_topic_authorized_operations;
-        let cluster_operations =
-            self.include_cluster_authorized_operations && CLUSTER_OPERATIONS_IN.contains(&ctx.api_version);
-        let mut topics = topics(self, ctx);
-        for topic in topics.iter_mut().filter(|topic| topic_operations && topic.error_code == 0) {
-            let name = topic.name.as_ref().map_or("", |name| name.as_str());
-            topic.topic_authorized_operations = ctx.operations(ResourceType::Topic, name);
+        let budget = ctx.broker.config().memory.response_bytes.saturating_mul(UNSENT_RESPONSES);
+        if unsent_bytes() < budget {
+            return Reply::Now(respond(self, ctx));
         }
-        let brokers = Brokers::of(ctx, &ctx.broker.topics.image());
-        let broker = |node: topology::Node| {
-            MetadataResponseBroker::default()
-                .with_node_id(BrokerId(node.id))
-                .with_host(node.host)
-                .with_port(node.port)
-                .with_rack(node.rack)
-        };
-        let response = MetadataResponse::default()
-            .with_brokers(brokers.alive().into_iter().map(broker).collect())
-            .with_cluster_id(Some(StrBytes::from_string(ctx.broker.cluster_id().to_owned())))
-            .with_controller_id(brokers.controller(ctx.broker.channel.controller_id()))
-            .with_topics(topics)
-            .with_cluster_authorized_operations(if cluster_operations {
-                ctx.cluster_operations()
-            } else {
-                OPERATIONS_NOT_ASKED
-            });
-        Reply::Now(response)
+        // A waiting request stays in memory too.
+        if is_large(&self, ctx.api_version) {
+            return Reply::Close(NO_MEMORY.to_owned());
+        }
+        let response = respond(self.clone(), ctx);
+        if is_large(&response, ctx.api_version) { respond_later(self, budget, ctx) } else { Reply::Now(response) }
     }
+}
+
+fn is_large(message: &impl Encodable, version: i16) -> bool {
+    message.compute_size(version).is_ok_and(|size| size > LARGE_RESPONSE_BYTES)
+}
+
+/// Builds a large response once the unread responses are below `budget`. Clients would take a partial response for the
+/// whole, and only version 13 has a top-level error, so the connection is closed if the wait times out.
+///
+/// The API is exclusive: otherwise responses that are queued after this one could hold the memory that it waits for.
+fn respond_later(request: MetadataRequest, budget: usize, ctx: &Context<'_>) -> Reply<MetadataResponse> {
+    let (broker, connection, client_id) = (ctx.broker.clone(), ctx.connection.clone(), ctx.client_id.cloned());
+    let (api_key, api_version) = (ctx.api_key, ctx.api_version);
+    let timeout = Duration::from_millis(broker.config().request_timeout_ms);
+    Reply::later(async move {
+        if tokio::time::timeout(timeout, unsent_below(budget)).await.is_err() {
+            broker.connections.close(connection.id, NO_MEMORY);
+            // The connection drops this future when it closes.
+            std::future::pending::<()>().await;
+        }
+        let client_id = client_id.as_ref();
+        respond(request, &Context { broker: &broker, connection: &connection, client_id, api_key, api_version })
+    })
+}
+
+fn respond(request: MetadataRequest, ctx: &Context<'_>) -> MetadataResponse {
+    let topic_operations = request.include_topic_authorized_operations;
+    let cluster_operations =
+        request.include_cluster_authorized_operations && CLUSTER_OPERATIONS_IN.contains(&ctx.api_version);
+    let mut topics = topics(request, ctx);
+    for topic in topics.iter_mut().filter(|topic| topic_operations && topic.error_code == 0) {
+        let name = topic.name.as_ref().map_or("", |name| name.as_str());
+        topic.topic_authorized_operations = ctx.operations(ResourceType::Topic, name);
+    }
+    let brokers = Brokers::of(ctx, &ctx.broker.topics.image());
+    let broker = |node: topology::Node| {
+        MetadataResponseBroker::default()
+            .with_node_id(BrokerId(node.id))
+            .with_host(node.host)
+            .with_port(node.port)
+            .with_rack(node.rack)
+    };
+    MetadataResponse::default()
+        .with_brokers(brokers.alive().into_iter().map(broker).collect())
+        .with_cluster_id(Some(StrBytes::from_string(ctx.broker.cluster_id().to_owned())))
+        .with_controller_id(brokers.controller(ctx.broker.channel.controller_id()))
+        .with_topics(topics)
+        .with_cluster_authorized_operations(if cluster_operations {
+            ctx.cluster_operations()
+        } else {
+            OPERATIONS_NOT_ASKED
+        })
 }
 
 fn topics(request: MetadataRequest, ctx: &Context<'_>) -> Vec<MetadataResponseTopic> {

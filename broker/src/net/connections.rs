@@ -283,6 +283,13 @@ impl Registry {
         Ok(())
     }
 
+    /// Closes a connection, if it is still open.
+    pub(crate) fn close(&self, id: u64, reason: &'static str) {
+        if let Some(known) = self.connections.lock().by_id.get(&id) {
+            known.vitals.close(reason);
+        }
+    }
+
     /// Forgets a connection.
     pub(crate) fn leave(&self, id: u64) {
         let mut connections = self.connections.lock();

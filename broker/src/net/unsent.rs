@@ -3,12 +3,25 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::{Bytes, BytesMut};
+use tokio::sync::Notify;
 
 static UNSENT_BYTES: AtomicUsize = AtomicUsize::new(0);
+static RELEASED: Notify = Notify::const_new();
 
 /// The bytes of all buffers from [`counted`] that still exist.
 pub(crate) fn unsent_bytes() -> usize {
     UNSENT_BYTES.load(Ordering::Relaxed)
+}
+
+/// Waits until [`unsent_bytes`] is below `limit`.
+pub(crate) async fn unsent_below(limit: usize) {
+    loop {
+        let released = RELEASED.notified();
+        if unsent_bytes() < limit {
+            return;
+        }
+        released.await;
+    }
 }
 
 /// Counts `buffer` until it has been written or its connection is closed.
@@ -28,5 +41,6 @@ impl AsRef<[u8]> for Counted {
 impl Drop for Counted {
     fn drop(&mut self) {
         UNSENT_BYTES.fetch_sub(self.0.len(), Ordering::Relaxed);
+        RELEASED.notify_waiters();
     }
 }

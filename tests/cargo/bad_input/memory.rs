@@ -25,7 +25,7 @@ pub(crate) fn memory_kib(broker: &Broker, line: &str) -> usize {
 }
 
 /// What it takes once it has done all that it does now: it has used no processor for a while.
-fn settled_kib(broker: &Broker) -> usize {
+pub(crate) fn settled_kib(broker: &Broker) -> usize {
     let used = || {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", broker.pid())).unwrap();
         let ticks = stat.rsplit(')').next().unwrap().split_whitespace().skip(11).take(2);

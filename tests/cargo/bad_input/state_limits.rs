@@ -9,7 +9,7 @@ use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Broker, Client, Options};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
-use crate::memory::memory_kib;
+use crate::memory::{memory_kib, settled_kib};
 use crate::serves;
 
 pub(crate) const MIB: usize = 1 << 20;
@@ -197,6 +197,40 @@ fn unread_list_responses_are_limited_over_all_connections() {
     broker.wait_for("the whole list", || list_transactions(&mut client).transaction_states.len() == 301);
     set(&mut client, "admin.response.max.bytes", MIB);
     assert_eq!(list_transactions(&mut client).error_code, POLICY_VIOLATION);
+    serves(&mut broker);
+}
+
+#[test]
+fn large_metadata_responses_wait_while_responses_are_unread() {
+    // With names of 249 bytes, they make a response of 1.1 MB. Ten of those do not fit into the socket buffers.
+    const TOPICS: usize = 3_700;
+    let options = options().set("admin.response.max.bytes", 2 * MIB);
+    let mut broker = start_capped(options.clone().set("request.timeout.ms", 600_000));
+    let mut client = broker.client();
+    let topics = (0..TOPICS).flat_map(|number| requests::create_request(&format!("{number:0249}"), 1, &[]).topics);
+    let created = client.call(7, &CreateTopicsRequest::default().with_timeout_ms(60_000).with_topics(topics.collect()));
+    assert!(created.topics.iter().all(|topic| topic.error_code == 0));
+    let all = MetadataRequest::default().with_topics(None);
+    let request_all = |broker: &Broker, connections: usize| -> Vec<([i32; 10], Client)> {
+        let send = |mut client: Client| (std::array::from_fn(|_| client.send(12, &all)), client);
+        (0..connections).map(|_| send(broker.client())).collect()
+    };
+
+    let mut not_reading = request_all(&broker, 80);
+    settled_kib(&broker);
+    assert_eq!(requests::topic_id(&mut client, &format!("{:0249}", 0)).error_code, 0, "a small response does not wait");
+    let (ids, mut last) = not_reading.pop().unwrap();
+    drop(not_reading);
+    for id in ids {
+        assert_eq!(last.recv::<MetadataRequest>(12, id).topics.len(), TOPICS);
+    }
+    serves(&mut broker);
+
+    broker.kill();
+    broker.start_again_with(options.set("request.timeout.ms", 1_000));
+    let not_reading = request_all(&broker, 4);
+    broker.wait_for_log("no memory for a large Metadata response");
+    drop(not_reading);
     serves(&mut broker);
 }
 

@@ -7,11 +7,13 @@ use std::process::Command;
 
 use jackdaw_test_support::batch::{self, Batch};
 use jackdaw_test_support::broker::{self, repository};
+use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use jackdaw_test_support::messages::{GroupId, OffsetCommitRequest, OffsetFetchRequest};
+use jackdaw_test_support::producer::{Producer, Protocol};
 use jackdaw_test_support::requests::{self, text, topic};
-use jackdaw_test_support::{Client, Options};
+use jackdaw_test_support::{Broker, Client, Options, transactions};
 
 use crate::{compaction, configs};
 
@@ -22,6 +24,10 @@ const LATER: i64 = 4_102_444_800_000;
 const CODECS: [&str; 4] = ["gzip", "snappy", "lz4", "zstd"];
 /// Settings made while the broker ran: of all brokers, and of this one.
 const MADE: [(&str, &str, &str); 2] = [("", "log.retention.ms", "-1"), ("1", "log.cleaner.threads", "2")];
+/// The releases before format 3, whose directories have no transactions and no replicated topic.
+const BEFORE_FORMAT_3: [&str; 2] = ["c23e6d6", "ed6e7e1"];
+/// A file name ends with one of these. A `replicated` directory is that of a controller whose cluster had a second broker.
+const VARIANTS: [&str; 4] = ["stopped", "killed", "replicated-stopped", "replicated-killed"];
 
 fn folder() -> std::path::PathBuf {
     repository().join("tests/cargo/behavior/upgrade")
@@ -57,6 +63,64 @@ fn write(client: &mut Client) {
     let wanted = OffsetCommitRequestTopic::default().with_name(topic("keyed")).with_partitions(vec![partition]);
     let commit = OffsetCommitRequest::default().with_group_id(GroupId(text("readers"))).with_topics(vec![wanted]);
     assert_eq!(client.call(7, &commit).topics[0].partitions[0].error_code, 0);
+}
+
+/// Writes an aborted and a committed transaction. Their segment gets an `.aborts` file at shutdown.
+fn write_transactions(broker: &Broker) {
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "transactions", 1);
+    let mut producer = Producer::begin(&mut client, "writer", Protocol::New, 60_000);
+    for (value, commit, end_offset) in [("aborted", false, 2), ("committed", true, 4)] {
+        assert_eq!(producer.write(&mut client, "transactions", value), 0);
+        assert_eq!(producer.end(&mut client, commit), 0);
+        broker.wait_for("the marker", || requests::list_offset(&mut client, "transactions", 0, -1) == end_offset);
+    }
+}
+
+fn check_transactions(client: &mut Client) {
+    let data = transactions::fetch(client, 12, "transactions", transactions::COMMITTED, 0, i32::MAX);
+    // After a kill, the coordinator may write the last marker again.
+    assert!(data.last_stable_offset >= 4, "{data:?}");
+    assert!(matches!(transactions::aborted(&data).unwrap()[..], [(_, 0)]), "{data:?}");
+    let texts = transactions::texts(&data);
+    assert_eq!([&texts[0], &texts[2]], ["aborted", "committed"]);
+}
+
+/// Has compaction remove a tombstone from a topic with two replicas, which stores a removal offset.
+fn write_removal_offset(broker: &Broker, voters: &str) {
+    let options = Options::new().set("node.id", 2).set("process.roles", "broker");
+    let mut second = options.set("controller.quorum.voters", voters).start();
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("segment.ms", "1"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("delete.retention.ms", "0"),
+    ];
+    let mut create = requests::create_request("removed", -1, &configs);
+    create.topics[0].replication_factor = -1;
+    create.topics[0].assignments =
+        vec![CreatableReplicaAssignment::default().with_broker_ids(vec![1.into(), 2.into()])];
+    let mut client = broker.client();
+    assert_eq!(client.call(7, &create).topics[0].error_code, 0);
+    broker.wait_for("the leader", || {
+        client.call(requests::FETCH, &requests::fetch_request("removed", 0, 0, 0, 0)).responses[0].partitions[0]
+            .error_code
+            == 0
+    });
+    requests::produce(&mut client, "removed", 0, &Batch::of(["value"]).key("deleted"));
+    requests::produce(&mut client, "removed", 0, &Batch::tombstone("deleted"));
+    broker.wait_for("the removal of the tombstone", || {
+        requests::produce(&mut client, "removed", 0, &Batch::of(["value"]).key("kept"));
+        requests::read_all(&mut client, "removed", 0)[0].offset >= 2
+    });
+    assert!(second.stop().success(), "{}", second.said());
+}
+
+fn check_removal_offset(broker: &Broker) {
+    let records = requests::read_all(&mut broker.client(), "removed", 0);
+    assert!(!records.is_empty() && records.iter().all(|record| record.key.as_deref() == Some(b"kept")));
+    let stored = std::fs::read_to_string(broker.data_dir().join("removal-offset-checkpoint")).unwrap();
+    assert!(stored.lines().any(|line| line == "removed 0 2"), "{stored}");
 }
 
 fn check(client: &mut Client, table: &BTreeMap<String, String>) {
@@ -106,13 +170,22 @@ fn tar(arguments: &[&str], archive: &Path, dir: &Path) {
     assert!(status.success(), "tar {arguments:?} {}", archive.display());
 }
 
-fn opens_whole(dir: &Path, was_stopped: bool, table: &BTreeMap<String, String>) {
-    if was_stopped {
+/// `name` is `RELEASE-VARIANT`.
+fn opens_whole(dir: &Path, name: &str, table: &BTreeMap<String, String>) {
+    let is_format_3 = !BEFORE_FORMAT_3.iter().any(|release| name.starts_with(release));
+    if name.contains("-stopped") {
+        assert_eq!(dir.join("transactions-0/00000000000000000000.aborts").exists(), is_format_3);
         verify(dir);
     }
     // Committed offsets go after this time without a member.
     let mut broker = Options::new().set("offsets.retention.minutes", i32::MAX).data_dir(dir).start();
     check(&mut broker.client(), table);
+    if is_format_3 {
+        check_transactions(&mut broker.client());
+    }
+    if name.contains("-replicated") {
+        check_removal_offset(&broker);
+    }
     assert!(broker.stop().success(), "{}", broker.said());
     verify(dir);
 }
@@ -125,32 +198,44 @@ fn what_earlier_releases_wrote_is_all_there_after_a_stop_and_after_a_kill() {
         println!("{}", archive.display());
         let scratch = tempfile::tempdir().unwrap();
         tar(&["-xzf"], &archive, scratch.path());
-        opens_whole(scratch.path(), archive.to_string_lossy().contains("-stopped"), &compaction::last_values(100));
+        opens_whole(scratch.path(), &archive.file_name().unwrap().to_string_lossy(), &compaction::last_values(100));
         seen += 1;
     }
-    assert!(seen >= 2 && seen % 2 == 0, "{seen} fixtures, two of each release");
+    assert!(seen >= 2 && seen % 2 == 0, "{seen} fixtures, a stopped and a killed one of each kind");
 }
 
 #[test]
 fn what_this_release_writes_is_all_there_after_a_stop_and_after_a_kill() {
-    for end in ["stopped", "killed"] {
+    for variant in VARIANTS {
         let scratch = tempfile::tempdir().unwrap();
         let options = Options::new().set("offsets.topic.num.partitions", 1).set("log.cleaner.backoff.ms", 20);
-        let mut broker = options.set("file.delete.delay.ms", 0).data_dir(scratch.path()).start();
+        let options = options.set("transaction.state.log.num.partitions", 1);
+        let options = options.set("file.delete.delay.ms", 0).data_dir(scratch.path());
+        let mut broker = options.clone().start();
         let mut client = broker.client();
         write(&mut client);
         compaction::make_table(&mut client);
         let mut table = BTreeMap::new();
         compaction::write(&mut client, 0, 100, &mut table);
         compaction::wait_until_compacted(&mut client, &table, 30);
-        match end {
-            "stopped" => assert!(broker.stop().success(), "{}", broker.said()),
-            _ => broker.kill(),
+        write_transactions(&broker);
+        if variant.starts_with("replicated") {
+            assert!(broker.stop().success(), "{}", broker.said());
+            let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+            let voters = format!("1@{address}");
+            let options = options.argument("--config").argument("/dev/null").set("controller.quorum.voters", &voters);
+            broker
+                .start_again_with(options.set("listeners", format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://{address}")));
+            write_removal_offset(&broker, &voters);
+        }
+        match variant.ends_with("stopped") {
+            true => assert!(broker.stop().success(), "{}", broker.said()),
+            false => broker.kill(),
         }
         if let Some(release) = std::env::var_os(WRITE_TO) {
-            let archive = format!("{}-{end}.tar.gz", release.to_string_lossy());
+            let archive = format!("{}-{variant}.tar.gz", release.to_string_lossy());
             tar(&["--sparse", "-czf"], Path::new(&archive), scratch.path());
         }
-        opens_whole(scratch.path(), end == "stopped", &table);
+        opens_whole(scratch.path(), &format!("current-{variant}"), &table);
     }
 }

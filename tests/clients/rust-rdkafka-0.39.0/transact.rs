@@ -42,6 +42,10 @@ impl Transactions {
                 producer.send(BaseRecord::to(topic).key(&key).payload(&value)).map_err(|(error, _)| error)?;
             }
             if number % 3 == 1 {
+                // Without the flush, librdkafka may send EndTxn while its first AddPartitionsToTxn is in flight. If that
+                // request fails, there is no transaction to abort, and Kafka too responds with a fatal INVALID_TXN_STATE
+                // (https://github.com/confluentinc/librdkafka/issues/4849).
+                producer.flush(PATIENCE)?;
                 producer.abort_transaction(PATIENCE)?;
             } else {
                 producer.commit_transaction(PATIENCE)?;

@@ -380,8 +380,10 @@ fn unchecked_claims(listener: &str, accepted: &Accepted) -> Option<String> {
 /// A URL without the parts that may hold secrets: user, password, query and fragment.
 pub fn redacted_url(url: &str) -> String {
     let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + "://".len()));
-    let rest = rest.split(['?', '#']).next().unwrap_or_default();
-    format!("{scheme}{}", rest.rsplit('@').next().unwrap_or_default())
+    let start = rest.rfind('@').map_or(0, |at| at + 1);
+    let end = rest.find(['?', '#']).unwrap_or(rest.len());
+    // An `@` after a `?` or `#` is ambiguous: the text before it may be a password, and the text after it a query.
+    format!("{scheme}{}", rest.get(start..end).unwrap_or("[redacted]"))
 }
 
 fn unsecured(listener: &str) -> String {

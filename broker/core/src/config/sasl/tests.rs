@@ -143,6 +143,10 @@ fn custom_login_module_does_not_fall_back_to_the_brokers_users() {
 #[test]
 fn urls_are_shown_without_credentials_and_query() {
     assert_eq!(redacted_url("https://user:geheim@host:1/keys?key=geheim#x"), "https://host:1/keys");
+    for url in ["https://user:geheim?x@host/keys", "https://user:geheim#x@host/keys", "https://host/keys?key=x@geheim"]
+    {
+        assert_eq!(redacted_url(url), "https://[redacted]");
+    }
     let url = ("sasl.oauthbearer.jwks.endpoint.url", "ftp://user:geheim@host/keys");
     assert!(refused(&[OAUTH[0], url, ("sasl.jaas.config", PLAIN)]).contains("ftp://host/keys"));
 }
