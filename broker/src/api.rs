@@ -1,6 +1,7 @@
-//! The one table of APIs served: ApiVersions, the version check and the dispatch all read it.
+//! The table of supported APIs. ApiVersions, the version check and the dispatch all read it.
 //!
-//! A new API is one file with `impl Handler for FooRequest`, its `mod` line and its row.
+//! A new API is one file with `impl Handler for FooRequest`, its `mod` line and its row. Code that several handlers use
+//! is in `shared`.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -150,7 +151,7 @@ pub trait Handler: Request<Response: Send + Throttled> + Send + 'static {
     fn encode(response: Self::Response, correlation_id: i32, version: i16, out: &mut Outgoing) -> Result<(), String> {
         let flexible = <Self::Response as HeaderVersion>::header_version(version) >= 1;
         out.frame(correlation_id, flexible, |tail| response.encode(&mut Appender(tail), version))
-            .map_err(|error| format!("the answer does not fit version {version}: {error}"))
+            .map_err(|error| format!("cannot encode the response in version {version}: {error}"))
     }
 }
 

@@ -1,4 +1,8 @@
-//! Transport that the servers and the clients share: sockets, TLS, buffers, and the limits on connections.
+//! Transport that the servers and the clients share.
+//!
+//! - `bind`, `stream`, `tls`: sockets and TLS.
+//! - `buffers`, `outgoing`, `request_budget`, `unsent`: memory for requests and responses.
+//! - `connections`, `hosts`: connection limits, and the host names in them.
 
 pub(crate) mod bind;
 pub(crate) mod buffers;

@@ -1,4 +1,4 @@
-//! Who is connected: the caps on connections, and the watch over idle and stalled ones.
+//! The registry of open connections: enforces the connection limits, and closes idle and stalled connections.
 
 use std::collections::{BTreeSet, HashMap};
 use std::future::poll_fn;
@@ -75,11 +75,11 @@ impl Vitals {
         let quiet_ms = self.quiet_ms(now_ms);
         let owes_bytes = self.holds_memory.load(Ordering::Relaxed) && !self.is_paused.load(Ordering::Relaxed);
         if owes_bytes && quiet_ms > limits::FRAME_PAUSE.as_millis() as u64 {
-            Some("nothing came of a large frame that had begun")
+            Some("the client stalled while sending a large request")
         } else if stalled_ms > limits::WRITE_DEADLINE.as_millis() as u64 {
-            Some("it does not read its answers")
+            Some("the client is not reading its responses")
         } else if quiet_ms > idle_ms {
-            Some("it was idle for connections.max.idle.ms")
+            Some("the connection was idle for connections.max.idle.ms")
         } else {
             None
         }
@@ -109,7 +109,7 @@ pub(crate) enum Refused {
         limit: usize,
     },
     /// The broker stops.
-    #[error("the broker is stopping")]
+    #[error("the broker is shutting down")]
     Stopping,
 }
 
@@ -192,9 +192,7 @@ impl Connections {
             if let Some((_, quietest)) =
                 clients.min_by_key(|(_, client)| client.vitals.active_ms.load(Ordering::Relaxed))
             {
-                quietest
-                    .vitals
-                    .close("a limit of connections is reached, and another node of the cluster needs its place");
+                quietest.vitals.close("a connection limit is reached: evicted to admit another node of the cluster");
             }
         }
         Ok(())
@@ -218,7 +216,7 @@ impl Connections {
     }
 }
 
-const NOT_A_NODE: &str = "a limit of connections is reached, and it did not show that it is another broker's";
+const NOT_A_NODE: &str = "a connection limit is reached, and the peer did not identify itself as a broker";
 
 /// All connections of this broker.
 #[derive(Default)]
@@ -325,7 +323,7 @@ impl Registry {
             }
         };
         if tokio::time::timeout(at_most, empty).await.is_err() {
-            tracing::warn!(connections = self.count(), "stopping although connections are open");
+            tracing::warn!(connections = self.count(), "continuing shutdown with connections still open");
         }
     }
 
@@ -340,7 +338,7 @@ impl Registry {
         let mut connections = self.connections.lock();
         connections.stopping = true;
         for known in connections.by_id.values() {
-            known.vitals.close("the broker is stopping");
+            known.vitals.close("the broker is shutting down");
         }
     }
 }

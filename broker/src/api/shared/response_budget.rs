@@ -1,4 +1,5 @@
-//! What one answer may hold, however much is asked: a few bytes of a request can ask for very much, and do so again and again.
+//! Bounds the size of one response, because a request of a few bytes can select a lot of data, and can do so
+//! repeatedly.
 
 mod response_limit;
 
