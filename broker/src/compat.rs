@@ -1,6 +1,6 @@
 //! Released paths and names of items that have moved or were renamed. New code uses the current ones.
 //!
-//! Each `pub(crate)` module here is re-exported, hidden from the documentation, by the module of the same name.
+//! Each `pub(crate)` module here is re-exported, hidden from the documentation, by the module that it is named after.
 
 mod methods;
 
@@ -11,6 +11,7 @@ pub mod dirs {
 }
 
 pub(crate) mod api {
+    pub use crate::cluster::channel::CONTROLLER_ENDPOINTS;
     pub mod forward {
         pub use crate::api::shared::forward::*;
     }
@@ -62,6 +63,7 @@ pub(crate) mod metrics {
 
 pub(crate) mod net {
     pub use crate::http::client::fetch;
+    pub use crate::http::server::serve as serve_metrics;
     pub use crate::peer::{Peer, PeerConfig, PeerError};
     pub use crate::server::response_queue::{Answers, LaterAnswer};
     pub mod early {
@@ -79,8 +81,40 @@ pub(crate) mod net {
 pub(crate) mod partition {
     pub use super::methods::{Duty, Wish};
     pub mod intake {
+        use jackdaw_broker_core::config::TopicConfig;
+        use jackdaw_protocol::records::Batch;
+        use jackdaw_storage::TimestampType;
+
         pub use crate::partition::validation::*;
+
+        /// Whether the topic's settings require checks of each record's key or timestamp, or recompression of the batch.
+        pub fn needs_look(batch: &Batch, config: &TopicConfig) -> bool {
+            let bounds_timestamps = config.message_timestamp_type == TimestampType::CreateTime
+                && config.message_timestamp_before_max_ms != i64::MAX;
+            config.compact || bounds_timestamps || target(batch, config).is_some()
+        }
     }
+}
+
+pub(crate) mod partition_follower {
+    pub use crate::partition::follower::NextStep as Verdict;
+}
+
+pub(crate) mod replication {
+    pub use super::methods::Wish;
+    pub use crate::partition::{BrokerView, Brokers, IsrRequest, View, follower, leader, throttle};
+}
+
+pub(crate) mod topics {
+    pub use jackdaw_broker_core::metadata::{
+        NotChanged, NotChangedCause, catalog, features, image, names, record, snapshot,
+    };
+
+    pub use super::topics_store::StoreError;
+}
+
+pub(crate) mod topics_store {
+    pub use crate::topics::store::MetadataError as StoreError;
 }
 
 pub mod verification {

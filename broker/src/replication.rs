@@ -21,7 +21,8 @@ use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
 
-pub use crate::partition::{BrokerView, Brokers, IsrRequest, View, Wish, follower, leader, throttle};
+#[doc(hidden)]
+pub use crate::compat::replication::*;
 
 const MISSING_LOGS_EVERY: Duration = Duration::from_secs(5);
 

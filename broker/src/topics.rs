@@ -20,10 +20,8 @@ pub mod registry;
 pub mod seed;
 pub mod store;
 
-// Programs of earlier releases find them here.
-pub use jackdaw_broker_core::metadata::{
-    NotChanged, NotChangedCause, catalog, features, image, names, record, snapshot,
-};
+#[doc(hidden)]
+pub use crate::compat::topics::*;
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
@@ -63,8 +61,8 @@ pub use quorum::MetadataQuorum;
 pub use registry::{FindError, Registry, Topic};
 /// Why the metadata cannot be read at start.
 pub use store::MetadataError as OpenError;
+pub use store::MetadataError;
 use store::Store;
-pub use store::{MetadataError, StoreError};
 
 /// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
 const METADATA_VERSION_LEVEL: i16 = 27;

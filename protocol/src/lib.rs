@@ -20,6 +20,7 @@
 
 #![deny(missing_docs)]
 
+mod compat;
 pub mod crc;
 pub mod extensions;
 pub mod frame;

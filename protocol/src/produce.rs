@@ -11,6 +11,9 @@ use crate::messages::StrBytes;
 use crate::splice::Appender;
 use crate::wire::put_varint;
 
+#[doc(hidden)]
+pub use crate::compat::produce::*;
+
 const FLEXIBLE_SINCE: i16 = 9;
 const LOG_START_OFFSET_SINCE: i16 = 5;
 const ERROR_MESSAGE_SINCE: i16 = 8;
@@ -165,9 +168,6 @@ impl Reader<'_> {
         if self.flexible && self.take()? != [0] { None } else { Some(()) }
     }
 }
-
-/// [`PartitionResponse`], by the name that programs of earlier releases have for it.
-pub type Outcome = PartitionResponse;
 
 /// What became of one partition's records.
 #[derive(Debug, Clone, PartialEq, Eq)]

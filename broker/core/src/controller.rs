@@ -24,8 +24,8 @@ pub mod size_rule;
 use crate::config::Config;
 use crate::metadata::record::ElectionDefaults;
 
-// Programs of earlier releases find them here.
-pub use crate::metadata::{election, placement};
+#[doc(hidden)]
+pub use crate::compat::controller::*;
 
 /// What holds for partitions whose topic says nothing, as this node is configured.
 pub fn election_defaults(config: &Config) -> ElectionDefaults {

@@ -108,7 +108,7 @@ fn one_group(request: &OffsetFetchRequest, ctx: &Context<'_>) -> Reply<OffsetFet
             if version >= TOP_LEVEL_ERROR_SINCE {
                 return OffsetFetchResponse::default().with_error_code(code);
             }
-            let missing = |(topic, index)| (topic, index, Ok(FetchedOffset::Missing));
+            let missing = |TopicPartition { topic, partition }| (topic, partition, Ok(FetchedOffset::Missing));
             let nothing = wanted.unwrap_or_default().into_iter().map(missing).collect();
             OffsetFetchResponse::default().with_topics(topics(nothing, version, code))
         }

@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
+
+use crate::broker::Broker;
 use crate::net::Registry;
 use crate::partition::{IsrRequest, Partition, RoleTask, View};
+use crate::server::response_queue::Answers;
 
 /// [`RoleTask`].
 pub type Duty = RoleTask;
@@ -67,5 +71,22 @@ impl Registry {
             due.await;
         }
         stayed_empty
+    }
+}
+
+impl Answers {
+    /// The length of [`Answers::out`]: the bytes that can be written now.
+    #[doc(hidden)]
+    pub fn ready_bytes(&self) -> usize {
+        self.out.len()
+    }
+}
+
+impl Broker {
+    /// The KiB of the request budget that a frame of this size takes, at most the whole budget.
+    #[doc(hidden)]
+    pub fn request_budget_permits(&self, bytes: usize) -> u32 {
+        let budget = self.config().queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
+        u32::try_from(bytes.min(budget).div_ceil(1024)).unwrap_or(u32::MAX)
     }
 }

@@ -4,6 +4,9 @@
 //! behind, and what lies above it may be acknowledged (KIP-101). The leader's high watermark is taken over only from an
 //! answer that found no divergence (KAFKA-14704).
 
+#[doc(hidden)]
+pub use crate::compat::partition_follower::*;
+
 /// What a follower's log says of itself.
 pub trait EndOfLog {
     /// Log start offset.

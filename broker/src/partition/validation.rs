@@ -102,7 +102,7 @@ fn is_too_large(error: &DecodeError) -> bool {
 }
 
 /// The codec that the topic asks for with its level, where it is not the batch's own.
-fn target(batch: &Batch, config: &TopicConfig) -> Option<(Codec, Option<i32>)> {
+pub(crate) fn target(batch: &Batch, config: &TopicConfig) -> Option<(Codec, Option<i32>)> {
     let (codec, level) = match config.compression_type {
         CompressionType::Producer => return None,
         CompressionType::Uncompressed => (Codec::None, None),

@@ -27,7 +27,7 @@ impl Slot {
 /// The queue of one connection's answers: what may be written now, and behind it what waits for its turn.
 #[derive(Default)]
 pub struct Answers {
-    out: Outgoing,
+    pub(crate) out: Outgoing,
     slots: VecDeque<Slot>,
     /// Bytes of all slots but the last, which may still grow.
     settled: usize,

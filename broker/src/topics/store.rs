@@ -17,6 +17,9 @@ use uuid::Uuid;
 use super::quorum;
 use crate::topics::log_dirs::FailedDir;
 
+#[doc(hidden)]
+pub use crate::compat::topics_store::*;
+
 /// Kafka's id of the metadata topic.
 const METADATA_TOPIC_ID: Uuid = Uuid::from_u128(1);
 /// The one leader of a quorum of one.
@@ -25,9 +28,6 @@ const LEADER_EPOCH: i32 = 0;
 const READ_BYTES: usize = 1 << 20;
 /// Metadata batches are not compressed, so nothing unpacks to more than it is.
 const UNPACKED_CAP: usize = 1 << 30;
-
-/// [`MetadataError`], by the name that programs of earlier releases have for it.
-pub type StoreError = MetadataError;
 
 /// What can go wrong between metadata and its log.
 #[derive(Debug, thiserror::Error)]

@@ -16,6 +16,9 @@ use super::table;
 use super::tls;
 use super::values::Values;
 
+#[doc(hidden)]
+pub use crate::compat::config_dynamic::*;
+
 /// Of the settings for one broker, this alone has nothing to do with listeners.
 const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 

@@ -146,7 +146,7 @@ fn check_types(values: &Values, errors: &mut Vec<ConfigError>) {
 }
 
 /// Checks type and bounds of one broker setting; unknown ones pass.
-pub(super) fn check_type(name: &str, value: &str) -> Result<(), ConfigError> {
+pub(crate) fn check_type(name: &str, value: &str) -> Result<(), ConfigError> {
     let Some(def) = table::broker().get(table::base_name(name)) else { return Ok(()) };
     // An empty text where the default is none is as good as none.
     if value.trim().is_empty() && def.default.is_none() && def.kind.is_text() {

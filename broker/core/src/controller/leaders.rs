@@ -5,8 +5,8 @@ use crate::metadata::election::{Election, Goal, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, Record};
 
-// Programs of earlier releases find it here.
-pub use super::disks::Offline;
+#[doc(hidden)]
+pub use crate::compat::controller_leaders::*;
 
 /// Which leader shall be elected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub const ELECTIONS_PER_PASS: usize = 1_000;
 /// Elects a leader of one partition.
 pub fn elect(
     image: &Image,
-    offline: &Offline,
+    offline: &super::disks::Offline,
     topic: &str,
     partition: i32,
     wanted: Wanted,

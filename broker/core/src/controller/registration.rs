@@ -12,6 +12,9 @@ use crate::metadata::image::Image;
 use crate::metadata::record::{ElectionDefaults, Endpoint, Record, Registration};
 use crate::metadata::record_versions;
 
+#[doc(hidden)]
+pub use crate::compat::controller_registration::*;
+
 /// What a broker asks for when it starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Application {

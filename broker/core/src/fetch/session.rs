@@ -25,6 +25,9 @@ use uuid::Uuid;
 
 use crate::metadata::names::MAX_NAME_LENGTH;
 
+#[doc(hidden)]
+pub use crate::compat::fetch_session::*;
+
 /// Session id of "no session".
 pub const NO_SESSION: i32 = 0;
 /// Epoch of a full request that asks for a new session.
@@ -82,9 +85,6 @@ pub struct Request {
     pub partitions: Vec<Wanted>,
     pub forgotten: Vec<(TopicKey, i32)>,
 }
-
-/// [`ReadSummary`], by the name that programs of earlier releases have for it.
-pub type Outcome = ReadSummary;
 
 /// What reading one partition came to, as far as sessions care.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

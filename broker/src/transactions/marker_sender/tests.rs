@@ -6,7 +6,7 @@ use jackdaw_broker_core::controller::testing::{far_epoch, registered, registrati
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
 use jackdaw_broker_core::metadata::record::{Endpoint, Record, Registration};
-use jackdaw_broker_core::txn::{Ending, InitProducer, TransactionalId, TxnVersion};
+use jackdaw_broker_core::txn::{Ending, InitProducer, Partitions, TransactionalId, TxnVersion};
 use jackdaw_protocol::messages::FindCoordinatorRequest;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::Origin;
@@ -53,7 +53,7 @@ async fn a_marker_that_waits_for_a_replica_keeps_no_question_about_another_trans
     let led = ["t", TRANSACTION_STATE].map(|name| created(name, vec![LEADER], Configs::new()));
     change(&coordinator, registered(LEADER, known), led.into());
 
-    let partitions: Partitions = vec![("t".into(), 0)];
+    let partitions = [TopicPartition::new("t", 0)];
     let marker =
         Marker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 0, commit: true, transaction_version: 0 };
     let log = leader.broker().topics.find("t", 0).unwrap().log().clone();
@@ -68,7 +68,7 @@ async fn a_marker_that_waits_for_a_replica_keeps_no_question_about_another_trans
         transactional_id: "txn".into(),
         producer_id: 8,
         producer_epoch: 0,
-        partitions: partitions.clone(),
+        partitions: vec![("t".into(), 0)],
         adds: false,
     };
     tokio::select! {

@@ -321,7 +321,8 @@ fn offsets_of_a_group_at_work_that_is_no_consumer_group_cannot_be_deleted() {
     world.join("g", Join { protocol_type: "connect".into(), ..consumer("t") });
     let (verdicts, _) = world.step(|shard, step| shard.delete_offsets(&"g".into(), &[("t".into(), 0)], step));
     assert_eq!(verdicts, Err(GroupError::NonEmptyGroup));
-    let (verdicts, _) = world.step(|shard, step| shard.delete_offsets(&"nobody".into(), &[], step));
+    let (verdicts, _) =
+        world.step(|shard, step| shard.delete_offsets(&"nobody".into(), &[] as &[TopicPartition], step));
     assert_eq!(verdicts, Err(GroupError::GroupIdNotFound));
 }
 
@@ -543,7 +544,7 @@ fn the_assignment_of_a_member_depends_on_no_offset_that_was_committed_since() {
 #[test]
 fn below_an_offset_a_group_has_what_it_had_committed_there() {
     let mut world = World::new();
-    let partition: [(Arc<str>, i32); 1] = [("t".into(), 0)];
+    let partition: [TopicPartition; 1] = [TopicPartition::new("t", 0)];
     for (offset, end) in [(1, 101), (2, 102), (3, 103)] {
         world.commit("g", "t", 0, offset);
         world.shard.all_written(end, 0);

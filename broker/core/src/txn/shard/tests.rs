@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
+use std::sync::Arc;
+
 use super::super::records::tests::kafka_records;
 use super::*;
 use crate::txn::testing::{World, named};
