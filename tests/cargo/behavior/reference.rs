@@ -72,7 +72,7 @@ fn command_reference_is_current() {
     let all = help_texts(&[]);
     let mut page = format!(
         "{NOTICE}\n\n# Command reference\n\nThis is the output of `jackdaw help` for every command. A subcommand also accepts the options \
-         of its parent.\n[Use the command line](../commands.md) has examples.\n"
+         of its command group.\n[Use the command line](../commands.md) has examples.\n"
     );
     for (name, text) in &all {
         let parent = name.rsplit_once(' ').and_then(|(parent, _)| all.iter().find(|(name, _)| name == parent));

@@ -47,7 +47,7 @@ fn resolves(page: &Path, link: &str) -> bool {
 
 #[test]
 fn relative_links_resolve() {
-    let pages = markdown_files(&repository());
+    let pages = markdown_files(repository());
     assert!(pages.iter().any(|page| page.ends_with("docs/cluster.md")), "{pages:?}");
     let mut broken = Vec::new();
     for page in pages {

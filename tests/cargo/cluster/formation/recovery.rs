@@ -1,4 +1,4 @@
-//! Backup, restore and `jackdaw cluster recover`, by the steps of docs/cluster.md.
+//! Backup, restore and `jackdaw cluster recover`, by the steps of docs/backup.md and docs/cluster.md.
 
 use std::path::Path;
 use std::process::Command;
