@@ -1,7 +1,5 @@
 //! The broker as a whole: the state that its parts share. [`start`](crate::start) builds it.
 
-pub(crate) mod verification_state;
-
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,11 +16,11 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use crate::authentication::Authentication;
 use crate::authorizer::Authorizer;
-use crate::broker::verification_state::Verification;
 use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds};
+use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::metrics::Metrics;
 use crate::net::{Registry, RequestBudget, Tls, is_at};

@@ -3,6 +3,7 @@
 //! Each `pub(crate)` module here is re-exported, hidden from the documentation, by the module that it is named after.
 
 mod methods;
+mod pairs;
 
 pub use jackdaw_broker_core::{clock, config, controller, fetch, group, limits, metadata, quota, txn};
 
@@ -51,6 +52,7 @@ pub(crate) mod cluster {
 
 pub(crate) mod coordinator_transactions {
     pub mod marker {
+        pub use crate::compat::pairs::write;
         pub use crate::transactions::write_marker::*;
     }
 }
@@ -64,8 +66,8 @@ pub(crate) mod metrics {
 pub(crate) mod net {
     pub use crate::http::client::fetch;
     pub use crate::http::server::serve as serve_metrics;
+    pub use crate::net::response_queue::{Answers, LaterAnswer};
     pub use crate::peer::{Peer, PeerConfig, PeerError};
-    pub use crate::server::response_queue::{Answers, LaterAnswer};
     pub mod early {
         pub use crate::server::startup_listener::*;
     }
@@ -120,6 +122,6 @@ pub(crate) mod topics_store {
 pub mod verification {
     pub use crate::transactions::verification::*;
     pub mod state {
-        pub use crate::broker::verification_state::*;
+        pub use crate::coordinator::verification_state::*;
     }
 }

@@ -18,6 +18,7 @@ pub(crate) mod shards;
 mod timers;
 mod topic;
 pub mod transactions;
+pub(crate) mod verification_state;
 
 #[cfg(test)]
 mod tests;

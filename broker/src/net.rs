@@ -2,6 +2,7 @@
 //!
 //! - `bind`, `stream`, `tls`: sockets and TLS.
 //! - `buffers`, `outgoing`, `request_budget`, `unsent`: memory for requests and responses.
+//! - `response_queue`: the order of the responses on a connection.
 //! - `connections`, `hosts`: connection limits, and the host names in them.
 
 pub(crate) mod bind;
@@ -10,6 +11,7 @@ pub(crate) mod connections;
 mod hosts;
 pub(crate) mod outgoing;
 pub(crate) mod request_budget;
+pub(crate) mod response_queue;
 pub(crate) mod stream;
 pub(crate) mod tls;
 mod unsent;

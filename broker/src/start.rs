@@ -18,7 +18,6 @@ use tokio::task::JoinHandle;
 use crate::api::shared::local_dispatch;
 use crate::authentication::{Authentication, MetadataState, confirm};
 use crate::authorizer::Authorizer;
-use crate::broker::verification_state::Verification;
 use crate::broker::{Broker, Running, Serving};
 use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
@@ -26,6 +25,7 @@ use crate::cluster::channel::Channel;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::control_plane::{join, lifecycle, members};
+use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::server as metrics_listener;
 use crate::metrics::Metrics;
@@ -34,8 +34,10 @@ use crate::net::{NoTls, Registry, RequestBudget, Tls};
 use crate::replication;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
-use crate::tasks::{credential_upkeep, key_refresh};
-use crate::tasks::{housekeeping, leader_balance, producer_expiry, retention, sketches};
+use crate::tasks::{
+    credential_upkeep, housekeeping, key_refresh, leader_balance, producer_expiry, retention, sketches,
+    state_change_log,
+};
 use crate::topics::Topics;
 use crate::topics::log_dirs;
 use crate::topics::log_dirs::{DirsError, Opened};
@@ -316,6 +318,7 @@ impl Running {
         broker.set_metadata_state(MetadataState::Current);
         tokio::task::block_in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
         tasks.push(tokio::spawn(housekeeping::run(broker.clone())));
+        tasks.push(tokio::spawn(state_change_log::run(broker.clone())));
         tasks.push(tokio::spawn(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
         tasks.push(tokio::spawn(broker.groups.clone().run_timers()));
         tasks.push(tokio::spawn(broker.transactions.clone().run_timers()));

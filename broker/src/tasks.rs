@@ -4,6 +4,7 @@
 //!   expiration.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
 //! - `leader_balance`: automatic leader elections.
+//! - `state_change_log`: log lines for controller elections and fencing.
 //! - `credential_upkeep`, `key_refresh`: SCRAM users, delegation tokens and OAUTHBEARER keys.
 
 pub(crate) mod cleaner;
@@ -14,3 +15,4 @@ pub(crate) mod leader_balance;
 pub(crate) mod producer_expiry;
 pub(crate) mod retention;
 pub(crate) mod sketches;
+pub(crate) mod state_change_log;

@@ -159,10 +159,10 @@ async fn serve(config: Config) -> ExitCode {
         () = stop.asked() => None,
         refused = running.broker.lifecycle.refused() => Some(refused),
     };
-    tracing::info!("stopping");
+    tracing::info!("stopping: beginning a controlled shutdown");
     notify::tell(notify::STOPPING);
     running.stop().await;
-    tracing::info!("stopped");
+    tracing::info!("stopped: the shutdown is complete");
     refused.map_or(ExitCode::SUCCESS, |refused| fail(&refused))
 }
 

@@ -2,6 +2,8 @@
 //!
 //! Each `pub(crate)` module here is re-exported, hidden from the documentation, by the module that it is named after.
 
+mod pairs;
+
 pub(crate) mod config_dynamic {
     use std::collections::BTreeMap;
 

@@ -33,7 +33,7 @@ impl From<(Arc<str>, i32)> for TopicPartition {
 
 /// A [`TopicPartition`], or the `(topic, partition)` pair that released fields and callers use for it.
 ///
-/// Public functions accept both, so that no list has to be copied to convert it.
+/// Functions accept both, so that no list has to be copied to convert it.
 pub trait AsTopicPartition: Send + Sync + 'static {
     /// The topic's name.
     fn topic(&self) -> &Arc<str>;

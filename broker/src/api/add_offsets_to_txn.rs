@@ -28,7 +28,7 @@ impl Handler for AddOffsetsToTxnRequest {
         let producer = (self.producer_id.0, self.producer_epoch);
         let partition = vec![TopicPartition::new(CONSUMER_OFFSETS, index)];
         let id = owned(&self.transactional_id);
-        reply(ctx.broker.transactions.add_partitions(&id, producer, partition, TxnVersion::V0), move |answer| {
+        reply(ctx.broker.transactions.add_partitions_to_txn(&id, producer, partition, TxnVersion::V0), move |answer| {
             let code = answer.map_or_else(|error| refusal(&error, version, FENCED_SINCE).code(), |()| 0);
             AddOffsetsToTxnResponse::default().with_error_code(code)
         })

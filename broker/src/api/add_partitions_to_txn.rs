@@ -81,7 +81,7 @@ fn begin(ctx: &Context<'_>, transaction: AddPartitionsToTxnTransaction) -> (Topi
     let verify_only = ctx.api_version >= MANY_SINCE && transaction.verify_only;
     let (image, id) = (ctx.broker.topics.image(), owned(&transaction.transactional_id));
     let transactions = &ctx.broker.transactions;
-    (transaction.topics, transactions.add_or_verify(&image, &id, producer, partitions, version, verify_only))
+    (transaction.topics, transactions.add_or_verify_partitions(&image, &id, producer, partitions, version, verify_only))
 }
 
 /// The results if a client may not do all of it: then nothing is done.

@@ -42,7 +42,7 @@ impl Handler for OffsetDeleteRequest {
             let topic = OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers);
             response.topics.push(topic);
         }
-        let outcome = ctx.broker.groups.delete_offsets(&owned(&self.group_id), &wanted);
+        let outcome = ctx.broker.groups.delete_partition_offsets(&owned(&self.group_id), &wanted);
         reply(outcome, move |answer| match answer {
             Err(error) => OffsetDeleteResponse::default().with_error_code(errors::group(&error).error.code()),
             Ok(verdicts) => {

@@ -225,7 +225,7 @@ fn read(
         });
     };
     let wanted = once(wanted, Clone::clone, |_, _| {});
-    broker.groups.fetch(group, &wanted, require_stable).map(move |answer| {
+    broker.groups.fetch_offsets(group, &wanted, require_stable).map(move |answer| {
         let is_replaced = replaced();
         let one = |(TopicPartition { topic, partition }, offset): (TopicPartition, FetchedOffset)| {
             let offset = if is_replaced(&topic, &offset) { FetchedOffset::Missing } else { offset };

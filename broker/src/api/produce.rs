@@ -29,8 +29,8 @@ use super::shared::throttle;
 use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
 use crate::net::Outgoing;
+use crate::net::response_queue::Answers;
 use crate::partition::{NotDurable, Partition, validation};
-use crate::server::response_queue::Answers;
 
 mod transactions;
 

@@ -17,7 +17,7 @@ use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
 use super::shared::response_budget::once;
 use super::{Context, Handler, Reply};
-use crate::transactions::write_marker::{Marker, write};
+use crate::transactions::write_marker::{Marker, write_markers};
 
 impl Handler for WriteTxnMarkersRequest {
     const ASKS_QUOTAS: bool = true;
@@ -45,7 +45,7 @@ impl Handler for WriteTxnMarkersRequest {
                 let indexes = once(topic.partition_indexes, |index| *index, |_, _| {});
                 partitions.extend(indexes.into_iter().map(|index| TopicPartition::new(name.clone(), index)));
             }
-            (marker.producer_id, partitions.clone(), write(ctx.broker.clone(), marker, partitions))
+            (marker.producer_id, partitions.clone(), write_markers(ctx.broker.clone(), marker, partitions))
         };
         let begun: Vec<_> = self.markers.into_iter().map(begin).collect();
         Reply::later(async move {

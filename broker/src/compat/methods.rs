@@ -7,8 +7,8 @@ use jackdaw_broker_core::limits;
 
 use crate::broker::Broker;
 use crate::net::Registry;
+use crate::net::response_queue::Answers;
 use crate::partition::{IsrRequest, Partition, RoleTask, View};
-use crate::server::response_queue::Answers;
 
 /// [`RoleTask`].
 pub type Duty = RoleTask;

@@ -297,7 +297,7 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
         });
         match fenced.await {
             Ok(Ok(true)) => {
-                tracing::warn!(brokers = ?gone, "fenced brokers that stopped sending heartbeats; moving leadership of their partitions");
+                tracing::warn!(brokers = ?gone, "fenced brokers (id, epoch) that stopped sending heartbeats; moving leadership of their partitions");
                 // One that comes back asks for it again, maybe with another disk or address.
                 gone.iter().for_each(|(id, _)| learns(&broker, *id, None));
                 return;

@@ -29,7 +29,7 @@ pub type CommittedOffsets = HashMap<(Arc<str>, i32), Vec<CommittedOffset>>;
 
 impl Groups {
     /// OffsetFetch of some partitions, answered in their order.
-    pub fn fetch(
+    pub(crate) fn fetch_offsets(
         &self,
         group: &GroupId,
         partitions: &[impl AsTopicPartition],
@@ -38,7 +38,7 @@ impl Groups {
         if let Err(error) = self.coordination_confirmed(group) {
             return Outcome::Now(Err(error));
         }
-        self.read(group, |shard, below| shard.fetch_below(below, group, partitions, require_stable))
+        self.read(group, |shard, below| shard.fetch_offsets_below(below, group, partitions, require_stable))
     }
 
     /// OffsetFetch of everything that the group committed.

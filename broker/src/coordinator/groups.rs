@@ -140,12 +140,12 @@ impl Groups {
     }
 
     /// OffsetDelete.
-    pub fn delete_offsets(
+    pub(crate) fn delete_partition_offsets(
         &self,
         group: &GroupId,
         partitions: &[impl AsTopicPartition],
     ) -> Outcome<Result<Verdicts, GroupError>> {
-        self.step(group, |shard, step| shard.delete_offsets(group, partitions, step))
+        self.step(group, |shard, step| shard.delete_partition_offsets(group, partitions, step))
     }
 
     /// DeleteGroups, one of them.

@@ -172,7 +172,7 @@ impl Transactions {
 
     /// AddPartitionsToTxn and AddOffsetsToTxn. While the transaction before still ends, which takes a moment, the producer is
     /// kept waiting for it: told to ask again, it would lose more time.
-    pub fn add_partitions(
+    pub(crate) fn add_partitions_to_txn(
         &self,
         id: &TransactionalId,
         (producer_id, epoch): (i64, i16),
@@ -182,7 +182,7 @@ impl Transactions {
         let (shards, id) = (self.shards.clone(), id.clone());
         let add = move || {
             write(&shards, &id, |shard, step| {
-                let added = shard.add_partitions(&id, producer_id, epoch, &partitions, version, step);
+                let added = shard.add_partitions_to_txn(&id, producer_id, epoch, &partitions, version, step);
                 if let Err(TxnError::OverBudget(error)) = &added {
                     shards.outside.full.log_over_budget(&id, error);
                 }
@@ -205,13 +205,13 @@ impl Transactions {
     }
 
     /// Whether the producer's open transaction has these partitions: a verdict for each.
-    pub fn verify(
+    pub(crate) fn verify_partitions(
         &self,
         id: &TransactionalId,
         (producer_id, epoch): (i64, i16),
         partitions: &[impl AsTopicPartition],
     ) -> Outcome<Result<Vec<Result<(), TxnError>>, TxnError>> {
-        self.shards.step(id, |shard, _| shard.verify(id, producer_id, epoch, partitions))
+        self.shards.step(id, |shard, _| shard.verify_partitions(id, producer_id, epoch, partitions))
     }
 
     /// DescribeTransactions, one of them; `None` if there is no such id.

@@ -179,6 +179,10 @@ impl Partition {
         let task = self.task_of(&role);
         self.set_role(role);
         self.entered(&before, task);
+        if task == RoleTask::Lead && !before.leads() && image.replicas.len() > 1 {
+            let (topic, partition, leader_epoch) = (&*self.topic, self.index, image.leader_epoch);
+            tracing::info!(topic, partition, leader_epoch, isr = ?image.isr, "became the leader");
+        }
         if task != RoleTask::Lead || !before.leads() {
             view.set_role_task(self, task);
         }

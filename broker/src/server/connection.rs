@@ -28,8 +28,8 @@ use crate::broker::Broker;
 use crate::net::buffers;
 use crate::net::connections::{HELD_UP, Refused, Vitals};
 use crate::net::request_budget::Share;
+use crate::net::response_queue::Answers;
 use crate::net::stream::Stream;
-use crate::server::response_queue::Answers;
 
 /// Why a connection ends.
 #[derive(Debug, thiserror::Error)]

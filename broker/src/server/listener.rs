@@ -15,7 +15,7 @@ use crate::api::{Authenticated, ConnectionInfo};
 use crate::authorizer;
 use crate::broker::{Broker, Serving};
 use crate::net::bind::{Bound, plain};
-use crate::net::connections::{Comers, Most, Origin};
+use crate::net::connections::{Comers, Most, Origin, Refused};
 use crate::net::is_at;
 
 /// Accepts connections until the task is dropped.
@@ -85,6 +85,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     broker.clock.tick();
     let (id, vitals) = match broker.connections.enter(origin, comers, broker.clock.coarse_ms()) {
         Ok(entered) => entered,
+        Err(Refused::Stopping) => return,
         Err(refused) => {
             // Without the port, equal lines are counted instead of written.
             tracing::warn!(peer = %peer.ip(), %refused, "connection refused");

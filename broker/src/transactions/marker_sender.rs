@@ -13,7 +13,7 @@ use jackdaw_broker_core::txn::Shard;
 use jackdaw_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use jackdaw_protocol::messages::{ResponseError, StrBytes, TopicName, WriteTxnMarkersRequest};
 
-use super::write_marker::{Marker, write};
+use super::write_marker::{Marker, write_markers};
 use crate::broker::Broker;
 use crate::coordinator::machine::Unserved;
 use crate::coordinator::shards::Shards;
@@ -82,7 +82,7 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
                 Err(_) => {}
             }
         }
-        shards.housekeeping(&cell, |shard, step| shard.partition_ended(&ending, &ended, step));
+        shards.housekeeping(&cell, |shard, step| shard.markers_written(&ending, &ended, step));
         ended.sort();
         left.retain(|partition| ended.binary_search(partition).is_err());
         if left.is_empty() {
@@ -123,7 +123,7 @@ type Told = Vec<(TopicPartition, Result<(), ResponseError>)>;
 /// Has one broker write a marker into partitions that it leads.
 async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Vec<TopicPartition>) -> Told {
     if leader == broker.node_id() {
-        let results = write(broker.clone(), marker, partitions.clone()).await;
+        let results = write_markers(broker.clone(), marker, partitions.clone()).await;
         return partitions.into_iter().zip(results).collect();
     }
     match tell_elsewhere(broker, leader, marker, &partitions).await {

@@ -24,8 +24,8 @@ use jackdaw_protocol::messages::{
 use tokio::sync::oneshot;
 
 use crate::broker::Broker;
-use crate::broker::verification_state::{Question, Verdicts, Waiting};
 use crate::coordinator::partition_for;
+use crate::coordinator::verification_state::{Question, Verdicts, Waiting};
 use crate::errors;
 
 /// The version of AddPartitionsToTxn between brokers: it knows all error codes.
@@ -111,7 +111,8 @@ async fn ask_here(broker: &Arc<Broker>, question: &Question) -> Verdicts {
     let version = if *adds { TxnVersion::V2 } else { TxnVersion::V0 };
     let producer = (*producer_id, *producer_epoch);
     let (image, transactions) = (broker.topics.image(), &broker.transactions);
-    let asked = transactions.add_or_verify(&image, transactional_id, producer, partitions.clone(), version, !*adds);
+    let asked =
+        transactions.add_or_verify_partitions(&image, transactional_id, producer, partitions.clone(), version, !*adds);
     asked.wait().await.into_iter().map(|added| added.map_err(|why| errors::not_added(&why))).collect()
 }
 

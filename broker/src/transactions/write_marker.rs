@@ -76,7 +76,7 @@ impl Marker {
 ///
 /// The markers are in the logs when this returns; the future is done when they are durable and replicated, or after
 /// `request.timeout.ms`. All errors but `InvalidProducerEpoch` and `TransactionCoordinatorFenced` mean: try again.
-pub fn write<P: AsTopicPartition>(
+pub(crate) fn write_markers<P: AsTopicPartition>(
     broker: Arc<Broker>,
     marker: Marker,
     partitions: Vec<P>,

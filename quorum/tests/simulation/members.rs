@@ -250,7 +250,7 @@ async fn whoever_is_not_who_was_named_is_not_added() {
     let options = Options { cluster_id: "other".to_owned(), ..world.options(5) };
     world.try_start(options).await.unwrap();
     let foreign = leader.add_learner(5, &address(5), None).await.unwrap_err();
-    assert!(foreign.to_string().contains(&format!("this is cluster other, and not {CLUSTER}")), "{foreign}");
+    assert!(foreign.to_string().contains(&format!("this is cluster other, not {CLUSTER}")), "{foreign}");
     assert_eq!(voters(&leader), [1, 2, 3]);
 }
 

@@ -170,7 +170,7 @@ impl World {
         let (producer_id, epoch) = identity;
         if !self.producer.has_added {
             let add = |shard: &mut Shard, step: &mut Step<'_>| {
-                shard.add_partitions(ID, producer_id, epoch, &partition(), VERSION, step)
+                shard.add_partitions_to_txn(ID, producer_id, epoch, &partition(), VERSION, step)
             };
             // Refused until the last transaction has ended.
             self.producer.has_added = self.step(add).is_ok();
@@ -234,7 +234,7 @@ impl World {
 
     /// Whether the producer's transaction has the partition.
     fn confirms(&self, (producer_id, epoch): Identity) -> bool {
-        let verdicts = self.shard.verify(ID, producer_id, epoch, &partition());
+        let verdicts = self.shard.verify_partitions(ID, producer_id, epoch, &partition());
         verdicts.is_ok_and(|verdicts| verdicts.iter().all(Result::is_ok))
     }
 
@@ -245,7 +245,7 @@ impl World {
         let marker = EndTransactionMarker { committed, producer_id, producer_epoch, coordinator_epoch: 0 };
         let is_written = self.append(&Batch::check(marker.to_batch(NOW)).unwrap(), Origin::Coordinator, TxnCheck::None);
         assert!(is_written, "{marker:?} is refused");
-        self.step(|shard, step| shard.partition_ended(&ending, &ending.partitions, step));
+        self.step(|shard, step| shard.markers_written(&ending, &ending.partitions, step));
     }
 
     fn append(&self, batch: &Batch, origin: Origin, check: TxnCheck) -> bool {

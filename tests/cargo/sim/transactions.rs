@@ -250,7 +250,7 @@ impl World {
         self.markers.swap_remove(at);
         if is_of_now && is_taken {
             let Marker { ending, partition, .. } = marker;
-            self.step(|shard, step| shard.partition_ended(&ending, &named(partition), step));
+            self.step(|shard, step| shard.markers_written(&ending, &named(partition), step));
         }
         Ok(())
     }
@@ -309,7 +309,7 @@ impl World {
         }
         let partition = self.random.random_range(0..PARTITIONS);
         let added = self.step(|shard, step| {
-            shard.add_partitions(&id, producer_id, producer_epoch, &named(partition), TxnVersion::V2, step)
+            shard.add_partitions_to_txn(&id, producer_id, producer_epoch, &named(partition), TxnVersion::V2, step)
         });
         self.answer(at, Answer::Added(partition, added));
     }

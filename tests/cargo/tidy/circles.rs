@@ -55,7 +55,7 @@ pub(crate) fn imports<'a>(files: &[(&'a str, &str)]) -> DiGraph<&'a str, ()> {
                 paths(&item.tree, &[], &mut uses);
             }
         }
-        for used in uses {
+        for used in uses.into_iter().filter(|used| !used.iter().any(|word| word == "compat")) {
             if let Some(to) = file_of(&own, &used, &nodes).filter(|to| *to != nodes[&own]) {
                 graph.update_edge(nodes[&own], to, ());
             }

@@ -25,26 +25,30 @@ use crate::output;
 ///
 /// To export directly into a Kafka log directory (log.dirs):
 ///
-/// 1. Create the topic in Kafka with the same number of partitions, all only on the broker that owns KAFKA_LOG_DIR. For
-///    three partitions on broker 1:
+/// 1. Create the topic in Kafka with the same number of partitions, all only on the broker that owns
+///    KAFKA_LOG_DIR. For three partitions on broker 1:
 ///    kafka-topics.sh --create --topic NAME --replica-assignment 1,1,1
 /// 2. Shut down the Kafka brokers and the Jackdaw broker cleanly.
 /// 3. jackdaw log export --data-dir DIR --to KAFKA_LOG_DIR --topic NAME --replace
 /// 4. Start Kafka. It deletes the replaced directories.
-/// 5. If you need more replicas, add them with kafka-reassign-partitions.sh. They replicate from this broker.
+/// 5. If you need more replicas, add them with kafka-reassign-partitions.sh. They replicate from this
+///    broker.
 ///
-/// The exported directories get Kafka's topic id, and the entries for these partitions in Kafka's checkpoint files are
-/// rewritten. If the ISR already includes other brokers, one with an empty log may become leader, which deletes the
-/// exported records. The command warns about this and asks for confirmation. In that case, export into the log
-/// directories of all those brokers before you start any of them.
+/// The exported directories get Kafka's topic id, and the entries for these partitions in Kafka's
+/// checkpoint files are rewritten. If the ISR already includes other brokers, one with an empty log
+/// may become leader, which deletes the exported records. The command warns about this and asks for
+/// confirmation. In that case, export into the log directories of all those brokers before you start
+/// any of them.
 ///
-/// An export into a new or empty directory writes the partition directories and checkpoint files with only their
-/// entries. To install them manually: stop Kafka, replace each partition directory with the exported one, set topic_id
-/// in its partition.metadata to that of the replaced directory (or export with --topic-id), and replace the entries for
-/// these partitions in recovery-point-offset-checkpoint, replication-offset-checkpoint and log-start-offset-checkpoint,
+/// An export into a new or empty directory writes the partition directories and checkpoint files with
+/// only their entries. To install them manually: stop Kafka, replace each partition directory with
+/// the exported one, set topic_id in its partition.metadata to that of the replaced directory (or
+/// export with --topic-id), and replace the entries for these partitions in
+/// recovery-point-offset-checkpoint, replication-offset-checkpoint and log-start-offset-checkpoint,
 /// updating the count in the second line. Remove their entries from cleaner-offset-checkpoint.
 ///
-/// Exit codes: 0 exported; 1 corruption or a failure, nothing was changed; 2 rejected before the export started.
+/// Exit codes: 0 exported; 1 corruption or a failure, nothing was changed; 2 rejected before the
+/// export started.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct ExportArgs {

@@ -27,23 +27,27 @@ use target::Target;
 
 /// Import (migrate) topics from the log directories of a stopped Apache Kafka cluster
 ///
-/// Reads log directories of Kafka 2.8 to 4.x and imports topics with their data, ids and configs, and the committed
-/// offsets in __consumer_offsets. The metadata is read from __cluster_metadata-0 (@metadata-0 in the KRaft preview of
-/// 2.8). The log directories of a ZooKeeper cluster contain no metadata: topics are then derived from the partition
-/// directories, keep the ids stored there or get new ones, and have default configs.
+/// Reads log directories of Kafka 2.8 to 4.x and imports topics with their data, ids and configs, and
+/// the committed offsets in __consumer_offsets. The metadata is read from __cluster_metadata-0
+/// (@metadata-0 in the KRaft preview of 2.8). The log directories of a ZooKeeper cluster contain no
+/// metadata: topics are then derived from the partition directories, keep the ids stored there or get
+/// new ones, and have default configs.
 ///
 /// 1. Shut down the Kafka brokers cleanly.
 /// 2. jackdaw log import --from KAFKA_LOG_DIR --data-dir DIR [--dry-run]
 /// 3. jackdaw serve --data-dir DIR
 ///
-/// The source is not modified, and is rejected while a broker is running on it. The import is atomic: it is rolled back
-/// if anything fails. Transaction state, share group state, ACLs, users and quotas are not imported; the command lists
-/// what it skips. Open transactions are completed in the copy: committed if Kafka had decided to commit, otherwise
-/// aborted. If the sources do not contain the decision, aborting requires --unclean.
+/// The source is not modified, and is rejected while a broker is running on it. The import is atomic:
+/// it is rolled back if anything fails. Transaction state, share group state, ACLs, users and quotas
+/// are not imported; the command lists what it skips. Open transactions are completed in the copy:
+/// committed if Kafka had decided to commit, otherwise aborted. If the sources do not contain the
+/// decision, aborting requires --unclean.
 ///
-/// If the sources contain several replicas of a partition, the leader's is used, otherwise one from the ISR.
+/// If the sources contain several replicas of a partition, the leader's is used, otherwise one from
+/// the ISR.
 ///
-/// Exit codes: 0 imported; 1 corruption or a failure, nothing was imported; 2 rejected before the import started.
+/// Exit codes: 0 imported; 1 corruption or a failure, nothing was imported; 2 rejected before the
+/// import started.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct ImportArgs {

@@ -256,7 +256,7 @@ impl Shard {
 
     /// OffsetFetch of some partitions, in their order, by the records below an offset, and by those that were there when the
     /// log was read.
-    pub fn fetch_below(
+    pub fn fetch_offsets_below(
         &self,
         below: i64,
         group: &str,
@@ -276,7 +276,7 @@ impl Shard {
         partitions.iter().map(|it| one(it.topic(), it.partition())).collect()
     }
 
-    /// As [`Shard::fetch_below`], of everything that the group committed.
+    /// As [`Shard::fetch_offsets_below`], of everything that the group committed.
     pub fn fetch_all_below(
         &self,
         below: i64,
@@ -292,13 +292,13 @@ impl Shard {
         let present = self.groups.get(group).into_iter().flat_map(|group| group.offsets.iter());
         places.extend(present.map(|(topic, partition, _)| TopicPartition::new(topic.clone(), partition)));
         let places: Vec<TopicPartition> = places.into_iter().collect();
-        let answers = self.fetch_below(below, group, &places, require_stable);
+        let answers = self.fetch_offsets_below(below, group, &places, require_stable);
         let all = places.into_iter().zip(answers).map(|(place, answer)| (place.topic, place.partition, answer));
         all.filter(|(_, _, answer)| *answer != FetchedOffset::Missing).collect()
     }
 
     /// OffsetDelete: a verdict for each partition.
-    pub fn delete_offsets(
+    pub fn delete_partition_offsets(
         &mut self,
         group: &GroupId,
         partitions: &[impl AsTopicPartition],

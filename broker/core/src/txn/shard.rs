@@ -103,7 +103,7 @@ impl Shard {
 
     /// AddPartitionsToTxn and AddOffsetsToTxn: the transaction writes to these partitions, and begins with the first ones.
     /// `version` is what the client speaks.
-    pub fn add_partitions(
+    pub fn add_partitions_to_txn(
         &mut self,
         id: &str,
         producer_id: i64,
@@ -129,7 +129,7 @@ impl Shard {
     }
 
     /// Whether the producer's transaction has these partitions: a verdict for each.
-    pub fn verify(
+    pub fn verify_partitions(
         &self,
         id: &str,
         producer_id: i64,
@@ -162,7 +162,7 @@ impl Shard {
     }
 
     /// These partitions of a transaction that ends have their markers, or are gone. After the last one it is complete.
-    pub fn partition_ended(&mut self, ending: &Ending, partitions: &[impl AsTopicPartition], step: &mut Step) {
+    pub fn markers_written(&mut self, ending: &Ending, partitions: &[impl AsTopicPartition], step: &mut Step) {
         if !self.is_ending(ending) {
             return;
         }

@@ -85,11 +85,11 @@ impl World {
 
     pub(super) fn add(&mut self, (producer_id, epoch): Identity, partitions: &[(&str, i32)]) -> Result<(), TxnError> {
         let (id, version, partitions) = (self.id.clone(), self.config.version, named(partitions));
-        self.step(|shard, step| shard.add_partitions(&id, producer_id, epoch, &partitions, version, step))
+        self.step(|shard, step| shard.add_partitions_to_txn(&id, producer_id, epoch, &partitions, version, step))
     }
 
     pub(super) fn verify(&self, (producer_id, epoch): Identity, partition: (&str, i32)) -> Result<(), TxnError> {
-        let verdicts = self.shard.verify(&self.id, producer_id, epoch, &named(&[partition]))?;
+        let verdicts = self.shard.verify_partitions(&self.id, producer_id, epoch, &named(&[partition]))?;
         verdicts.into_iter().collect()
     }
 
@@ -106,7 +106,7 @@ impl World {
     pub(super) fn write_markers(&mut self) -> Vec<Ending> {
         let endings = std::mem::take(&mut self.endings);
         for ending in &endings {
-            self.step(|shard, step| shard.partition_ended(ending, &ending.partitions, step));
+            self.step(|shard, step| shard.markers_written(ending, &ending.partitions, step));
         }
         endings
     }

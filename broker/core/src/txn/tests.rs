@@ -162,7 +162,7 @@ impl Model {
         let earlier = self.markers.insert((transaction, topic.to_string(), index), ending.commit);
         assert!(earlier.is_none_or(|earlier| earlier == ending.commit), "two outcomes in one partition");
         if self.random(4) != 0 {
-            self.world.step(|shard, step| shard.partition_ended(&ending, &[(topic, index)], step));
+            self.world.step(|shard, step| shard.markers_written(&ending, &[(topic, index)], step));
         }
         // The sender goes on until the coordinator knows all of it.
         let is_over = self.current[&ending.id] != transaction || self.decision(&ending.id).is_none();
@@ -254,7 +254,7 @@ impl Model {
             for (topic, index) in &ending.partitions {
                 self.markers.insert((transaction, topic.to_string(), *index), ending.commit);
             }
-            self.world.step(|shard, step| shard.partition_ended(&ending, &ending.partitions, step));
+            self.world.step(|shard, step| shard.markers_written(&ending, &ending.partitions, step));
             self.check_log();
         }
         for listed in self.world.shard.list() {

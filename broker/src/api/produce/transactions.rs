@@ -15,10 +15,10 @@ use tokio::sync::oneshot;
 use super::{Asker, ProduceRun, errors};
 use crate::api::ConnectionInfo;
 use crate::broker::Broker;
-use crate::broker::verification_state::Question;
+use crate::coordinator::verification_state::Question;
 use crate::errors::Failure;
 use crate::net::Outgoing;
-use crate::server::response_queue::Answers;
+use crate::net::response_queue::Answers;
 use crate::transactions::verification;
 
 /// From it on, the producer's epoch rises with every transaction, and a write adds its partition (KIP-890).

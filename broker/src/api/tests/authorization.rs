@@ -19,7 +19,7 @@ use super::sample_requests::{Thing, request};
 use crate::api::produce::ProduceRun;
 use crate::api::shared::{forward, local_dispatch, throttle};
 use crate::api::{Authenticated, ConnectionInfo, Context, Row, Serving, TABLE, errors};
-use crate::server::response_queue::Answers;
+use crate::net::response_queue::Answers;
 use crate::testing::{TestBroker, topic};
 
 const STANDARD: (&str, &str) = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");

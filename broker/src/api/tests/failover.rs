@@ -160,7 +160,7 @@ async fn the_next_coordinator_knows_members_and_offsets_and_nobody_has_to_rebala
     let group: Arc<str> = GROUP.into();
     next.follow(&registry, node);
     // Until it has read the log it says so, and does not act as if there were no such group.
-    let fetched = |groups: &Groups| now(groups.fetch(&group, &[("orders".into(), 0)], true));
+    let fetched = |groups: &Groups| now(groups.fetch_offsets(&group, &[("orders".into(), 0)], true));
     assert_eq!(fetched(&next).unwrap_err(), GroupError::LoadInProgress);
     assert_eq!(next.list().unwrap_err(), GroupError::LoadInProgress);
     assert!(next.committed(&[Arc::from("orders")].into()).is_none());
@@ -267,7 +267,7 @@ fn replace_orders(test: &TestBroker) -> Uuid {
 }
 
 async fn offset_in_orders(groups: &Groups, group: &str) -> Option<i64> {
-    let fetched = groups.fetch(&Arc::from(group), &[("orders".into(), 0)], true).wait().await.unwrap();
+    let fetched = groups.fetch_offsets(&Arc::from(group), &[("orders".into(), 0)], true).wait().await.unwrap();
     match &fetched[..] {
         [FetchedOffset::Committed(value)] => Some(value.offset),
         _ => None,

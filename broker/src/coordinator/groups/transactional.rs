@@ -13,11 +13,11 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker
 use jackdaw_storage::{AppendError, Ticket, TxnCheck};
 
 use super::{Groups, Verdicts};
-use crate::broker::verification_state::Question;
 use crate::coordinator::batches;
 use crate::coordinator::machine::Unserved;
 use crate::coordinator::outcome::Outcome;
 use crate::coordinator::shards::Cell;
+use crate::coordinator::verification_state::Question;
 
 /// Why something transactional was not written.
 #[derive(Clone, Debug, thiserror::Error)]

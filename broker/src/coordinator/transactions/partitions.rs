@@ -23,7 +23,7 @@ pub enum NotAdded {
 impl Transactions {
     /// Adds partitions to a transaction that this broker coordinates, or only says whether they belong to it: a result for each, in
     /// the order asked.
-    pub fn add_or_verify(
+    pub(crate) fn add_or_verify_partitions(
         &self,
         image: &Image,
         id: &TransactionalId,
@@ -35,7 +35,7 @@ impl Transactions {
         let count = partitions.len();
         let refused = move |error| vec![Err(NotAdded::Refused(error)); count];
         if verify_only {
-            return self.verify(id, producer, &partitions).map(move |answer| match answer {
+            return self.verify_partitions(id, producer, &partitions).map(move |answer| match answer {
                 Ok(verified) => verified.into_iter().map(|one| one.map_err(NotAdded::Refused)).collect(),
                 Err(error) => refused(error),
             });
@@ -47,7 +47,7 @@ impl Transactions {
             let result = |missing: Option<_>| Err(missing.map_or(NotAdded::NotAttempted, NotAdded::NoPartition));
             return Outcome::Now(missing.into_iter().map(result).collect());
         }
-        let added = self.add_partitions(id, producer, partitions, version);
+        let added = self.add_partitions_to_txn(id, producer, partitions, version);
         added.map(move |answer| answer.map_or_else(refused, |()| vec![Ok(()); count]))
     }
 }

@@ -13,7 +13,7 @@ use jackdaw_storage::Origin;
 use uuid::Uuid;
 
 use super::*;
-use crate::broker::verification_state::Question;
+use crate::coordinator::verification_state::Question;
 use crate::testing::TestBroker;
 use crate::transactions::verification;
 
@@ -89,7 +89,7 @@ async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_sam
     let (id, partitions): (TransactionalId, Partitions) = ("txn".into(), vec![("t".into(), 0)]);
     let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
     let producer = transactions.init(&id, init, async { Ok::<_, String>(7) }).await.unwrap();
-    transactions.add_partitions(&id, producer, partitions.clone(), TxnVersion::V0).wait().await.unwrap();
+    transactions.add_partitions_to_txn(&id, producer, partitions.clone(), TxnVersion::V0).wait().await.unwrap();
     let mut batch = BatchBuilder::new(Codec::None).producer(producer.0, producer.1, 0).transactional(true);
     batch.push(0, None, Some(b"v"), &[]);
     let partition = broker.topics.find("t", 0).unwrap();

@@ -39,7 +39,7 @@ fn the_first_rule_that_fits_makes_the_principal() {
 #[test]
 fn a_name_that_no_rule_fits_has_no_principal() {
     let error = Rules::parse("RULE:^CN=bob$/bob/").unwrap().principal(&named("alice")).unwrap_err();
-    assert!(error.to_string().contains("fits CN=alice,OU=shop"), "{error}");
+    assert!(error.to_string().contains("matches CN=alice,OU=shop"), "{error}");
 }
 
 #[test]

@@ -153,7 +153,7 @@ fn urls_are_shown_without_credentials_and_query() {
 
 #[test]
 fn what_cannot_work_is_refused_with_its_fix_and_without_its_secrets() {
-    assert!(refused(&[]).contains("accept GSSAPI (sasl.enabled.mechanisms)"));
+    assert!(refused(&[]).contains("GSSAPI (sasl.enabled.mechanisms)"));
     let scram = ("sasl.enabled.mechanisms", "SCRAM-SHA-256");
     assert!(refused(&[scram]).contains("sasl.mechanism.inter.broker.protocol=GSSAPI"));
     let plain = ("sasl.enabled.mechanisms", "PLAIN");

@@ -168,7 +168,7 @@ fn two_brokers_must_know_where_the_other_one_is() {
     let granted = register(alone.image(), "c", Presence::Gone, &nowhere(wish(1)), DEFAULTS).unwrap();
     granted.records.iter().for_each(|record| alone.apply(record).unwrap());
     let error = refused(&alone, &wish(2));
-    assert!(error.contains("start broker 1 again with advertised.listeners=L://HOST:9001"), "{error}");
+    assert!(error.contains("restart broker 1 with advertised.listeners=L://HOST:9001"), "{error}");
 }
 
 #[test]

@@ -309,7 +309,7 @@ fn offsets_of_topics_that_members_read_cannot_be_deleted() {
     world.commit("g", "old", 0, 1);
     world.consumer("g", "read");
     let partitions = [("read".into(), 0), ("old".into(), 0), ("old".into(), 9)];
-    let (verdicts, effects) = world.step(|shard, step| shard.delete_offsets(&"g".into(), &partitions, step));
+    let (verdicts, effects) = world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &partitions, step));
     assert_eq!(verdicts, Ok(vec![Err(GroupError::GroupSubscribedToTopic), Ok(()), Ok(())]));
     assert_eq!(effects.records, [tombstone("g", "old", 0)]);
     assert_eq!((world.offset("g", "read", 0), world.offset("g", "old", 0)), (Some(1), None));
@@ -319,10 +319,10 @@ fn offsets_of_topics_that_members_read_cannot_be_deleted() {
 fn offsets_of_a_group_at_work_that_is_no_consumer_group_cannot_be_deleted() {
     let mut world = World::new();
     world.join("g", Join { protocol_type: "connect".into(), ..consumer("t") });
-    let (verdicts, _) = world.step(|shard, step| shard.delete_offsets(&"g".into(), &[("t".into(), 0)], step));
+    let (verdicts, _) = world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("t".into(), 0)], step));
     assert_eq!(verdicts, Err(GroupError::NonEmptyGroup));
     let (verdicts, _) =
-        world.step(|shard, step| shard.delete_offsets(&"nobody".into(), &[] as &[TopicPartition], step));
+        world.step(|shard, step| shard.delete_partition_offsets(&"nobody".into(), &[] as &[TopicPartition], step));
     assert_eq!(verdicts, Err(GroupError::GroupIdNotFound));
 }
 
@@ -330,7 +330,7 @@ fn offsets_of_a_group_at_work_that_is_no_consumer_group_cannot_be_deleted() {
 fn what_is_said_of_a_group_that_is_gone_rests_on_its_last_record() {
     let mut world = World::new();
     world.commit("g", "t", 0, 1);
-    world.step(|shard, step| shard.delete_offsets(&"g".into(), &[("t".into(), 0)], step)).0.unwrap();
+    world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("t".into(), 0)], step)).0.unwrap();
     world.shard.written("g", 7);
     world.step(|shard, step| shard.leave(&"g".into(), &[], step));
     assert_eq!((world.states(), world.shard.depends_on("g")), (vec![], 7));
@@ -408,7 +408,7 @@ fn all_state_comes_back_from_the_records() {
     }
     world.consumer("g", "t");
     records.push(world.shard.groups["g"].classic.to_record());
-    let (_, effects) = world.step(|shard, step| shard.delete_offsets(&"g".into(), &[("u".into(), 0)], step));
+    let (_, effects) = world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("u".into(), 0)], step));
     records.extend(effects.records);
 
     let mut loaded = World::new();
@@ -474,7 +474,8 @@ fn an_offset_that_an_open_transaction_holds_does_not_expire_and_can_be_deleted()
     world.shard.apply_transactional(1, pending(10));
     world.now_ms += 100 * DAY_MS;
     assert_eq!(world.expire(), []);
-    let (verdicts, effects) = world.step(|shard, step| shard.delete_offsets(&"g".into(), &[("t".into(), 0)], step));
+    let (verdicts, effects) =
+        world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("t".into(), 0)], step));
     assert_eq!((verdicts, effects.records.len()), (Ok(vec![Ok(())]), 1));
     world.shard.end_transaction(1, true);
     assert_eq!(world.offset("g", "t", 0), None);
@@ -552,14 +553,14 @@ fn below_an_offset_a_group_has_what_it_had_committed_there() {
     world.shard.apply_transactional(1, pending_in(10, Uuid::nil()));
     world.shard.transaction_ended(1, true, 104);
     world.shard.all_written(104, 101);
-    let fetched = |below, stable| match &world.shard.fetch_below(below, "g", &partition, stable)[..] {
+    let fetched = |below, stable| match &world.shard.fetch_offsets_below(below, "g", &partition, stable)[..] {
         [FetchedOffset::Committed(value)] => value.offset,
         other => panic!("{other:?}"),
     };
     assert_eq!([101, 102, 103, 104, i64::MAX].map(|below| fetched(below, false)), [1, 2, 3, 10, 10]);
     assert_eq!(fetched(104, true), 10);
     let unstable = [FetchedOffset::Unstable];
-    assert_eq!(world.shard.fetch_below(103, "g", &partition, true), unstable, "its transaction is committed");
+    assert_eq!(world.shard.fetch_offsets_below(103, "g", &partition, true), unstable, "its transaction is committed");
     assert_eq!(world.shard.fetch_all_below(103, "g", true).len(), 1);
-    assert_eq!(world.shard.fetch_below(100, "h", &partition, true), [FetchedOffset::Missing]);
+    assert_eq!(world.shard.fetch_offsets_below(100, "h", &partition, true), [FetchedOffset::Missing]);
 }

@@ -39,9 +39,9 @@ fn a_transaction_ends_when_all_its_partitions_have_their_marker() {
         let ending = world.endings.pop().unwrap();
         assert_eq!((ending.producer_id, ending.producer_epoch, ending.commit), (101, next_epoch, true));
         assert_eq!(ending.partitions, named(&[("a", 2), ("b", 0), ("b", 1)]));
-        world.step(|shard, step| shard.partition_ended(&ending, &named(&[("b", 1), ("a", 2)]), step));
+        world.step(|shard, step| shard.markers_written(&ending, &named(&[("b", 1), ("a", 2)]), step));
         assert_eq!(world.state(), State::PrepareCommit);
-        world.step(|shard, step| shard.partition_ended(&ending, &named(&[("b", 0)]), step));
+        world.step(|shard, step| shard.markers_written(&ending, &named(&[("b", 0)]), step));
         assert_eq!(world.state(), State::CompleteCommit);
         let states: Vec<State> = world.log.iter().map(|record| record.value.as_ref().unwrap().state).collect();
         let all = [State::Empty, State::Ongoing, State::Ongoing, State::PrepareCommit, State::CompleteCommit];
@@ -322,7 +322,7 @@ fn a_late_word_about_an_earlier_transaction_of_the_same_epoch_does_not_count() {
     world.write_markers();
     world.add(producer, &[P]).unwrap();
     world.end(producer, true).unwrap();
-    world.step(|shard, step| shard.partition_ended(&lost[0], &lost[0].partitions, step));
+    world.step(|shard, step| shard.markers_written(&lost[0], &lost[0].partitions, step));
     assert_eq!(world.state(), State::PrepareCommit);
     world.write_markers();
     assert_eq!(world.state(), State::CompleteCommit);
@@ -392,7 +392,7 @@ fn a_transaction_that_does_not_fit_into_one_record_is_rejected() {
     let all: Partitions = (0..300_000).map(|index| (topic.clone(), index)).collect();
     let id = world.id.clone();
     let refused =
-        world.step(|shard, step| shard.add_partitions(&id, producer.0, producer.1, &all, TxnVersion::V2, step));
+        world.step(|shard, step| shard.add_partitions_to_txn(&id, producer.0, producer.1, &all, TxnVersion::V2, step));
     assert!(matches!(refused, Err(TxnError::RecordTooLarge { .. })), "{refused:?}");
     assert_eq!(world.state(), State::Empty);
 }
