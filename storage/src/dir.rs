@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -26,8 +27,9 @@ use crate::config::{LogConfig, LogDirOptions};
 use crate::disk::{DirLock, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
 use crate::journal::Journal;
-use crate::log::{Log, Outlook};
+use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
+use crate::segment::Mapped;
 
 use closed::{take_closed_index, write_closed_index};
 pub use corruption::{DAMAGE_REPORT, DamagedRange};
@@ -144,6 +146,22 @@ impl LogDir {
     pub fn let_go_of_idle_files(&self) {
         self.shared.disk.files.let_go_of_unused();
         self.shared.disk.maps.let_go_of_unused();
+        self.unmap_large_maps();
+    }
+
+    /// Unmaps the segments of which several MiB were read, to free their page tables; the next read maps them again. To be
+    /// called about once a second. Costs nothing if there is no such segment.
+    pub fn unmap_large_maps(&self) {
+        let disk = &self.shared.disk;
+        if disk.has_large_maps.swap(false, Ordering::AcqRel) {
+            disk.maps.evict_where(Mapped::is_large);
+        }
+    }
+
+    /// Sets the time of a monotonic clock, by which [`Log::probably_cold`] knows the records of the last few seconds. To be
+    /// called about once a second; never blocks. Without it, all records appended since startup count as cached.
+    pub fn set_time(&self, now: Duration) {
+        self.shared.disk.period.store(period_at(now), Ordering::Relaxed);
     }
 
     /// Whether the start has found damage in a log that takes no records since.

@@ -22,7 +22,7 @@ mod trash;
 use std::fs;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use crate::error::{StorageError, is_want_of_descriptors};
@@ -34,7 +34,7 @@ use file_system::System;
 pub use file_system::{FileSystem, OpenMode};
 pub use kernel::map_budget;
 pub(crate) use lock::DirLock;
-pub(crate) use map::{Map, Resident};
+pub(crate) use map::Map;
 pub use sendfile::send_from_file;
 pub(crate) use space::unless_full;
 use space::{Space, is_want_of_space};
@@ -90,9 +90,6 @@ impl Operation {
         }
     }
 }
-
-/// Bytes of all maps that may count as the process's own before it lets go of them.
-const RESIDENT_MAX: usize = 16 << 20;
 
 /// The whole of a small file of a directory that is not open; `None` if there is no such file.
 pub(crate) fn read_unopened(path: &Path) -> Result<Option<Vec<u8>>, StorageError> {
@@ -153,7 +150,10 @@ pub(crate) struct Disk {
     can_allocate: AtomicBool,
     space: Space,
     pub(crate) maps: Budget<crate::segment::Mapped>,
-    pub(crate) resident: Resident,
+    /// Some map is due to be unmapped: see `segment::cache`.
+    pub(crate) has_large_maps: AtomicBool,
+    /// The caller's clock, in the periods of `log::recent`.
+    pub(crate) period: AtomicU32,
     pub(crate) files: Budget<DataFile>,
     /// Some log has another recovery point, high watermark or start than the checkpoint files say.
     pub(crate) checkpoint_due: AtomicBool,
@@ -183,7 +183,8 @@ impl Disk {
             can_allocate: AtomicBool::new(true),
             space: Space::default(),
             maps: Budget::new(map_budget),
-            resident: Resident::new(RESIDENT_MAX),
+            has_large_maps: AtomicBool::new(false),
+            period: AtomicU32::new(0),
             files: Budget::new(descriptor_budget),
             checkpoint_due: AtomicBool::new(true),
             trash: Trash::default(),

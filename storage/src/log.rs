@@ -19,6 +19,7 @@ mod lookup;
 mod moving;
 mod producer_limit;
 mod read;
+mod recent;
 mod replace;
 mod retain;
 mod roll;
@@ -47,6 +48,8 @@ pub(crate) use directory::Directory;
 pub(crate) use flush::{EpochFile, FlushJob};
 pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
+use recent::Recent;
+pub(crate) use recent::period_at;
 pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
@@ -67,6 +70,7 @@ pub struct Log {
     start: AtomicI64,
     end: AtomicI64,
     high_watermark: AtomicI64,
+    recent: Recent,
     /// `i64::MAX` while there is none.
     first_unstable: AtomicI64,
     /// Some transaction has ended whose marker is not below the high watermark.
@@ -202,6 +206,7 @@ impl Log {
             start: AtomicI64::new(start),
             end: AtomicI64::new(end),
             high_watermark: AtomicI64::new(high_watermark),
+            recent: Recent::new(),
             first_unstable: AtomicI64::new(writer.producers.first_unstable_offset().unwrap_or(i64::MAX)),
             has_unreplicated: AtomicBool::new(writer.producers.has_unreplicated()),
             flushed: AtomicI64::new(parts.flushed),

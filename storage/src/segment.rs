@@ -4,7 +4,7 @@
 //! a thread that loads it may read everything below, without a lock, through the map.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
@@ -18,6 +18,7 @@ use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex, floor_by_offset_in
 use crate::names::{ABORT_FLAG, SEGMENT_FILES, deleted_path, file_name};
 
 mod age;
+mod cache;
 mod end;
 mod indexes;
 mod order;
@@ -27,6 +28,7 @@ pub(crate) mod snapshots;
 mod txns;
 
 use age::Age;
+use cache::Usage;
 pub(crate) use end::End;
 use end::{Published, relative};
 use txns::Txns;
@@ -36,6 +38,7 @@ pub(crate) struct Mapped {
     data: Bytes,
     map: Map,
     index: MappedIndex,
+    usage: Usage,
 }
 
 enum MappedIndex {
@@ -50,8 +53,6 @@ enum MappedIndex {
 pub(crate) struct Found {
     pub(crate) bytes: Bytes,
     pub(crate) first_offset: i64,
-    pub(crate) range: (u32, u32),
-    pub(crate) map: Map,
 }
 
 /// One segment.
@@ -85,9 +86,6 @@ pub(crate) struct Segment {
     gone: AtomicBool,
     /// Held while it becomes `gone`, and while index files are made again under its names.
     names: Mutex<()>,
-    /// Number, from 1, of the [`WARM_WINDOW`] that was last found in memory: a reader that goes through the segment
-    /// probes it once, not at every fetch.
-    warm_window: AtomicU64,
     /// The sketch of its keys lies beside it.
     sketched: AtomicBool,
 }
@@ -127,7 +125,6 @@ impl Segment {
             age: Mutex::default(),
             gone: AtomicBool::new(false),
             names: Mutex::new(()),
-            warm_window: AtomicU64::new(0),
             sketched: AtomicBool::new(false),
         }
     }
@@ -273,7 +270,7 @@ impl Segment {
         let path = file.path();
         let map = Map::new(&file, len.max(1) as usize).map_err(|e| StorageError::io("map", path, e))?;
         let index = if !sealed { MappedIndex::InMemory } else { self.map_index()? };
-        let mapped = Mapped { data: map.to_bytes(), map, index };
+        let mapped = Mapped { data: map.to_bytes(), map, index, usage: Usage::new() };
         Ok(self.disk.maps.admit(self.mapped.get_or_init(Slot::empty), Arc::new(mapped)))
     }
 
@@ -322,12 +319,8 @@ impl Segment {
             self.check_successor(&mapped, start + first_size as u32, first.last_offset(), end)?;
         }
         if first.last_offset() >= upper_bound || (first_size > max_bytes && !at_least_one) {
-            return Ok(Some(Found {
-                bytes: Bytes::new(),
-                first_offset: offset,
-                range: (0, 0),
-                map: mapped.map.clone(),
-            }));
+            self.note_read(&mapped, start, start);
+            return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset }));
         }
         let limit = u64::from(start) + max_bytes.max(first_size) as u64;
         let stop = if upper_bound >= end.offset && limit >= u64::from(end.size) {
@@ -336,8 +329,8 @@ impl Segment {
             self.stop_of_range(&mapped, start, limit.min(u64::from(end.size)) as u32, upper_bound, end)?
         };
         let bytes = mapped.data.slice(start as usize..stop as usize);
-        self.disk.resident.note(&mapped.map, bytes.len());
-        Ok(Some(Found { bytes, first_offset, range: (start, stop), map: mapped.map.clone() }))
+        self.note_read(&mapped, start, stop);
+        Ok(Some(Found { bytes, first_offset }))
     }
 
     /// End of the last whole batch that ends at or below `limit` and lies below `upper_bound`.
@@ -379,35 +372,6 @@ impl Segment {
 
     pub(crate) fn corrupt(&self, position: u64, reason: &str) -> StorageError {
         StorageError::Corrupt { path: Arc::from(self.path("log")), position, reason: Arc::from(reason) }
-    }
-
-    /// Whether the pages where `offset` is, and `max_bytes` further on, are probably not in memory.
-    pub(crate) fn is_cold(&self, offset: i64, max_bytes: usize) -> bool {
-        let end = self.end();
-        let target = relative(self.base, offset);
-        let memory = self.index.load();
-        // A sealed segment's index is not asked: it may be cold itself. Offsets are taken as evenly spread.
-        let start = match &*memory {
-            Some(index) => u64::from(index.floor_by_offset(target).position),
-            None => u64::from(end.size) * u64::from(target) / ((end.offset - self.base).max(1) as u64),
-        };
-        if memory.is_some() && u64::from(end.size) - start.min(u64::from(end.size)) <= HOT_TAIL {
-            return false;
-        }
-        let window = start / WARM_WINDOW + 1;
-        if self.warm_window.load(Ordering::Relaxed) == window {
-            return false;
-        }
-        let Ok(file) = self.open_read() else { return false };
-        let size = u64::from(end.size).saturating_sub(1);
-        let last = (start + max_bytes as u64).min(size);
-        if [start, start + (last.saturating_sub(start)) / 2, last].iter().any(|&p| !file.is_cached(p)) {
-            return true;
-        }
-        if file.is_cached((window * WARM_WINDOW).min(size)) {
-            self.warm_window.store(window, Ordering::Relaxed);
-        }
-        false
     }
 
     /// Notes one appended batch in the indexes; the caller decides whether it is time for an entry.
@@ -526,9 +490,3 @@ impl Segment {
         Ok(())
     }
 }
-
-/// The last records appended are in the page cache: no need to ask the kernel.
-const HOT_TAIL: u64 = 64 << 20;
-
-/// Bytes that one probe of the page cache speaks for.
-const WARM_WINDOW: u64 = 4 << 20;

@@ -56,6 +56,7 @@ impl Upkeep {
     fn tick(&mut self, broker: &Arc<Broker>) {
         let every = Duration::from_millis(broker.config().replica_high_watermark_checkpoint_interval_ms);
         let now = broker.clock.monotonic();
+        self.dir.set_time(now);
         let checkpoint = now.saturating_sub(self.checkpointed) >= every || self.dir.holds_too_many_files();
         let (is_full, has_deleted) = (self.dir.is_full(), self.dir.has_deleted());
         if self.busy.swap(true, Ordering::AcqRel) {
@@ -73,6 +74,7 @@ impl Upkeep {
         // A panic in there is reported by the panic hook; the next round tries again.
         tokio::task::spawn_blocking(move || {
             let _busy = busy;
+            dir.unmap_large_maps();
             dir.check_place();
             if is_full {
                 // Lets appends go on if there is room again; the log directory tells of both.

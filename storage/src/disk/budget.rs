@@ -82,14 +82,27 @@ impl<T> Budget<T> {
         self.sweep(&mut ring, steps);
     }
 
-    /// Lets go of what was not used since the last call. Costs as much as is held.
+    /// Evicts what was not used since the last call. The cost is linear in what is held.
     pub(crate) fn let_go_of_unused(&self) {
+        self.evict_slots(|slot, _| !slot.used.swap(false, Ordering::Relaxed));
+    }
+
+    /// Evicts the values that match, unless they are pinned. The cost is linear in what is held.
+    pub(crate) fn evict_where(&self, matches: impl Fn(&T) -> bool) {
+        self.evict_slots(|_, value| matches(value));
+    }
+
+    fn evict_slots(&self, matches: impl Fn(&Slot<T>, &T) -> bool) {
+        // Dropped after the lock is released: requests wait for that lock, and unmapping takes time.
+        let mut evicted = Vec::new();
         let mut ring = self.ring.lock();
         ring.retain(|weak| {
-            let Some(slot) = weak.upgrade().filter(|slot| slot.value.load().is_some()) else { return false };
-            let stays = slot.pinned.load(Ordering::Relaxed) || slot.used.swap(false, Ordering::Relaxed);
+            let Some(slot) = weak.upgrade() else { return false };
+            let Some(value) = slot.value.load_full() else { return false };
+            let stays = slot.pinned.load(Ordering::Relaxed) || !matches(&slot, &value);
             if !stays {
-                slot.value.store(None);
+                slot.clear();
+                evicted.push(value);
             }
             stays
         });

@@ -1,12 +1,10 @@
 //! The only unsafe code of the crate: read-only memory maps of segment and index files.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use memmap2::{Advice, Mmap, MmapOptions, UncheckedAdvice};
-use parking_lot::Mutex;
+use memmap2::{Advice, Mmap, MmapOptions};
 
 use super::DataFile;
 use super::sendfile::Listed;
@@ -21,8 +19,6 @@ struct Inner {
     /// Stands before the map, and so goes before it.
     _listed: Listed,
     mmap: Mmap,
-    /// Something of it was handed out since its pages were last let go.
-    handed_out: AtomicBool,
 }
 
 impl AsRef<[u8]> for Map {
@@ -43,12 +39,26 @@ impl Map {
         // documented in the crate map.
         let map = unsafe { MmapOptions::new().len(len).map(file.as_file())? };
         let listed = Listed::new(&map, file.as_file(), file.path())?;
-        Ok(Map(Arc::new(Inner { _listed: listed, mmap: map, handed_out: AtomicBool::new(false) })))
+        Ok(Map(Arc::new(Inner { _listed: listed, mmap: map })))
     }
 
     /// The map as one `Bytes`, to be sliced without copying; it keeps the map alive.
     pub(crate) fn to_bytes(&self) -> Bytes {
         Bytes::from_owner(self.clone())
+    }
+
+    /// Whether the page of the byte at `position` is in the page cache; `true` if the kernel does not report it.
+    ///
+    /// Unlike a read with `RWF_NOWAIT`, this starts no readahead, which would bring in exactly the pages that are probed.
+    pub(crate) fn is_cached(&self, position: usize) -> bool {
+        let page = position - position % rustix::param::page_size();
+        let Some(bytes) = self.as_ref().get(page..=page) else { return true };
+        let mut state = 0u8;
+        #[expect(unsafe_code, reason = "neither rustix nor memmap2 wraps mincore")]
+        // SAFETY: the range is one byte at a page boundary of this map, so the kernel writes one byte, to `state`. It does
+        // not access the page.
+        let result = unsafe { libc::mincore(bytes.as_ptr().cast_mut().cast(), 1, &raw mut state) };
+        result != 0 || state & 1 == 1
     }
 
     /// Reads the pages of a range in, so that touching them will not wait for the disk. Failure is no harm.
@@ -75,52 +85,6 @@ impl Map {
 
 /// At least: a larger page only rounds further down.
 const PAGE: usize = 4096;
-/// What the kernel touches at least when a page of a map is: it maps the cached pages around it, too.
-const FAULT_AROUND: usize = 64 << 10;
-
-/// A bound on the pages of all maps that count as the process's own memory. They are page cache, so that dropping them
-/// frees nothing, but a process that has read its whole log once would look (to its operator, and to whatever kills the
-/// largest process) as large as the log.
-pub(crate) struct Resident {
-    limit: usize,
-    /// Bytes handed out since the pages were last let go.
-    bytes: AtomicUsize,
-    maps: Mutex<Vec<Weak<Inner>>>,
-}
-
-impl Resident {
-    pub(crate) fn new(limit: usize) -> Resident {
-        Resident { limit, bytes: AtomicUsize::new(0), maps: Mutex::new(Vec::new()) }
-    }
-
-    /// Notes that `len` bytes of `map` were handed out. Beyond the limit, the process lets go of the pages of all maps;
-    /// readers that still need one get it back from the page cache by a page fault.
-    pub(crate) fn note(&self, map: &Map, len: usize) {
-        if !map.0.handed_out.load(Ordering::Relaxed) && !map.0.handed_out.swap(true, Ordering::Relaxed) {
-            self.maps.lock().push(Arc::downgrade(&map.0));
-        }
-        let len = len.max(FAULT_AROUND);
-        let before = self.bytes.fetch_add(len, Ordering::Relaxed);
-        if before < self.limit && before + len >= self.limit {
-            self.let_go();
-        }
-    }
-
-    fn let_go(&self) {
-        let maps = std::mem::take(&mut *self.maps.lock());
-        self.bytes.store(0, Ordering::Relaxed);
-        for map in maps.iter().filter_map(Weak::upgrade) {
-            map.handed_out.store(false, Ordering::Relaxed);
-            #[expect(unsafe_code, reason = "memmap2 cannot know that the map is shared and never written")]
-            // SAFETY: dropping pages would lose what was written to a private map. This one is a shared, read-only map
-            // of a file: the next access faults the same bytes in again.
-            let dropped = unsafe { map.mmap.unchecked_advise(UncheckedAdvice::DontNeed) };
-            if let Err(error) = dropped {
-                tracing::debug!(%error, "cannot release the pages of a memory map");
-            }
-        }
-    }
-}
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]

@@ -158,6 +158,13 @@ pub(crate) fn floor_by_offset_in(bytes: &[u8], relative_offset: u32) -> Place {
     floor(bytes.len() / ENTRY_LEN, |i| entry_in(bytes, i), |p| p.relative_offset <= relative_offset)
 }
 
+/// [`OffsetIndex::ceiling_by_offset`] in the bytes of a file.
+pub(crate) fn ceiling_by_offset_in(bytes: &[u8], relative_offset: u32) -> Option<Place> {
+    let (entries, _) = bytes.as_chunks::<ENTRY_LEN>();
+    let at = entries.partition_point(|entry| entry_in(entry, 0).relative_offset < relative_offset);
+    entries.get(at).map(|entry| entry_in(entry, 0))
+}
+
 /// [`OffsetIndex::floor_by_position`] in the bytes of a file.
 pub(crate) fn floor_by_position_in(bytes: &[u8], position: u32) -> Place {
     floor(bytes.len() / ENTRY_LEN, |i| entry_in(bytes, i), |p| p.position <= position)

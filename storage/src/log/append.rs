@@ -304,6 +304,7 @@ impl Log {
         {
             self.publish_stability(&writer.producers);
         }
+        self.recent.note_append(self.end.load(Ordering::Relaxed), self.disk.period.load(Ordering::Relaxed));
         self.end.store(writer.end.offset, Ordering::Release);
         self.ask_for_next(writer, config);
         writer.scratch.clear();

@@ -48,7 +48,7 @@ impl Log {
                 match segment.read(offset, max_bytes, at_least_one, bound) {
                     Ok(None) => {} // compaction may leave nothing of an offset's segment: go on with the next
                     Ok(Some(found)) => {
-                        let source = Some((found.map, found.range.0 as usize));
+                        let source = Some((Arc::clone(segment), offset, max_bytes));
                         return Ok(Slice { bytes: found.bytes, first_offset: found.first_offset, source });
                     }
                     Err(_) if segment.is_gone() => {
@@ -70,12 +70,21 @@ impl Log {
         }
     }
 
-    /// Whether reading there would probably wait for the disk: then it is better done on a thread that may block. A
-    /// guess, made with a few cheap probes; wrong guesses cost time only.
+    /// Whether [`Log::read`] would probably wait for the disk. Then that read and [`Slice::populate`] should run first, on
+    /// a thread that may block.
+    ///
+    /// The log end and the records of the last few seconds (see [`LogDir::set_time`](crate::LogDir::set_time)) cost no
+    /// system call; for older records, a few pages are looked up in the page cache. The result is an estimate. It may stay
+    /// `true` if that read fails or its upper bound is not above `offset`, or if memory is short.
     pub fn probably_cold(&self, offset: i64, max_bytes: usize) -> bool {
+        if offset >= self.log_end_offset() || self.recent.contains(offset, self.disk.period.load(Ordering::Relaxed)) {
+            return false;
+        }
         let segments = self.segments.load();
-        let at = segments.partition_point(|s| s.base() <= offset).saturating_sub(1);
-        offset < self.log_end_offset() && segments.get(at).is_some_and(|s| s.is_cold(offset, max_bytes))
+        let first = segments.partition_point(|s| s.base() <= offset).saturating_sub(1);
+        // After compaction, the next record may be in a later segment.
+        let segment = segments[first..].iter().find(|s| s.end().offset > offset && s.end().size > 0);
+        offset >= self.log_start_offset() && segment.is_some_and(|s| s.is_cold(offset, max_bytes))
     }
 
     /// Whether a reader from `from` on may need to know aborted transactions: cheaper than to ask which.

@@ -1,10 +1,12 @@
 //! What goes into a log and comes out of it.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use jackdaw_protocol::records::Batch;
 
-use crate::disk::Map;
 use crate::producers::Origin;
+use crate::segment::Segment;
 
 /// One batch to append.
 #[derive(Debug, Clone)]
@@ -51,14 +53,16 @@ pub struct Slice {
     pub bytes: Bytes,
     /// Base offset of the first batch, which may lie below the offset asked for; that offset itself if it is empty.
     pub first_offset: i64,
-    pub(crate) source: Option<(Map, usize)>,
+    /// The segment, and the `offset` and `max_bytes` of the read.
+    pub(crate) source: Option<(Arc<Segment>, i64, usize)>,
 }
 
 impl Slice {
-    /// Reads the pages in, blocking, so that sending the bytes will not wait for the disk. Failure is no harm.
+    /// Reads the pages in, blocking, so that sending the bytes does not wait for the disk. That includes all pages which
+    /// [`Log::probably_cold`](super::Log::probably_cold) checks for the same read. A failure is ignored.
     pub fn populate(&self) {
-        if let Some((map, position)) = &self.source {
-            map.populate(*position, self.bytes.len());
+        if let Some((segment, offset, max_bytes)) = &self.source {
+            segment.populate(*offset, self.bytes.len().max(*max_bytes));
         }
     }
 }

@@ -1,0 +1,58 @@
+//! The offsets that a log received in the last few seconds. They are in the page cache, so their readers need no probe.
+
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::time::Duration;
+
+/// A record is recent in the period of its append and in the next one: for 2 to 4 seconds.
+const PERIOD_SECONDS: u64 = 2;
+
+/// The number of the period that contains a time.
+pub(crate) fn period_at(now: Duration) -> u32 {
+    (now.as_secs() / PERIOD_SECONDS) as u32
+}
+
+/// Written under the append lock. A reader may see a mix of old and new values, which only makes its estimate wrong once.
+pub(super) struct Recent {
+    /// The period of the last append.
+    period: AtomicU32,
+    /// The first offset appended in that period.
+    first: AtomicI64,
+    /// The first offset appended in that period or the one before it.
+    first_of_two: AtomicI64,
+}
+
+impl Recent {
+    pub(super) fn new() -> Recent {
+        Recent {
+            period: AtomicU32::new(u32::MAX),
+            first: AtomicI64::new(i64::MAX),
+            first_of_two: AtomicI64::new(i64::MAX),
+        }
+    }
+
+    /// Notes an append that begins at `offset`, in the period `now`.
+    pub(super) fn note_append(&self, offset: i64, now: u32) {
+        let first = self.first.load(Ordering::Relaxed);
+        let age = self.age(now);
+        // Only a truncation makes the offset smaller.
+        if age == 0 && offset >= first {
+            return;
+        }
+        self.first_of_two.store(if age == 1 { first.min(offset) } else { offset }, Ordering::Relaxed);
+        self.first.store(offset, Ordering::Relaxed);
+        self.period.store(now, Ordering::Relaxed);
+    }
+
+    /// Whether the records from `offset` on are recent in the period `now`.
+    pub(super) fn contains(&self, offset: i64, now: u32) -> bool {
+        match self.age(now) {
+            0 => offset >= self.first_of_two.load(Ordering::Relaxed),
+            1 => offset >= self.first.load(Ordering::Relaxed),
+            _ => false,
+        }
+    }
+
+    fn age(&self, now: u32) -> u32 {
+        now.wrapping_sub(self.period.load(Ordering::Relaxed))
+    }
+}

@@ -1,0 +1,125 @@
+//! A segment and the page cache: whether a read would wait for the disk, and when its map has grown large.
+//!
+//! Each page that is read through a map takes a page table entry (2 MiB for each GiB) and counts as resident in the process.
+//! Reads only keep count. Housekeeping unmaps the large maps, because `MADV_DONTNEED` frees page tables only on recent kernels.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+
+use super::{Mapped, MappedIndex, Segment, relative};
+use crate::disk::Map;
+use crate::index::{ceiling_by_offset_in, floor_by_offset_in};
+
+/// A map is large once its reads span this many bytes, and as many bytes were read after that.
+const LARGE_MAP: usize = 2 << 20;
+/// One page fault maps at least this many bytes of cached pages.
+const FAULT_AROUND: usize = 64 << 10;
+/// The kernel reads and evicts long runs of pages, so a few pages represent a range.
+const PROBE_STEPS: usize = 4;
+/// The most bytes between index entries that count as part of a read. Only a very sparse or corrupt index has more.
+const INDEX_GAP_MAX: usize = 8 << 20;
+
+/// What was read through one map.
+pub(super) struct Usage {
+    /// The lowest and the highest position. Consumers that read the same records again map no further pages.
+    from: AtomicU32,
+    to: AtomicU32,
+    /// Bytes read since these positions have been [`LARGE_MAP`] apart. Two distant readers alone map few pages.
+    bytes: AtomicUsize,
+    /// The index file was found in the page cache.
+    is_index_cached: AtomicBool,
+}
+
+impl Usage {
+    pub(super) fn new() -> Usage {
+        Usage {
+            from: AtomicU32::new(u32::MAX),
+            to: AtomicU32::new(0),
+            bytes: AtomicUsize::new(0),
+            is_index_cached: AtomicBool::new(false),
+        }
+    }
+}
+
+impl Mapped {
+    /// Whether so much was read through this map that it is due to be unmapped.
+    pub(crate) fn is_large(&self) -> bool {
+        self.usage.bytes.load(Ordering::Relaxed) >= LARGE_MAP
+    }
+}
+
+impl Segment {
+    /// Counts a read of the bytes `start..stop`. No system call, and no write to memory that other segments share.
+    pub(super) fn note_read(&self, mapped: &Mapped, start: u32, stop: u32) {
+        let usage = &mapped.usage;
+        let (from, to) = (usage.from.load(Ordering::Relaxed), usage.to.load(Ordering::Relaxed));
+        if start < from {
+            usage.from.fetch_min(start, Ordering::Relaxed);
+        }
+        if stop > to {
+            usage.to.fetch_max(stop, Ordering::Relaxed);
+        }
+        if ((to.max(stop) - from.min(start)) as usize) < LARGE_MAP || mapped.is_large() {
+            return;
+        }
+        usage.bytes.fetch_add(FAULT_AROUND.max((stop - start) as usize), Ordering::Relaxed);
+        if mapped.is_large() {
+            self.disk.has_large_maps.store(true, Ordering::Release);
+        }
+    }
+
+    /// Whether a read of `max_bytes` at `offset` would probably wait for the disk.
+    pub(crate) fn is_cold(&self, offset: i64, max_bytes: usize) -> bool {
+        if self.is_sealed() && !self.indexes_checked.load(Ordering::Acquire) {
+            return true; // the first read validates the index files, and may rebuild them
+        }
+        // The read reports the error.
+        let Ok(mapped) = self.map() else { return false };
+        if let MappedIndex::File(index) = &mapped.index
+            && !mapped.usage.is_index_cached.load(Ordering::Relaxed)
+        {
+            if !seems_cached(index, 0..index.as_ref().len()) {
+                return true;
+            }
+            mapped.usage.is_index_cached.store(true, Ordering::Relaxed);
+        }
+        !seems_cached(&mapped.map, self.range_of_read(&mapped, offset, max_bytes))
+    }
+
+    /// Reads in all pages that [`Segment::is_cold`] checks. Blocks for the disk.
+    pub(crate) fn populate(&self, offset: i64, max_bytes: usize) {
+        let Ok(mapped) = self.map() else { return };
+        if let MappedIndex::File(index) = &mapped.index
+            && !mapped.usage.is_index_cached.load(Ordering::Relaxed)
+        {
+            index.populate(0, index.as_ref().len());
+        }
+        let range = self.range_of_read(&mapped, offset, max_bytes);
+        mapped.map.populate(range.start, range.len());
+    }
+
+    /// The bytes that such a read may touch, by the index alone: it walks the headers from the entry below `offset`, and its
+    /// first batch begins at or below the next entry.
+    fn range_of_read(&self, mapped: &Mapped, offset: i64, max_bytes: usize) -> Range<usize> {
+        let target = relative(self.base, offset);
+        let (floor, ceiling) = match (&*self.index.load(), &mapped.index) {
+            (Some(index), _) => (index.floor_by_offset(target), index.ceiling_by_offset(target)),
+            (None, MappedIndex::File(index)) => {
+                (floor_by_offset_in(index.as_ref(), target), ceiling_by_offset_in(index.as_ref(), target))
+            }
+            (None, MappedIndex::Empty) => Default::default(),
+            (None, MappedIndex::InMemory) => return 0..0, // sealed just now
+        };
+        let size = (self.end().size as usize).min(mapped.data.len());
+        let from = (floor.position as usize).min(size);
+        let first = ceiling.map_or(size, |place| place.position as usize).clamp(from, from + INDEX_GAP_MAX);
+        from..first.saturating_add(max_bytes.max(1)).min(size)
+    }
+}
+
+/// Checks both ends of the range, and a few pages in between.
+fn seems_cached(map: &Map, range: Range<usize>) -> bool {
+    let step = range.len().div_ceil(PROBE_STEPS).max(FAULT_AROUND);
+    let last = range.clone().next_back();
+    last.into_iter().chain(range.step_by(step)).all(|position| map.is_cached(position))
+}
