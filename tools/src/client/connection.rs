@@ -348,7 +348,11 @@ impl<R: Request> Answer<R> {
                 },
             }
         };
-        decode::<R>(body, self.version).map_err(|reason| ClientError::Garbled { address: self.address, api, reason })
+        decode::<R>(body, self.version).map_err(|reason| ClientError::Garbled {
+            address: self.address,
+            api,
+            reason: format!("{reason}; is it a Kafka broker?"),
+        })
     }
 }
 

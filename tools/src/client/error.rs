@@ -26,7 +26,7 @@ pub(crate) enum ClientError {
         .ours.start(), .ours.end()
     )]
     Unsupported { address: String, api: &'static str, ours: RangeInclusive<i16>, theirs: Option<RangeInclusive<i16>> },
-    #[error("{address} sent a malformed {api} response: {reason}; is it a Kafka broker?")]
+    #[error("{address} sent a malformed {api} response: {reason}")]
     Garbled { address: String, api: &'static str, reason: String },
     #[error("cannot encode {api}: {reason}")]
     Encode { api: &'static str, reason: String },
