@@ -71,7 +71,7 @@ impl Operation {
             Operation::Sync => "sync",
             Operation::Rename => "rename",
             Operation::Remove => "remove",
-            Operation::Truncate => "cut",
+            Operation::Truncate => "truncate",
         }
     }
 

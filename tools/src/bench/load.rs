@@ -429,7 +429,7 @@ impl Connection {
         let length = i32::from_be_bytes(*prefix);
         let size = usize::try_from(length).ok().filter(|size| (4..=MAX_ANSWER).contains(size));
         let size =
-            size.ok_or_else(|| BenchError::Malformed { what: "answer", why: format!("its length is {length}") })?;
+            size.ok_or_else(|| BenchError::Malformed { what: "response", why: format!("its length is {length}") })?;
         Ok((size + 4).max(READ_AHEAD))
     }
 
@@ -438,7 +438,7 @@ impl Connection {
         let Some(prefix) = self.input[start..self.filled].first_chunk::<4>() else { return Ok(None) };
         let length = i32::from_be_bytes(*prefix);
         let Some(size) = usize::try_from(length).ok().filter(|size| *size >= 4) else {
-            return Err(BenchError::Malformed { what: "answer", why: format!("its length is {length}") });
+            return Err(BenchError::Malformed { what: "response", why: format!("its length is {length}") });
         };
         let end = start + 4 + size;
         Ok((end <= self.filled).then_some((start + 4, end)))

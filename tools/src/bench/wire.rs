@@ -70,7 +70,7 @@ pub(super) fn read_frame(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> Result
 /// Bytes of an answer with this length prefix: at least those of its correlation id.
 pub(super) fn answer_size(length: i32) -> Result<usize, BenchError> {
     let size = usize::try_from(length).ok().filter(|size| (4..=MAX_ANSWER).contains(size));
-    size.ok_or_else(|| BenchError::Malformed { what: "answer", why: format!("its length is {length}") })
+    size.ok_or_else(|| BenchError::Malformed { what: "response", why: format!("its length is {length}") })
 }
 
 /// A connection on which one request is in flight at a time.
@@ -90,7 +90,7 @@ impl Client {
         self.stream.write_all(&frame)?;
         let mut answer = Vec::new();
         read_frame(&mut self.stream, &mut answer)?;
-        let malformed = |error: &dyn ToString| BenchError::Malformed { what: "answer", why: error.to_string() };
+        let malformed = |error: &dyn ToString| BenchError::Malformed { what: "response", why: error.to_string() };
         let mut answer = Bytes::from(answer);
         let header = ResponseHeader::decode(&mut answer, R::Response::header_version(version))
             .map_err(|error| malformed(&error))?;
