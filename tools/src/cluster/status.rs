@@ -172,7 +172,7 @@ fn print(status: &Status) -> Result<(), CliError> {
         "BROKER",
         "QUORUM",
         "LAG",
-        "LAST-CONTACT",
+        "HEARD",
         "LEADING",
         "REPLICAS",
         "OUT-OF-SYNC",
@@ -190,7 +190,7 @@ fn print(status: &Status) -> Result<(), CliError> {
     // What nobody leads comes first: nobody can use it.
     let (lost, rest): (Vec<&Troubled>, Vec<&Troubled>) = status.troubled.iter().partition(|it| it.leader < 0);
     let rows: Vec<Vec<String>> = lost.into_iter().chain(rest).take(NAMED).map(row).collect();
-    output::table(&["TOPIC", "PARTITION", "LEADER", "REPLICAS", "IN-SYNC"], &rows)?;
+    output::table(&["IN-TROUBLE", "PARTITION", "LEADER", "REPLICAS", "IN-SYNC"], &rows)?;
     match status.troubled.len().saturating_sub(NAMED) {
         0 => Ok(()),
         more => output::line(&format!("and {more} more; --json lists all")),

@@ -142,7 +142,7 @@ fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
         if let Some(offset) = partition.log.damaged_from {
             let index = partition.partition;
             output::line(&format!(
-                "corrupt  partition {index} from offset {offset}: see damage-report.txt in its \
+                "damaged  partition {index} is corrupt from offset {offset}: see damage-report.txt in its \
                  leader's data directory"
             ))?;
         }

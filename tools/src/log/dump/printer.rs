@@ -95,7 +95,7 @@ impl Printer {
             (Some(position), None) => format!(" at byte {position}"),
             _ => String::new(),
         };
-        self.line(&format!("CORRUPT{place}: {reason}"))
+        self.line(&format!("DAMAGED{place}: {reason}"))
     }
 
     /// A file of a directory that cannot be read; the others are shown all the same.

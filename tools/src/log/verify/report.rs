@@ -159,7 +159,7 @@ fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
     }
     for finding in report.all() {
         let kind = match finding.kind {
-            Kind::Damage => "CORRUPT",
+            Kind::Damage => "DAMAGED",
             Kind::Note => "note",
             Kind::Unread => "CANNOT READ",
         };
@@ -167,7 +167,7 @@ fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
         output::write_line(&format!("{kind}: {}{place}: {}", finding.file.display(), finding.what))?;
     }
     let rows = by_topic(report);
-    let headings = ["TOPIC", "PARTITIONS", "SEGMENTS", "BATCHES", "RECORDS", "SIZE", "ERRORS"];
+    let headings = ["TOPIC", "PARTITIONS", "SEGMENTS", "BATCHES", "RECORDS", "SIZE", "DAMAGES"];
     output::table(&headings, &rows).map_err(io::Error::other)?;
     if let Some(quorum) = &report.quorum {
         let last = quorum
