@@ -14,7 +14,9 @@ use parking_lot::Mutex;
 
 use crate::disk::{DataFile, Disk, Map, Slot, What};
 use crate::error::StorageError;
-use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex, floor_by_offset_in, floor_by_position_in};
+use crate::index::{
+    AbortedTxn, OffsetIndex, Place, TimeIndex, floor_by_offset_in, floor_by_position_in, is_time_entry_due,
+};
 use crate::names::{ABORT_FLAG, SEGMENT_FILES, deleted_path, file_name};
 
 mod age;
@@ -378,10 +380,13 @@ impl Segment {
     pub(crate) fn note(&self, times: &mut TimeIndex, place: Place, max_timestamp: i64, add_entry: bool) {
         times.observe(max_timestamp, place.relative_offset);
         if add_entry {
-            if let Some(index) = &*self.index.load() {
+            let index = self.index.load();
+            if let Some(index) = &*index {
                 index.push(place);
             }
-            times.mark();
+            if index.as_deref().is_none_or(is_time_entry_due) {
+                times.mark();
+            }
         }
     }
 

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use jackdaw_protocol::records::Batch;
-use jackdaw_storage::LogConfig;
+use jackdaw_protocol::records::{Batch, Codec};
+use jackdaw_storage::{LogConfig, LogDir};
 
 use crate::support::*;
 use uuid::Uuid;
@@ -149,4 +149,31 @@ fn a_large_log_is_not_cold_where_it_was_just_written() {
     append(&log, &batch(&["a"])).unwrap();
     assert!(!log.probably_cold(0, 1000));
     log.read(0, 1000, true, 1).unwrap().populate();
+}
+
+#[test]
+fn a_large_time_index_is_sparse_and_finds_every_record() {
+    const BATCHES: i64 = 9_000;
+    let temp = fast_temp();
+    let config = LogConfig { index_interval_bytes: 1, ..LogConfig::default() };
+    let dir = open(temp.path(), &config);
+    let log = create(&dir, &config);
+    for i in 0..BATCHES {
+        append(&log, &batch_of(Codec::None, &[(NOW + 2 * i, b"x")])).unwrap();
+    }
+    let check = |dir: LogDir| {
+        let log = only_log(&dir);
+        for i in (0..BATCHES).step_by(7).chain([BATCHES - 1]) {
+            assert_eq!(log.offset_for_timestamp(NOW + 2 * i - 1).unwrap().unwrap().offset, i);
+        }
+        dir
+    };
+    drop((log, check(dir)));
+    // Recovery scans the segment; the startup after that reads the index files.
+    for _ in 0..2 {
+        check(open(temp.path(), &config)).close().unwrap();
+        let entries = |suffix, len| bytes_of(&files_with(&partition_path(temp.path()), suffix)[0]).len() / len;
+        assert_eq!(entries("index", 8), BATCHES as usize - 1);
+        assert!(entries("timeindex", 12) < 1_600, "{}", entries("timeindex", 12));
+    }
 }

@@ -7,7 +7,7 @@ use super::{End, Segment};
 use crate::disk::DataFile;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
-use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex};
+use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex, is_time_entry_due};
 use crate::producers::{Marker, Producers, transaction_marker};
 use crate::times::{newest_known, newest_of};
 use crate::walk::{Step, WalkError, Walker, Want};
@@ -146,7 +146,9 @@ fn go_on(
         scan.times.observe(newest_of(&step.header, step.bytes), relative_offset);
         if scan.since_index > interval {
             scan.index.push(Place { relative_offset, position: step.position as u32 });
-            scan.times.mark();
+            if is_time_entry_due(&scan.index) {
+                scan.times.mark();
+            }
             scan.since_index = 0;
         }
         scan.after_gap = (step.header.base_offset() > scan.end.offset).then_some(scan.end);
