@@ -141,12 +141,22 @@ impl LogDir {
         self.checkpoint()
     }
 
-    /// Closes files and maps that nobody has used since the last call, so that idle partitions hold none. To be called now
-    /// and then.
+    /// Closes the files and maps that were not used since the last call, so that idle partitions hold none, and frees the blocks
+    /// that are preallocated for idle logs. To be called about once a minute.
     pub fn let_go_of_idle_files(&self) {
+        self.release_blocks(Log::release_idle_blocks);
         self.shared.disk.files.let_go_of_unused();
         self.shared.disk.maps.let_go_of_unused();
         self.unmap_large_maps();
+    }
+
+    fn release_blocks(&self, release: fn(&Log) -> Result<(), StorageError>) {
+        for log in self.logs() {
+            // A failed disk reports itself; otherwise the next call retries.
+            if let Err(error) = release(&log) {
+                tracing::debug!(path = %log.path().display(), %error, "cannot free preallocated blocks");
+            }
+        }
     }
 
     /// Unmaps the segments of which several MiB were read, to free their page tables; the next read maps them again. To be
@@ -374,8 +384,11 @@ impl LogDir {
     }
 
     /// Finds out whether a full disk has room again, and lets appends go on if so; whether there is room. To be called
-    /// about once a second. Costs nothing unless the directory is full.
+    /// about once a second. Costs nothing unless the directory is full; then it first frees the preallocated blocks of all logs.
     pub fn probe_space(&self) -> bool {
+        if self.is_full() {
+            self.release_blocks(Log::release_blocks);
+        }
         self.shared.disk.probe_space()
     }
 

@@ -13,6 +13,7 @@
 
 mod file;
 mod frame;
+mod policy;
 mod replay;
 mod scan;
 
@@ -30,6 +31,8 @@ use crate::error::StorageError;
 use file::JournalFile;
 use frame::{BLOCK, FRAME_HEAD, encode_head};
 pub(crate) use frame::{Frame, Place};
+use policy::{Load, grown_len};
+pub(crate) use policy::{TailSize, is_worth_journaling};
 pub(crate) use replay::replay;
 pub use scan::JournalFlaw;
 pub(crate) use scan::{Scanned, scan};
@@ -43,8 +46,6 @@ pub(crate) const TORN_JOURNALS: [&str; 2] = ["journal-a.torn", "journal-b.torn"]
 
 /// The size of a new file: most brokers need no more.
 const FIRST_LEN: u64 = 1 << 20;
-/// Files that fill up grow by this factor.
-const GROWTH: u64 = 8;
 /// A file takes no more than this share of the space that is free.
 const SPACE_SHARE: u64 = 64;
 /// The largest frame.
@@ -96,6 +97,8 @@ struct State {
     wanted_len: u64,
     /// A frame came since [`Journal::is_idle`] was asked.
     is_used: bool,
+    /// The bytes of all frames so far.
+    total: u64,
 }
 
 pub(crate) struct Journal {
@@ -108,20 +111,27 @@ pub(crate) struct Journal {
     /// Held while files are made, emptied or removed.
     tending: Mutex<()>,
     untended: AtomicBool,
+    pub(crate) load: Load,
 }
 
 impl Journal {
     /// One without files yet, whose files take at most `max_bytes` together, and speak of at most `max_logs`.
     pub(crate) fn new(max_bytes: u64, max_logs: usize) -> Journal {
         let max_len = whole_blocks(max_bytes / 2);
-        let state =
-            State { halves: Default::default(), current: 0, wanted_len: FIRST_LEN.min(max_len), is_used: false };
+        let state = State {
+            halves: Default::default(),
+            current: 0,
+            wanted_len: FIRST_LEN.min(max_len),
+            is_used: false,
+            total: 0,
+        };
         Journal {
             max_len,
             max_logs: (max_logs / 2).max(1),
             state: Mutex::new(state),
             tending: Mutex::new(()),
             untended: AtomicBool::new(false),
+            load: Load::default(),
         }
     }
 
@@ -171,12 +181,13 @@ impl Journal {
                 half.logs.len() + logs.len() > self.max_logs && half.logs.len() + new_logs() > self.max_logs;
             if !is_full && !is_crowded {
                 state.current = at;
+                state.total += len;
                 return Some(&mut state.halves[at]);
             }
             half.is_closed = true;
             self.untended.store(true, Ordering::Release);
             if is_full {
-                state.wanted_len = state.wanted_len.max(half.len * GROWTH).min(self.max_len);
+                state.wanted_len = state.wanted_len.max(whole_blocks(grown_len(state.total))).min(self.max_len);
             }
         }
         None

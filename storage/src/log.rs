@@ -21,6 +21,7 @@ mod producer_limit;
 mod read;
 mod recent;
 mod replace;
+mod reserve;
 mod retain;
 mod roll;
 mod truncate;
@@ -40,6 +41,7 @@ use crate::config::LogConfig;
 use crate::disk::Disk;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
+use crate::journal::TailSize;
 use crate::producers::{ProducerState, Producers};
 use crate::segment::{End, Segment};
 
@@ -50,6 +52,7 @@ pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
 use recent::Recent;
 pub(crate) use recent::period_at;
+use reserve::Reservation;
 pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
@@ -126,6 +129,9 @@ pub(crate) struct Writer {
     durable_size: Option<u32>,
     /// Blocks are reserved up to here.
     reserved: u64,
+    last_reservation: Reservation,
+    /// What waited for the last sync.
+    last_tail: TailSize,
     /// Bytes appended since the last index entry.
     pub(crate) since_index: u64,
     /// Max timestamp of the active segment's first batch, once known.
@@ -157,6 +163,8 @@ impl Writer {
             end,
             durable_size: None,
             reserved: u64::from(end.size),
+            last_reservation: Reservation::default(),
+            last_tail: TailSize::default(),
             since_index,
             first_timestamp: None,
             first_append_ms: None,

@@ -1,13 +1,15 @@
 //! The journal: what it has taken outlasts a power cut, and no start writes it into a file that it was not copied from.
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, LogDirOptions, OpenError, Operation, Pace,
+    CleanerMemory, CompactionHooks, FileSystem, Log, LogConfig, LogDir, LogDirOptions, OpenError, Operation, Pace,
 };
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -517,4 +519,46 @@ fn removing_the_journal_during_its_sync_keeps_the_directory_online() {
         dir.close().unwrap();
         assert_eq!(journal_files(dir.path()), [] as [PathBuf; 0]);
     });
+}
+
+/// A disk that counts the bytes written to it.
+#[derive(Default)]
+struct Counting(AtomicU64);
+
+impl FileSystem for Counting {
+    fn write_at(&self, file: &File, _: &Path, parts: &[io::IoSlice<'_>], position: u64) -> io::Result<usize> {
+        let written = rustix::io::pwritev(file, parts, position)?;
+        self.0.fetch_add(written as u64, Ordering::Relaxed);
+        Ok(written)
+    }
+}
+
+#[test]
+fn a_busy_directory_writes_bulk_records_once_and_still_journals_small_ones() {
+    let (temp, disk, config) = (fast_temp(), Arc::new(Counting::default()), LogConfig::default());
+    let dir = open_with(temp.path(), &config, |options| options.faults = Some(disk.clone()));
+    let logs: Vec<_> = (0..16).map(|partition| flushed_log(&dir, partition, &config)).collect();
+    let quiet = flushed_log(&dir, 16, &config);
+    let batch = keyed(&"x".repeat(16_000));
+    // Returns the bytes written for each byte appended.
+    let amplification = |rounds: usize| {
+        let (before, mut appended) = (disk.0.load(Ordering::Relaxed), 0);
+        for batches in [8, 6, 1, 7].into_iter().cycle().take(rounds) {
+            for log in &logs {
+                assert!(append_all(log, &vec![batch.clone(); batches], 0, NOW).iter().all(Result::is_ok));
+                appended += batches * batch.size_in_bytes();
+            }
+            assert!(dir.make_durable(&logs).iter().all(|(_, result)| result.is_ok()));
+            assert!(logs.iter().all(|log| log.durable_offset() == log.log_end_offset()));
+            dir.tend_journal().unwrap();
+        }
+        (disk.0.load(Ordering::Relaxed) - before) as f64 / appended as f64
+    };
+    let at_first = amplification(28);
+    assert!((1.5..2.5).contains(&at_first), "{at_first}");
+    let when_busy = amplification(8);
+    assert!(when_busy < 1.01, "{when_busy}");
+    assert!(journal(&dir, &quiet, "small"));
+    dir.set_time(Duration::from_secs(10));
+    assert!(journal(&dir, &logs[0], &"x".repeat(100_000)), "the disk has bandwidth to spare again");
 }

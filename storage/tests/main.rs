@@ -20,6 +20,7 @@ mod moves;
 mod quarantine;
 mod rebuild;
 mod recovery;
+mod reserve;
 mod retain;
 mod roll;
 mod support;

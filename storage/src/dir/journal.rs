@@ -2,16 +2,14 @@
 
 use std::cell::LazyCell;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::LogDir;
 use super::flush::flush_many;
 use super::shared::Shared;
 use crate::error::StorageError;
-use crate::journal::{Frame, Key};
+use crate::journal::{Frame, Key, is_worth_journaling};
 use crate::log::{Log, Tail};
-
-/// More than this of one log is synced where it is: to write it twice takes longer than a sync of its own.
-const TAIL_MAX: u32 = 128 << 10;
 
 /// What [`LogDir::journal`] has come to, by the index of each log.
 #[derive(Debug, Default)]
@@ -31,9 +29,12 @@ impl LogDir {
         let mut tails: Vec<(usize, Tail<'_>)> = Vec::new();
         // Asked only where it is needed: that has the files made.
         let room = LazyCell::new(|| journal.room());
-        let mut len = 0;
+        let period = disk.period.load(Ordering::Relaxed);
+        let is_busy = journal.load.is_busy(period);
+        let (mut len, mut waiting) = (0, 0);
         for (at, log) in logs.iter().enumerate() {
-            match log.tail().filter(|tail| tail.len() <= TAIL_MAX) {
+            let tail = log.tail().inspect(|tail| waiting += u64::from(tail.len()));
+            match tail.filter(|tail| is_worth_journaling(tail.size(), is_busy)) {
                 Some(tail) if tail.len() == 0 => journaled.done.push((at, tail.finish())),
                 Some(tail) if len + tail.entry_len() <= room.bytes && tails.len() < room.logs => {
                     len += tail.entry_len();
@@ -42,6 +43,7 @@ impl LogDir {
                 _ => journaled.left.push(at),
             }
         }
+        journal.load.add(waiting, period);
         let mut frame = Frame::with_capacity(len);
         let unread = tails.extract_if(.., |(_, tail)| tail.copy_into(&mut frame).is_err());
         journaled.left.extend(unread.map(|(at, _)| at));

@@ -15,10 +15,6 @@ use crate::index::{AbortedTxn, Place};
 use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, transaction_marker};
 use crate::times::newest_of;
 
-/// The first blocks reserved for a segment: small, since most partitions are.
-const RESERVE_FIRST: u64 = 16 << 10;
-/// The most blocks reserved at once.
-const RESERVE_MAX: u64 = 128 << 20;
 /// More sealed segments than this that nobody has synced, and the appender syncs them itself, after the lock.
 const UNSYNCED_MAX: usize = 16;
 /// Parts of one `pwritev` kept on the stack; more go through an allocated list.
@@ -277,9 +273,7 @@ impl Log {
         let file = active.data_file()?;
         active.pin_file(true);
         if u64::from(writer.end.size) > writer.reserved {
-            let step = reserve_step(writer, config, position);
-            file.reserve(&self.disk, position, step);
-            writer.reserved = position + step;
+            self.reserve(writer, config, &file, position);
         }
         for chunk in writer.scratch.staged.chunks(PARTS_MAX / 2) {
             let parts = chunk.iter().flat_map(|staged| {
@@ -338,15 +332,6 @@ impl Log {
 /// The offset that a batch gets: a leader's batch has its own, beyond the end if compaction took what was between.
 pub(super) fn base_offset(append: &Append<'_>, end: i64) -> i64 {
     if append.origin == Origin::Leader { append.batch.header().base_offset() } else { end }
-}
-
-/// How many blocks to reserve from `position` on: as much again as the segment has, so that a large segment needs few
-/// calls and a small one little space.
-fn reserve_step(writer: &Writer, config: &LogConfig, position: u64) -> u64 {
-    let needed = u64::from(writer.end.size) - position;
-    let room = u64::from(config.segment_bytes).saturating_sub(position);
-    let step = if config.preallocate { room } else { position.clamp(RESERVE_FIRST, RESERVE_MAX).min(room) };
-    step.max(needed)
 }
 
 fn check_client_batch(header: &Header<'_>, size: usize, config: &LogConfig, now_ms: i64) -> Result<(), AppendError> {

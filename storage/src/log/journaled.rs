@@ -8,7 +8,7 @@ use parking_lot::MutexGuard;
 use super::Log;
 use crate::disk::DataFile;
 use crate::error::StorageError;
-use crate::journal::{Frame, Key, Place};
+use crate::journal::{Frame, Key, Place, TailSize};
 use crate::segment::{End, Segment};
 
 /// The bytes of the active segment that are not on the disk, where nothing else of the log waits for a sync.
@@ -20,6 +20,7 @@ pub(crate) struct Tail<'a> {
     file: Arc<DataFile>,
     from: u32,
     end: End,
+    size: TailSize,
 }
 
 impl Log {
@@ -30,12 +31,14 @@ impl Log {
     /// `None` where only a flush will do, or can tell what is wrong. Never waits for one.
     pub(crate) fn tail(&self) -> Option<Tail<'_>> {
         let _journaling = self.journal_lock.try_lock()?;
-        let writer = self.writer.lock();
+        let mut writer = self.writer.lock();
         self.check_syncable().ok()?;
         let from = writer.durable_size.filter(|_| !writer.has_more_than_records())?;
         let folder = self.path.file_name()?.to_str()?;
         let (active, end) = (Arc::clone(&writer.active), writer.end);
-        Some(Tail { log: self, _journaling, folder, file: active.data_file().ok()?, active, from, end })
+        let size = writer.last_tail.followed_by(end.size - from);
+        writer.last_tail = size;
+        Some(Tail { log: self, _journaling, folder, file: active.data_file().ok()?, active, from, end, size })
     }
 
     /// To be called before files of the log are replaced by others of their names, with neither flush nor append lock. Until the
@@ -53,6 +56,10 @@ impl Tail<'_> {
     /// Bytes of batches.
     pub(crate) fn len(&self) -> u32 {
         self.end.size - self.from
+    }
+
+    pub(crate) fn size(&self) -> TailSize {
+        self.size
     }
 
     /// What it takes in a frame.

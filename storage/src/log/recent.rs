@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::time::Duration;
 
 /// A record is recent in the period of its append and in the next one: for 2 to 4 seconds.
-const PERIOD_SECONDS: u64 = 2;
+pub(super) const PERIOD_SECONDS: u64 = 2;
 
 /// The number of the period that contains a time.
 pub(crate) fn period_at(now: Duration) -> u32 {
@@ -52,7 +52,8 @@ impl Recent {
         }
     }
 
-    fn age(&self, now: u32) -> u32 {
+    /// The number of periods since the last append.
+    pub(super) fn age(&self, now: u32) -> u32 {
         now.wrapping_sub(self.period.load(Ordering::Relaxed))
     }
 }

@@ -1,0 +1,79 @@
+//! When the journal is worth writing bytes twice, and how large its files grow. No IO.
+//!
+//! The journal saves one sync for each log, and costs the bandwidth for a second copy. While a disk has bandwidth to spare, that
+//! is a gain. On a busy disk it is one only if the log's bytes cost less than its sync.
+
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+
+/// More than this of one log is never journaled.
+const TAIL_MAX: u32 = 128 << 10;
+/// The bytes that take as long as one more file in a group of syncs. That file costs one or two more writes, and SSDs and cloud
+/// volumes transfer some tens of KiB in the time of one (125 MB/s at 3,000 IOPS: 42 KB).
+const SYNC_COST: u32 = 32 << 10;
+/// A directory is busy from this many durable bytes in one period of 2 s. Below that, any disk has bandwidth for two copies. A disk
+/// that is bound by seeks does not sustain this rate with a sync for each [`TAIL_MAX`], so it returns to the journal.
+const BUSY_BYTES: u64 = 32 << 20;
+/// The length of a file that has been full once.
+const GROWN_LEN: u64 = 8 << 20;
+/// Beyond that, a file is at most this fraction of all bytes journaled so far.
+const GROWTH_SHARE: u64 = 4;
+
+/// The bytes of a log that wait for a sync, and the moving average of that size.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct TailSize {
+    len: u32,
+    average: u32,
+}
+
+impl TailSize {
+    /// The size at the next sync.
+    pub(crate) fn followed_by(self, len: u32) -> TailSize {
+        let average = if len == 0 { self.average } else { self.average - self.average / 4 + len / 4 };
+        TailSize { len, average }
+    }
+}
+
+/// Whether a tail is copied to the journal; otherwise its segment is synced.
+///
+/// The average counts too: the tail of a log with bulk writes is small whenever its last sync has just ended.
+pub(crate) fn is_worth_journaling(tail: TailSize, is_busy: bool) -> bool {
+    if is_busy && tail.len > 0 { tail.len.max(tail.average) <= SYNC_COST } else { tail.len <= TAIL_MAX }
+}
+
+/// The length for a full file, after `total` bytes of frames. Growing means writing zeros, so it has to pay off.
+pub(super) fn grown_len(total: u64) -> u64 {
+    GROWN_LEN.max(total / GROWTH_SHARE)
+}
+
+/// The bytes that waited for a sync in a directory, in the last two periods. A race between callers only distorts the estimate.
+#[derive(Default)]
+pub(crate) struct Load {
+    period: AtomicU32,
+    bytes: AtomicU64,
+    bytes_before: AtomicU64,
+}
+
+impl Load {
+    pub(crate) fn add(&self, bytes: u64, now: u32) {
+        let age = now.wrapping_sub(self.period.load(Ordering::Relaxed));
+        if age > 0 {
+            self.period.store(now, Ordering::Relaxed);
+            let before = self.bytes.swap(0, Ordering::Relaxed);
+            self.bytes_before.store(if age == 1 { before } else { 0 }, Ordering::Relaxed);
+        }
+        self.bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Whether the period `now` or the one before it reached [`BUSY_BYTES`].
+    pub(crate) fn is_busy(&self, now: u32) -> bool {
+        let is_high = |bytes: &AtomicU64| bytes.load(Ordering::Relaxed) >= BUSY_BYTES;
+        match now.wrapping_sub(self.period.load(Ordering::Relaxed)) {
+            0 => is_high(&self.bytes) || is_high(&self.bytes_before),
+            1 => is_high(&self.bytes),
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

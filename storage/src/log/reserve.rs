@@ -1,0 +1,71 @@
+//! Preallocated blocks of the active segment. They keep its file contiguous and its syncs cheap, but no log size shows them, so
+//! they follow the write rate and are freed when the log is idle or the disk is full.
+
+use std::sync::atomic::Ordering;
+
+use super::recent::PERIOD_SECONDS;
+use super::{Log, Writer};
+use crate::config::LogConfig;
+use crate::disk::DataFile;
+use crate::error::StorageError;
+
+/// The first step of a segment: small, since most partitions are.
+const FIRST_STEP: u64 = 16 << 10;
+/// The step of a slow log. Smaller ones would fragment its file.
+const SLOW_STEP: u64 = 1 << 20;
+const STEP_MAX: u64 = 128 << 20;
+/// A step is meant to last this many periods. A log without an append for as long is idle.
+const STEP_PERIODS: u64 = 30 / PERIOD_SECONDS;
+
+/// One preallocation.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Reservation {
+    len: u32,
+    period: u32,
+}
+
+impl Reservation {
+    /// The step at `position`, once this one is used up: by the write rate, and at most as much again as the segment has.
+    fn next_step(self, position: u64, now: u32) -> u64 {
+        let periods = u64::from(now.wrapping_sub(self.period)).max(1);
+        let by_rate = u64::from(self.len) * STEP_PERIODS / periods;
+        position.clamp(FIRST_STEP, by_rate.clamp(SLOW_STEP, STEP_MAX))
+    }
+}
+
+impl Log {
+    /// Preallocates from `position`, the end of `file`, at least up to the end of what is staged.
+    pub(super) fn reserve(&self, writer: &mut Writer, config: &LogConfig, file: &DataFile, position: u64) {
+        let now = self.disk.period.load(Ordering::Relaxed);
+        let left = u64::from(config.segment_bytes).saturating_sub(position);
+        let step = if config.preallocate { left } else { writer.last_reservation.next_step(position, now).min(left) };
+        let step = step.max(u64::from(writer.end.size) - position);
+        file.reserve(&self.disk, position, step);
+        writer.reserved = position + step;
+        writer.last_reservation = Reservation { len: u32::try_from(step).unwrap_or(u32::MAX), period: now };
+    }
+
+    /// Frees the blocks of an idle log, if they are more than a slow log would get again with its next append.
+    pub(crate) fn release_idle_blocks(&self) -> Result<(), StorageError> {
+        let is_idle = u64::from(self.recent.age(self.disk.period.load(Ordering::Relaxed))) > STEP_PERIODS;
+        if is_idle { self.release_blocks_above(SLOW_STEP) } else { Ok(()) }
+    }
+
+    /// Frees the blocks beyond the end of the active segment.
+    pub(crate) fn release_blocks(&self) -> Result<(), StorageError> {
+        self.release_blocks_above(0)
+    }
+
+    /// Skips a log that is being changed, and one whose topic sets `preallocate`.
+    fn release_blocks_above(&self, tolerated: u64) -> Result<(), StorageError> {
+        let Some(mut writer) = self.writer.try_lock() else { return Ok(()) };
+        let size = u64::from(writer.end.size);
+        if writer.reserved <= size + tolerated || self.config.load().preallocate || self.check_writable().is_err() {
+            return Ok(());
+        }
+        writer.active.data_file()?.trim(&self.disk)?;
+        writer.reserved = size;
+        writer.last_reservation = Reservation::default();
+        Ok(())
+    }
+}
