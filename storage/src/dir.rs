@@ -61,6 +61,7 @@ pub struct LogDir {
     /// Moves into this directory that the last broker did not finish.
     interrupted: Vec<(String, i32)>,
     has_quarantined: bool,
+    has_warned_of_files: AtomicBool,
     _lock: DirLock,
 }
 
@@ -124,6 +125,7 @@ impl LogDir {
             closed,
             interrupted,
             has_quarantined,
+            has_warned_of_files: AtomicBool::new(false),
             _lock: lock,
         })
     }
@@ -264,7 +266,18 @@ impl LogDir {
     /// synced, it syncs.
     pub fn checkpoint(&self) -> Result<(), StorageError> {
         if self.holds_too_many_files() {
+            // Closing the files that are already synced may be enough.
+            self.shared.disk.files.shrink();
+        }
+        if self.holds_too_many_files() {
             let dirty: Vec<_> = self.logs().into_iter().filter(|log| log.needs_flush()).collect();
+            if !self.has_warned_of_files.swap(true, Ordering::Relaxed) {
+                tracing::warn!(
+                    dir = %self.path().display(), unsynced_logs = dirty.len(),
+                    "syncing logs early to close their files: more partitions are being written than the open file limit \
+                     allows; raise the hard limit (LimitNOFILE, ulimit -Hn)"
+                );
+            }
             self.flush_many(&dirty);
             self.shared.disk.files.shrink();
         }

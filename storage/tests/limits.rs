@@ -152,6 +152,22 @@ fn a_large_log_is_not_cold_where_it_was_just_written() {
 }
 
 #[test]
+fn a_checkpoint_syncs_no_log_while_closing_synced_files_is_enough() {
+    let temp = fast_temp();
+    let config = LogConfig::default();
+    let dir = open_with(temp.path(), &config, |o| o.descriptor_budget = 20);
+    let logs: Vec<_> = (0..30).map(|i| dir.create("many", Uuid::nil(), i, config.clone()).unwrap()).collect();
+    for log in &logs {
+        append(log, &batch(&["a"])).unwrap();
+    }
+    dir.flush_many(&logs[10..]);
+    assert!(dir.holds_too_many_files());
+    dir.checkpoint().unwrap();
+    assert!(held_of(temp.path()).1 <= 20);
+    assert!(logs[..10].iter().all(|log| log.flushed_offset() == 0));
+}
+
+#[test]
 fn a_large_time_index_is_sparse_and_finds_every_record() {
     const BATCHES: i64 = 9_000;
     let temp = fast_temp();
