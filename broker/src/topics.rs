@@ -1,17 +1,22 @@
 //! Topics, their partitions and configs, and the replicas hosted on this broker.
 //!
-//! Reading order: `quorum` (this node's role in the metadata quorum), `publish` (applies committed metadata),
-//! `registry` (open partitions), `hosting` (opens them), `log_dirs` (log directories at startup), `dynamic` (broker and
-//! group settings), `store` (the metadata log of earlier releases), `command_lock` (serializes commands). This file
-//! connects them: a command becomes records ([`jackdaw_broker_core::metadata`]), the quorum commits them, every node
-//! applies them, and logs are created or deleted to match.
+//! [`Topics`] joins two parts. A command becomes records ([`jackdaw_broker_core::metadata`]), the quorum commits them,
+//! every node applies them, and logs are created or deleted to match.
+//!
+//! - The metadata store: `metadata_store` (commits changes), `command_lock`, `quorum` (this node's role in the metadata
+//!   quorum), `commands` (topics), `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
+//! - Replica hosting: `hosting`, `publish` (puts committed metadata into effect), `registry` (open partitions), `moves`;
+//!   at startup `log_dirs`, `found_logs` and `known_dirs`.
 
 mod command_lock;
+mod commands;
 mod dynamic;
 mod error;
+mod found_logs;
 mod hosting;
 mod known_dirs;
 pub(crate) mod log_dirs;
+mod metadata_store;
 mod moves;
 mod placement;
 mod publish;
@@ -23,40 +28,28 @@ pub mod store;
 #[doc(hidden)]
 pub use crate::compat::topics::*;
 
-use std::collections::{BTreeMap, HashSet};
-use std::ops::Range;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
-use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::config::{Config, TopicConfig};
-use jackdaw_broker_core::controller::size_rule;
-use jackdaw_broker_core::metadata::catalog::{
-    AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
-};
-use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
-use jackdaw_broker_core::metadata::placement::{Broker, State};
-use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{growth, record_versions};
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_security::acl::Acl;
-use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::partition::{Flusher, Partition, View};
 use crate::topics::log_dirs::FailedDir;
-use command_lock::{Turn, Turns};
+pub use commands::CreatedTopic;
 pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
-use hosting::FoundLogs;
-use moves::Moves;
+use found_logs::FoundLogs;
+use hosting::Hosting;
+use metadata_store::MetadataStore;
 pub(crate) use moves::absolute;
 pub use moves::{FutureReplica, MoveError};
 pub use publish::Listener;
-use publish::Published;
 pub use quorum::MetadataQuorum;
 pub use registry::{FindError, Registry, Topic};
 /// Why the metadata cannot be read at start.
@@ -64,48 +57,16 @@ pub use store::MetadataError as OpenError;
 pub use store::MetadataError;
 use store::Store;
 
-/// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
-const METADATA_VERSION_LEVEL: i16 = 27;
-
 /// Records of an earlier release that are proposed together.
 const TAKEN_OVER_AT_ONCE: usize = 1000;
 
-/// All topics of this broker. Readers take an immutable [`Registry`]; commands take turns.
+/// How often [`Topics::call_while`] checks its condition.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// All topics of this broker. Readers take an immutable [`Registry`]; commands run one at a time.
 pub struct Topics {
-    node_id: i32,
-    clock: Arc<Clock>,
-    config: Arc<ArcSwap<Config>>,
-    /// One log directory each.
-    dirs: Vec<Arc<Flusher>>,
-    /// Those that could not be opened.
-    failed_dirs: Vec<FailedDir>,
-    moves: Moves,
-    quorum: Arc<MetadataQuorum>,
-    /// Commands take turns.
-    turns: Turns,
-    /// Held while what is hosted here changes.
-    hosting: Mutex<()>,
-    /// Whether logs are hosted yet: only when the node knows what the cluster knows.
-    hosts: AtomicBool,
-    published: Published,
-    publisher: Mutex<Option<JoinHandle<()>>>,
-    registry: ArcSwap<Registry>,
-    view: Arc<View>,
-    /// Partitions may be in log directories that are not here.
-    has_offline: AtomicBool,
-}
-
-/// Whose turn it is to change the metadata, and the state on which it decides.
-struct Writer<'a> {
-    catalog: Arc<Catalog>,
-    _turn: Turn<'a>,
-}
-
-/// A topic that was created, or could be.
-#[derive(Clone, Debug)]
-pub struct CreatedTopic {
-    pub image: Arc<TopicImage>,
-    pub config: Arc<TopicConfig>,
+    store: MetadataStore,
+    hosting: Arc<Hosting>,
 }
 
 impl Topics {
@@ -120,29 +81,9 @@ impl Topics {
         config: Arc<ArcSwap<Config>>,
         clock: Arc<Clock>,
     ) -> Result<Arc<Topics>, OpenError> {
-        let (node_id, view) = (config.load().node_id, View::new(&config.load(), clock.clone()));
-        let topics = Arc::new(Topics {
-            node_id,
-            view,
-            clock,
-            config,
-            dirs,
-            failed_dirs,
-            moves: Moves::default(),
-            quorum,
-            turns: Turns::default(),
-            hosting: Mutex::default(),
-            hosts: AtomicBool::new(false),
-            published: Published::default(),
-            publisher: Mutex::default(),
-            registry: ArcSwap::default(),
-            has_offline: AtomicBool::new(false),
-        });
-        let (weak, news) = (Arc::downgrade(&topics), topics.quorum.news().clone());
-        let publisher = std::thread::Builder::new().name("publisher".to_owned());
-        let publisher = publisher.spawn(move || publish::run(&weak, &news)).map_err(MetadataError::Thread)?;
-        *topics.publisher.lock() = Some(publisher);
-        Ok(topics)
+        let store = MetadataStore::new(quorum.clone(), config.clone(), clock.clone());
+        let hosting = Hosting::start(quorum, dirs, failed_dirs, config, clock).map_err(MetadataError::Thread)?;
+        Ok(Arc::new(Topics { store, hosting }))
     }
 
     /// Opens what this broker hosts, and sets aside what no topic accounts for: to be called when the node knows what the
@@ -151,28 +92,28 @@ impl Topics {
     /// # Errors
     /// The metadata cannot be read or written. A partition that cannot be opened is offline, and no error.
     pub fn host(&self, earlier: Option<&Store>) -> Result<(), MetadataError> {
-        self.quorum.wait_alone()?;
-        if let Some(earlier) = earlier.filter(|_| self.quorum.is_alone()) {
+        self.store.quorum.wait_alone()?;
+        if let Some(earlier) = earlier.filter(|_| self.store.quorum.is_alone()) {
             self.take_over_log(earlier)?;
         }
-        self.quorum.set_importing(false);
-        self.load_dynamic_configs(self.quorum.catalog().image())?;
-        let mut found = FoundLogs::scan(&self.dirs);
-        if self.quorum.is_alone() {
+        self.store.quorum.set_importing(false);
+        self.load_dynamic_configs(self.store.quorum.catalog().image())?;
+        let mut found = FoundLogs::scan(&self.hosting.dirs);
+        if self.store.quorum.is_alone() {
             self.begin_alone(&found)?;
         }
-        self.publish(&mut found, true);
-        self.note_offline(&found);
+        self.hosting.publish(&mut found, true);
+        self.hosting.note_offline(&found);
         Ok(())
     }
 
     /// The records of an earlier release become the first that the quorum agrees on.
     fn take_over_log(&self, earlier: &Store) -> Result<(), MetadataError> {
-        let mut writer = self.turn();
+        let mut writer = self.store.lock();
         let records = earlier.left_for(writer.catalog.image())?;
         let count = records.len();
         for records in records.chunks(TAKEN_OVER_AT_ONCE) {
-            self.commit_unlimited(&mut writer, records).map_err(in_store)?;
+            self.store.commit_unlimited(&mut writer, records).map_err(in_store)?;
         }
         if count > 0 {
             tracing::info!(
@@ -184,69 +125,65 @@ impl Topics {
     }
 
     fn begin_alone(&self, found: &FoundLogs) -> Result<(), MetadataError> {
-        let mut writer = self.turn();
+        let mut writer = self.store.lock();
         let image = writer.catalog.image();
         if image.version == 0 && !found.is_empty() {
-            let adopted = found.adopted(self.node_id);
+            let adopted = found.adopted(self.store.node_id);
             tracing::warn!(
                 topics = adopted.len(),
                 "no metadata found: recovering the topics from the log directories, with default configs"
             );
-            return self.commit_unlimited(&mut writer, &adopted).map_err(in_store);
+            return self.store.commit_unlimited(&mut writer, &adopted).map(drop).map_err(in_store);
         }
         Ok(())
     }
 
     /// This node's part in the metadata quorum.
     pub fn quorum(&self) -> &Arc<MetadataQuorum> {
-        &self.quorum
+        &self.store.quorum
     }
 
     /// Ends this node's part in the metadata quorum, and the publication of changes. One that makes or deletes logs just then
     /// comes to its end first: the log directories may be closed afterwards.
     pub fn stop(&self) {
-        self.published.close();
-        self.quorum.stop();
-        let publisher = self.publisher.lock().take();
-        if let Some(publisher) = publisher {
-            // Had it panicked, the panic hook has told.
-            let _ = publisher.join();
-        }
+        self.hosting.published.close();
+        self.store.quorum.stop();
+        self.hosting.join();
     }
 
     /// What partitions see of the cluster.
     pub fn view(&self) -> &Arc<View> {
-        &self.view
+        &self.hosting.view
     }
 
     /// The metadata as of now.
     pub fn image(&self) -> Arc<Image> {
-        self.registry.load().image.clone()
+        self.hosting.registry.load().image.clone()
     }
 
     /// Whether these are the access rules as of now.
     pub fn has_acls(&self, acls: &Arc<BTreeMap<Uuid, Acl>>) -> bool {
-        Arc::ptr_eq(&self.registry.load().image.access.acls, acls)
+        Arc::ptr_eq(&self.hosting.registry.load().image.access.acls, acls)
     }
 
     /// Everything hosted as of now.
     pub fn registry(&self) -> Arc<Registry> {
-        self.registry.load_full()
+        self.hosting.registry.load_full()
     }
 
     /// The same for a short look, without a count of references that all cores write to.
     pub fn glance(&self) -> Guard<Arc<Registry>> {
-        self.registry.load()
+        self.hosting.registry.load()
     }
 
     /// The topic of that name.
     pub fn topic(&self, name: &str) -> Option<Arc<Topic>> {
-        self.registry.load().topic(name).cloned()
+        self.hosting.registry.load().topic(name).cloned()
     }
 
     /// The topic of that id.
     pub fn topic_by_id(&self, id: Uuid) -> Option<Arc<Topic>> {
-        self.registry.load().topic_by_id(id).cloned()
+        self.hosting.registry.load().topic_by_id(id).cloned()
     }
 
     /// The partition, if it exists and is online.
@@ -256,364 +193,118 @@ impl Topics {
 
     /// The partition of a topic named by id, if it exists and is online.
     pub fn partition_by_id(&self, id: Uuid, index: i32) -> Option<Arc<Partition>> {
-        self.registry.load().topic_by_id(id)?.partition(index).ok().cloned()
+        self.hosting.registry.load().topic_by_id(id)?.partition(index).ok().cloned()
     }
 
     /// The partition, or why there is none.
     pub fn find(&self, topic: &str, index: i32) -> Result<Arc<Partition>, FindError> {
-        self.registry.load().topic(topic).ok_or(FindError::UnknownTopic)?.partition(index).cloned()
+        self.hosting.find(topic, index)
     }
 
     /// Log directories that could not be opened.
     pub fn failed_dirs(&self) -> &[FailedDir] {
-        &self.failed_dirs
+        &self.hosting.failed_dirs
     }
 
     /// The log directories that could be opened.
     pub fn dirs(&self) -> &[Arc<Flusher>] {
-        &self.dirs
+        &self.hosting.dirs
     }
 
     /// The partitions in the `dir`-th log directory.
     pub fn partitions_in(&self, dir: usize) -> Vec<Arc<Partition>> {
-        let registry = self.registry.load();
+        let registry = self.hosting.registry.load();
         let hosted = registry.topics().flat_map(|topic| topic.hosted.iter().flatten());
-        hosted.filter(|partition| Arc::ptr_eq(&partition.flusher(), &self.dirs[dir])).cloned().collect()
+        hosted.filter(|partition| Arc::ptr_eq(&partition.flusher(), &self.hosting.dirs[dir])).cloned().collect()
     }
 
     /// Whether any log directory is online.
     pub fn takes_writes(&self) -> bool {
-        self.dirs.iter().any(|flusher| flusher.dir().is_online())
+        self.hosting.dirs.iter().any(|flusher| flusher.dir().is_online())
     }
 
-    /// Creates topics, each or none of its partitions; results are in the order of `commands`. With `validate_only`
-    /// nothing changes. Waits for the disk.
-    pub fn create(&self, commands: &[CreateTopic], validate_only: bool) -> Vec<Result<CreatedTopic, CreateTopicError>> {
-        let mut writer = self.turn();
-        let config = self.config.load_full();
-        let catalog = &writer.catalog;
-        let mut results =
-            catalog.create_topics(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
-        let records: Vec<Record> = results.iter().flatten().cloned().collect();
-        if validate_only && let Err(error) = growth::check(catalog.image(), &records, &config.memory) {
-            fail_all(&mut results, CreateTopicError::Storage(ChangeError::from(error).into()));
-        }
-        if !validate_only && !records.is_empty() {
-            if let Err(error) = self.check_room(&records) {
-                fail_all(&mut results, CreateTopicError::Storage(error.into()));
-            } else if let Err(error) = self.commit(&mut writer, &records) {
-                fail_all(&mut results, CreateTopicError::Storage(error.into()));
-            } else {
-                self.take_back(&mut writer, &mut results);
-            }
-        }
-        results.into_iter().map(|result| Ok(created(&result?, &config))).collect()
+    /// Whether `cordoned.log.dirs` names the `dir`-th log directory.
+    pub fn is_cordoned(&self, dir: usize) -> bool {
+        self.hosting.is_cordoned(dir)
     }
 
-    /// Refuses new partitions that only this broker would have while every log directory is full, before anything of them is
-    /// written down.
-    fn check_room(&self, records: &[Record]) -> Result<(), String> {
-        let has_room = |flusher: &Arc<Flusher>| flusher.dir().is_online() && !flusher.dir().is_full();
-        if !records.iter().any(|record| self.is_needed_for(record))
-            || self.dirs.iter().any(has_room)
-            || !self.dirs.iter().any(|flusher| flusher.dir().is_full())
-        {
-            return Ok(());
-        }
-        Err("every log directory is full or offline: free some disk space, then retry".to_owned())
+    /// Whether it names all of them: this broker takes no new partition.
+    pub fn is_all_cordoned(&self) -> bool {
+        self.hosting.is_all_cordoned()
     }
 
-    /// Whether a new partition has no other replica than this broker's.
-    fn is_needed_for(&self, record: &Record) -> bool {
-        let (Record::TopicCreated { assignments, .. } | Record::PartitionsAdded { assignments, .. }) = record else {
-            return false;
-        };
-        assignments.iter().any(|replicas| *replicas == [self.node_id])
+    /// The log directories to register with: those that are present, and missing ones that may hold partitions.
+    pub fn dirs_to_remember(&self) -> BTreeMap<String, String> {
+        self.hosting.dirs_to_remember()
     }
 
-    /// Removes topics whose logs could not be made, and that no other broker has, so that the client may try again.
-    fn take_back(&self, writer: &mut Writer<'_>, results: &mut [Result<Record, CreateTopicError>]) {
-        let made: Vec<Record> = results.iter().flatten().cloned().collect();
-        let mut failed = self.published.failed(&ids(&made));
-        let is_only_here = |topic: &Arc<TopicImage>| topic.partitions.iter().all(|p| *p.replicas == [self.node_id]);
-        failed.retain(|id, _| writer.catalog.image().topic_by_id(*id).is_some_and(is_only_here));
-        if failed.is_empty() {
-            return;
-        }
-        let records: Vec<Record> = failed.keys().map(|id| Record::TopicRemoved { id: *id }).collect();
-        if let Err(error) = self.commit(writer, &records) {
-            tracing::error!(%error, "cannot roll back a topic whose logs could not be created: its partitions are offline");
-        }
-        for result in results {
-            if let Ok(Record::TopicCreated { id, .. }) = result
-                && let Some(error) = failed.get(id)
-            {
-                *result = Err(CreateTopicError::Storage(error.clone().into()));
-            }
-        }
+    /// Whether partitions may be in log directories that are missing.
+    pub fn may_miss_logs(&self) -> bool {
+        self.hosting.may_miss_logs()
     }
 
-    /// Creates topics that clients mentioned, with the broker's defaults; one that has come to be meanwhile is fine.
-    pub fn auto_create(&self, topics: &[String]) -> Vec<Result<Arc<Topic>, CreateTopicError>> {
-        let commands: Vec<_> = topics.iter().map(|name| CreateTopic::with_defaults(name)).collect();
-        let results = self.create(&commands, false);
-        let registry = self.registry.load();
-        let topic = |(result, name): (Result<_, CreateTopicError>, &String)| match (result, registry.topic(name)) {
-            (Ok(_) | Err(CreateTopicError::AlreadyExists { .. }), Some(topic)) => Ok(topic.clone()),
-            (Ok(_), None) => Err(CreateTopicError::Storage(
-                format!("topic {name} was deleted immediately after its creation").into(),
-            )),
-            (Err(error), _) => Err(error),
-        };
-        results.into_iter().zip(topics).map(topic).collect()
+    /// Retries the creation of logs that failed, for example on a full disk. Waits for the disk.
+    pub fn make_missing_logs(&self) {
+        self.hosting.make_missing_logs();
     }
 
-    /// Adds partitions; results are in the order of `commands`. Waits for the disk.
-    pub fn add_partitions(
-        &self,
-        commands: &[AddPartitions],
-        validate_only: bool,
-    ) -> Vec<Result<(), AddPartitionsError>> {
-        let mut writer = self.turn();
-        let config = self.config.load_full();
-        let catalog = &writer.catalog;
-        let mut results =
-            catalog.add_partitions(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
-        let records: Vec<Record> = results.iter().flatten().cloned().collect();
-        if validate_only && let Err(error) = growth::check(catalog.image(), &records, &config.memory) {
-            fail_all(&mut results, AddPartitionsError::Storage(ChangeError::from(error).into()));
-        }
-        if !validate_only && !records.is_empty() {
-            if let Err(error) = self.check_room(&records) {
-                fail_all(&mut results, AddPartitionsError::Storage(error.into()));
-            } else if let Err(error) = self.commit(&mut writer, &records) {
-                fail_all(&mut results, AddPartitionsError::Storage(error.into()));
-            } else {
-                let failed = self.published.failed(&ids(&records));
-                for result in &mut results {
-                    if let Ok(record) = &*result
-                        && let Record::PartitionsAdded { id, .. } = record
-                        && self.is_needed_for(record)
-                        && let Some(error) = failed.get(id)
-                    {
-                        *result = Err(AddPartitionsError::Storage(error.clone().into()));
-                    }
-                }
-            }
-        }
-        results.into_iter().map(|result| result.map(|_| ())).collect()
-    }
-
-    /// Deletes topics with all they hold. Readers in flight finish. Waits for the disk.
-    pub fn delete(&self, topics: &[Uuid]) -> Vec<Result<(), DeleteTopicError>> {
-        let mut writer = self.turn();
-        let known = |id: &Uuid| writer.catalog.image().topic_by_id(*id).is_some();
-        let mut results: Vec<Result<Record, DeleteTopicError>> = Vec::with_capacity(topics.len());
-        let mut seen = HashSet::with_capacity(topics.len());
-        for id in topics {
-            results.push(if known(id) && seen.insert(*id) {
-                Ok(Record::TopicRemoved { id: *id })
-            } else {
-                Err(DeleteTopicError::UnknownTopicId)
-            });
-        }
-        let records: Vec<Record> = results.iter().flatten().cloned().collect();
-        if !records.is_empty()
-            && let Err(error) = self.commit(&mut writer, &records)
-        {
-            fail_all(&mut results, DeleteTopicError::Storage(error.into()));
-        }
-        results.into_iter().map(|result| result.map(|_| ())).collect()
-    }
-
-    /// Replaces a topic's overrides by what `change` makes of them; running partitions follow at once. `change` runs
-    /// while no other command does, so that nobody's change is lost. Waits for the disk.
-    pub fn alter_topic_configs<E>(
-        &self,
-        topic: &str,
-        change: impl FnOnce(&Configs) -> Result<Configs, E>,
-    ) -> Result<(), AlterConfigsError<E>> {
-        let mut writer = self.turn();
-        let topic = writer.catalog.image().topic(topic).cloned().ok_or(AlterConfigsError::UnknownTopic)?;
-        let configs = change(&topic.configs).map_err(AlterConfigsError::Refused)?;
-        if configs == topic.configs {
-            return Ok(());
-        }
-        self.commit(&mut writer, &[Record::TopicConfigsChanged { id: topic.id, configs }])
-            .map_err(|error| AlterConfigsError::Storage(error.into()))
-    }
-
-    /// Changes the metadata as the active controller: `decide` sees the state as of now and gives the records of the
-    /// change, with an answer for the caller. Commands take turns, so the state is still this when the records are
-    /// applied. When it returns, the change is durable and published here. With no records nothing happens.
+    /// Starts to move a partition to the log directory of that path, and cancels a move of it to another one. Waits for
+    /// the disk, but not for the move.
     ///
     /// # Errors
-    /// Nothing was changed then, or, after [`ChangeError::Storage`] and [`ChangeError::GivesWay`], nobody knows.
-    pub fn change<T>(&self, decide: impl FnOnce(&Catalog) -> (Vec<Record>, T)) -> Result<T, ChangeError> {
-        let mut writer = self.turn();
-        writer.catalog = self.quorum.active_catalog()?;
-        let (records, answer) = decide(&writer.catalog);
-        if !records.is_empty() {
-            self.commit(&mut writer, &records)?;
-        }
-        Ok(answer)
+    /// The move does not start. For a partition that does not exist, the directory is remembered.
+    pub fn move_partition(self: &Arc<Self>, topic: &str, index: i32, path: &str) -> Result<(), MoveError> {
+        self.hosting.move_partition(topic, index, path)
     }
 
-    /// Producer ids that no producer has or had, and that are this broker's from now on.
-    ///
-    /// # Errors
-    /// This node is not the active controller, or the metadata cannot be stored.
-    pub fn allocate_producer_ids(&self) -> Result<Range<i64>, ChangeError> {
-        self.change(|catalog| {
-            let (record, first) = catalog.allocate_producer_ids(self.node_id);
-            (vec![record], first..first + PRODUCER_ID_BLOCK)
-        })
+    /// Resumes the moves that a shutdown or a crash interrupted.
+    pub fn resume_moves(self: &Arc<Self>) {
+        self.hosting.resume_moves();
     }
 
-    /// The first of [`Topics::allocate_producer_ids`], for programs that take one at a time.
-    pub fn next_producer_id(&self) -> Result<i64, ChangeError> {
-        Ok(self.allocate_producer_ids()?.start)
+    /// The partitions that are being moved into the `dir`-th log directory.
+    pub fn futures_in(&self, dir: usize) -> Vec<FutureReplica> {
+        self.hosting.futures_in(dir)
     }
 
-    fn rules<'a>(&'a self, image: &'a Image, config: &Config, check_configs: &'a CheckConfigs<'a>) -> Rules<'a> {
-        let mut brokers = jackdaw_broker_core::metadata::placement::brokers(image);
-        if brokers.is_empty() {
-            brokers.push(Broker { id: self.node_id, rack: None, state: State::Active });
-        }
-        // A broker whose directories are all cordoned takes no new partition (KIP-1066). Of itself this one knows at once.
-        let is_cordoned = |id: i32| match id == self.node_id {
-            true => self.is_all_cordoned(),
-            false => image.brokers.get(&id).is_some_and(|known| known.cordoned),
-        };
-        brokers.retain(|broker| !is_cordoned(broker.id));
-        Rules {
-            brokers,
-            default_partitions: config.num_partitions,
-            default_replication_factor: config.default_replication_factor,
-            check_configs,
-            new_id: &new_topic_id,
-        }
+    /// Ends the threads that move partitions. The next startup resumes their moves.
+    pub fn stop_moves(&self) {
+        self.hosting.stop_moves();
     }
 
-    /// The next change is the caller's.
-    fn turn(&self) -> Writer<'_> {
-        let turn = self.turns.wait(self.clock.monotonic());
-        Writer { catalog: self.quorum.catalog(), _turn: turn }
+    /// Calls `listener` with the current registry, and after every later publication.
+    pub fn on_publish(&self, listener: Arc<Listener>) {
+        self.hosting.on_publish(listener);
     }
 
-    /// When the oldest command came, by the monotonic clock, that has not had its turn or is being carried out.
+    /// Blocks until the metadata that this node has applied so far is published, and returns its version.
+    pub(crate) fn wait_published(&self) -> u64 {
+        self.hosting.wait_published()
+    }
+
+    /// The monotonic arrival time of the oldest command that holds or waits for the command lock.
     pub(crate) fn oldest_command(&self) -> Option<Duration> {
-        self.turns.oldest()
+        self.store.oldest_command()
     }
 
-    /// Has the quorum agree on records that were decided on the writer's state. Afterwards they are durable, applied, and
-    /// published here, unless this node stops.
-    fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
-        // The response to CreateDelegationToken has no field for the reason.
-        static LOG: LogThrottle = LogThrottle::new();
-        if self.quorum.is_importing() {
-            return Err(ChangeError::NotController { leader: None });
-        }
-        growth::check(writer.catalog.image(), records, &self.config.load().memory).inspect_err(|error| {
-            if LOG.is_due(self.clock.coarse_ms()) {
-                tracing::warn!(%error, "rejected a metadata change");
+    /// What `call` comes to, or `None` once the metadata do not say `still` any more: who is asked as the leader of something
+    /// may be frozen, and answer long after another one leads, or never.
+    pub async fn call_while<T>(&self, still: impl Fn(&Image) -> bool, call: impl Future<Output = T>) -> Option<T> {
+        tokio::pin!(call);
+        while still(&self.image()) {
+            tokio::select! {
+                answer = &mut call => return Some(answer),
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
             }
-        })?;
-        self.commit_unlimited(writer, records)
+        }
+        None
     }
-
-    /// Like [`Topics::commit`], for state that is already on disk and must load even above the limits.
-    fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
-        let image = writer.catalog.image();
-        record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
-        let base = image.version;
-        let format = (base == 0).then(format_record);
-        let has_format = records.iter().any(|record| matches!(record, Record::FeatureLevelChanged { .. }));
-        let records: Vec<Record> = format.filter(|_| !has_format).into_iter().chain(records.iter().cloned()).collect();
-        // Whoever keeps the state makes the change copy all of it.
-        writer.catalog = Arc::default();
-        let proposed = jackdaw_broker_core::metadata::machine::by_command(&records)
-            .try_fold(base, |base, records| self.quorum.propose(base, records));
-        // Of a node that stops meanwhile nobody reads any more what it would publish: the change stands all the same.
-        let outcome = proposed.map(|version| self.published.wait_for(version));
-        writer.catalog = self.quorum.catalog();
-        outcome
-    }
-}
-
-fn created(record: &Record, config: &Config) -> CreatedTopic {
-    let mut preview = Catalog::default();
-    let applied = preview.apply(record);
-    let image = match record {
-        Record::TopicCreated { id, .. } if applied.is_ok() => preview.image().topic_by_id(*id).cloned(),
-        _ => None,
-    };
-    let image = image.expect("creating a topic produces a topic record");
-    let config = Arc::new(TopicConfig::resolve(&image.configs, config));
-    CreatedTopic { image, config }
 }
 
 fn in_store(error: ChangeError) -> MetadataError {
     match error {
         ChangeError::Storage(error) => error,
         error => MetadataError::Refused(error.to_string()),
-    }
-}
-
-/// The first record of all.
-fn format_record() -> Record {
-    Record::FeatureLevelChanged { name: "metadata.version".into(), level: METADATA_VERSION_LEVEL }
-}
-
-fn ids(records: &[Record]) -> Vec<Uuid> {
-    let id = |record: &Record| match record {
-        Record::TopicCreated { id, .. }
-        | Record::PartitionsAdded { id, .. }
-        | Record::TopicRemoved { id }
-        | Record::LeaderEpochsRaised { id, .. }
-        | Record::PartitionChanged { id, .. }
-        | Record::TopicConfigsChanged { id, .. } => Some(*id),
-        Record::BrokerConfigsChanged { .. }
-        | Record::GroupConfigsChanged { .. }
-        | Record::ClientMetricsChanged { .. }
-        | Record::ProducerIdsAllocated { .. }
-        | Record::FeatureLevelChanged { .. }
-        | Record::BrokerStarted { .. }
-        | Record::BrokerRegistered { .. }
-        | Record::BrokerFenced { .. }
-        | Record::BrokerUnfenced { .. }
-        | Record::BrokerInControlledShutdown { .. }
-        | Record::BrokerCordoned { .. }
-        | Record::BrokerUnregistered { .. }
-        | Record::AccessChanged { .. }
-        | Record::LogDirsChanged { .. } => None,
-    };
-    records.iter().filter_map(id).collect()
-}
-
-fn fail_all<T, E: Clone>(results: &mut [Result<T, E>], error: E) {
-    for result in results.iter_mut().filter(|result| result.is_ok()) {
-        *result = Err(error.clone());
-    }
-}
-
-/// Checks the settings of a topic about to be made.
-fn check_with<'a>(config: &'a Config, catalog: &'a Catalog) -> impl Fn(&str, &Configs) -> Result<(), String> + 'a {
-    move |topic, configs| {
-        jackdaw_broker_core::config::topic::validate_all(topic, configs, config).map_err(|error| error.to_string())?;
-        size_rule::check_topic(catalog.image(), topic, configs).map_err(|conflict| conflict.to_string())
-    }
-}
-
-/// A random id as Kafka makes them: not one of the first hundred, which are reserved, and not one whose text begins
-/// with a dash, which command lines take for an option.
-fn new_topic_id() -> Uuid {
-    const DASH_IN_BASE64: u8 = 62;
-    loop {
-        let id = Uuid::new_v4();
-        if id.as_u128() > 100 && id.as_bytes()[0] >> 2 != DASH_IN_BASE64 {
-            return id;
-        }
     }
 }
 

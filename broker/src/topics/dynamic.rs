@@ -38,7 +38,7 @@ impl Topics {
         validate_only: bool,
         change: impl FnOnce(&Configs) -> Result<Configs, E>,
     ) -> Result<(), AlterBrokerConfigsError<E>> {
-        let mut writer = self.turn();
+        let mut writer = self.store.lock();
         let image = writer.catalog.image();
         let before = match broker {
             None => Configs::clone(&image.cluster_configs),
@@ -95,7 +95,7 @@ impl Topics {
         record: impl FnOnce(Configs) -> Record,
         change: impl FnOnce(&Configs) -> Result<Configs, E>,
     ) -> Result<(), AlterConfigsError<E>> {
-        let mut writer = self.turn();
+        let mut writer = self.store.lock();
         let before = known(writer.catalog.image()).cloned().unwrap_or_default();
         let configs = change(&before).map_err(AlterConfigsError::Refused)?;
         if configs == before {
@@ -107,16 +107,16 @@ impl Topics {
     /// Puts the settings stored with the metadata into effect, at start, and checks that all topics go with those of
     /// the file, which may have changed.
     pub(super) fn load_dynamic_configs(&self, image: &Image) -> Result<(), ConfigError> {
-        let (all, own) = layers(image, self.node_id);
+        let (all, own) = layers(image, self.store.node_id);
         self.tell_other_min_isr(&all);
         if !all.is_empty() || !own.is_empty() {
-            let (config, dropped) = self.config.load().with_stored_dynamic(all, own);
+            let (config, dropped) = self.store.config.load().with_stored_dynamic(all, own);
             for error in dropped {
                 tracing::warn!(%error, "ignoring a dynamic setting that is no longer valid");
             }
-            self.config.store(Arc::new(config));
+            self.store.config.store(Arc::new(config));
         }
-        let config = self.config.load();
+        let config = self.store.config.load();
         image.topics().try_for_each(|topic| {
             let largest = TopicConfig::resolve(&topic.configs, &config).max_message_bytes;
             size_rule::check_topic(&topic.name, largest, &config)
@@ -125,7 +125,7 @@ impl Topics {
 
     /// Says that the file's `min.insync.replicas` is not the one that holds: whoever changed it there expects it to.
     fn tell_other_min_isr(&self, all: &Configs) {
-        let config = self.config.load();
+        let config = self.store.config.load();
         let file = config.values.fixed.get(MIN_ISR).map(|given| given.value.trim());
         if let (Some(file), Some(all)) = (file, all.get(MIN_ISR).filter(|all| Some(all.trim()) != file)) {
             tracing::warn!(
@@ -139,15 +139,15 @@ impl Topics {
     /// Holds what a change brings in against what stands in the file of each broker that it is for: this one's, and what the
     /// others told of theirs when they registered. A conflict that was there before keeps nobody from changing something else.
     fn check_change(&self, image: &Image, changed: Option<i32>, after: &Configs) -> Result<(), ConfigErrors> {
-        let config = self.config.load();
+        let config = self.store.config.load();
         let cluster = &*image.cluster_configs;
         let faults = |id: i32, all: &Configs, own: &Configs| match image.brokers.get(&id) {
-            _ if id == self.node_id => config.with_dynamic(all.clone(), own.clone()).map(drop),
+            _ if id == self.store.node_id => config.with_dynamic(all.clone(), own.clone()).map(drop),
             Some(known) => dynamic::check_other(&known.registration.settings, all, own),
             None => dynamic::check_for_any(all, own),
         };
         let known = image.brokers.keys().chain(image.broker_configs.keys()).copied();
-        let concerned = known.chain([self.node_id]).chain(changed);
+        let concerned = known.chain([self.store.node_id]).chain(changed);
         let concerned: BTreeSet<i32> = concerned.filter(|id| changed.is_none_or(|changed| changed == *id)).collect();
         for id in concerned {
             let own = own_configs(image, id);

@@ -1,20 +1,93 @@
-//! Logs on disk and partitions in the metadata, brought together: at start those found are taken, later ones are made.
+//! Replica hosting: keeps the open partitions of this broker in line with the metadata.
 
-use std::cmp::{Ordering, Reverse};
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::thread::JoinHandle;
 
-use jackdaw_broker_core::config::TopicConfig;
-use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
-use jackdaw_broker_core::metadata::names;
-use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_storage::{Log, LogDir, StorageError};
-use uuid::Uuid;
+use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::{Config, TopicConfig};
+use jackdaw_broker_core::metadata::image::TopicImage;
+use jackdaw_storage::{Log, StorageError};
+use parking_lot::Mutex;
 
+use super::found_logs::{FoundLogs, is_held_without};
+use super::log_dirs::FailedDir;
 use super::moves::Moves;
 use super::placement::{Candidate, choose};
-use super::{Topic, Topics, store};
+use super::publish::{self, Published};
+use super::quorum::MetadataQuorum;
+use super::registry::{FindError, Registry, Topic};
 use crate::partition::{Flusher, Partition, View};
+
+/// The replicas of this broker, and the published metadata.
+pub(super) struct Hosting {
+    pub(super) node_id: i32,
+    pub(super) clock: Arc<Clock>,
+    pub(super) config: Arc<ArcSwap<Config>>,
+    /// One for each log directory.
+    pub(super) dirs: Vec<Arc<Flusher>>,
+    /// The log directories that could not be opened.
+    pub(super) failed_dirs: Vec<FailedDir>,
+    pub(super) moves: Moves,
+    pub(super) quorum: Arc<MetadataQuorum>,
+    /// Held while the registry changes.
+    pub(super) changing: Mutex<()>,
+    /// Whether logs are hosted yet: only after the node has caught up with the cluster's metadata.
+    pub(super) hosts: AtomicBool,
+    pub(super) published: Published,
+    publisher: Mutex<Option<JoinHandle<()>>>,
+    pub(super) registry: ArcSwap<Registry>,
+    pub(super) view: Arc<View>,
+    /// Partitions may be in log directories that are missing.
+    pub(super) has_offline: AtomicBool,
+}
+
+impl Hosting {
+    /// Starts to publish what the quorum commits.
+    pub(super) fn start(
+        quorum: Arc<MetadataQuorum>,
+        dirs: Vec<Arc<Flusher>>,
+        failed_dirs: Vec<FailedDir>,
+        config: Arc<ArcSwap<Config>>,
+        clock: Arc<Clock>,
+    ) -> std::io::Result<Arc<Hosting>> {
+        let (node_id, view) = (config.load().node_id, View::new(&config.load(), clock.clone()));
+        let hosting = Arc::new(Hosting {
+            node_id,
+            view,
+            clock,
+            config,
+            dirs,
+            failed_dirs,
+            moves: Moves::default(),
+            quorum,
+            changing: Mutex::default(),
+            hosts: AtomicBool::new(false),
+            published: Published::default(),
+            publisher: Mutex::default(),
+            registry: ArcSwap::default(),
+            has_offline: AtomicBool::new(false),
+        });
+        let (weak, news) = (Arc::downgrade(&hosting), hosting.quorum.news().clone());
+        let publisher = std::thread::Builder::new().name("publisher".to_owned());
+        *hosting.publisher.lock() = Some(publisher.spawn(move || publish::run(&weak, &news))?);
+        Ok(hosting)
+    }
+
+    /// Waits for the publisher to end. The quorum must be stopped first.
+    pub(super) fn join(&self) {
+        let publisher = self.publisher.lock().take();
+        if let Some(publisher) = publisher {
+            // The panic hook has reported a panic.
+            let _ = publisher.join();
+        }
+    }
+
+    pub(super) fn find(&self, topic: &str, index: i32) -> Result<Arc<Partition>, FindError> {
+        self.registry.load().topic(topic).ok_or(FindError::UnknownTopic)?.partition(index).cloned()
+    }
+}
 
 /// Opens the partitions of one topic.
 pub(super) struct Opener<'a> {
@@ -119,179 +192,12 @@ impl Opener<'_> {
     }
 }
 
-impl Topics {
+impl Hosting {
     /// Tries again to make the logs that could not be made: a disk may have been full, or descriptors short.
-    pub fn make_missing_logs(&self) {
-        if self.registry().unmade().len() > 0 {
+    pub(super) fn make_missing_logs(&self) {
+        if self.registry.load().unmade().len() > 0 {
             self.publish(&mut FoundLogs::default(), false);
         }
-    }
-}
-
-/// A log that was on disk at start.
-struct Found {
-    dir: usize,
-    log: Arc<Log>,
-    /// A partition has it, or it was set aside.
-    is_settled: bool,
-}
-
-impl Found {
-    fn name(&self) -> (&str, i32) {
-        (self.log.topic(), self.log.partition())
-    }
-}
-
-/// Logs that were on disk at start, with the directory of each. By name, in one piece of memory: there may be a hundred
-/// thousand, and what a start leaves behind between them would stay.
-#[derive(Default)]
-pub(super) struct FoundLogs {
-    logs: Vec<Found>,
-    /// Missing log directories, as messages name them: partitions that are not found may be there.
-    pub(super) absent: Vec<String>,
-    /// Partitions that may be there.
-    pub(super) offline: usize,
-}
-
-impl FoundLogs {
-    pub(super) fn scan(dirs: &[Arc<Flusher>]) -> FoundLogs {
-        let mut logs = Vec::new();
-        for (dir, flusher) in dirs.iter().enumerate() {
-            let here = flusher.dir().logs().into_iter().filter(|log| !store::is_metadata(log));
-            logs.extend(here.map(|log| Found { dir, log, is_settled: false }));
-        }
-        // Stable: of two under one name, that of the earlier directory comes first.
-        logs.sort_by(|one, other| one.name().cmp(&other.name()));
-        FoundLogs { logs, ..FoundLogs::default() }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.logs.is_empty()
-    }
-
-    /// The records that make topics of what was found, for a directory without metadata: another broker's, or one that
-    /// lost them. Data comes first; configs can be set again.
-    pub(super) fn adopted(&self, node_id: i32) -> Vec<Record> {
-        let mut topics: BTreeMap<&str, (Uuid, Vec<i32>)> = BTreeMap::new();
-        for logs in self.logs.chunk_by(|one, other| one.name() == other.name()) {
-            let Some(Found { log, .. }) = logs.first() else { continue };
-            let (id, epochs) = topics.entry(log.topic()).or_default();
-            let index = log.partition() as usize;
-            epochs.resize(epochs.len().max(index + 1), 0);
-            // What is appended from now on belongs to no leadership that the log has seen.
-            epochs[index] = log.latest_epoch().map_or(0, |epoch| epoch.saturating_add(1));
-            if id.is_nil() {
-                *id = log.topic_id();
-            }
-        }
-        let records = |(name, (id, epochs)): (&str, (Uuid, Vec<i32>))| {
-            let compact =
-                (name == names::CONSUMER_OFFSETS).then(|| ("cleanup.policy".to_owned(), "compact".to_owned()));
-            let id = if id.is_nil() { Uuid::new_v4() } else { id };
-            let created = Record::TopicCreated {
-                name: name.to_owned(),
-                id,
-                assignments: vec![vec![node_id]; epochs.len()],
-                configs: compact.into_iter().collect(),
-            };
-            let raised = epochs.iter().any(|&epoch| epoch > 0).then_some(Record::LeaderEpochsRaised { id, epochs });
-            std::iter::once(created).chain(raised)
-        };
-        topics.into_iter().flat_map(records).collect()
-    }
-
-    pub(super) fn take(&mut self, topic: &TopicImage, partition: i32) -> Option<(usize, Arc<Log>)> {
-        let name = (&*topic.name, partition);
-        let first = self.logs.partition_point(|found| found.name() < name);
-        let mut of_name = self.logs[first..].iter_mut().take_while(|found| found.name() == name);
-        let found = of_name.find(|found| !found.is_settled && is_of(&found.log, topic))?;
-        found.is_settled = true;
-        Some((found.dir, found.log.clone()))
-    }
-
-    /// Takes out what no partition of `image` accounts for, and a second copy of what one does. Before any log is made:
-    /// a stray may stand in its place.
-    pub(super) fn set_strays_aside(&mut self, image: &Image, node_id: i32, dirs: &[Arc<Flusher>]) {
-        for logs in self.logs.chunk_by_mut(|one, other| one.name() == other.name()) {
-            let (topic, partition) = logs[0].name();
-            let topic = image.topic(topic);
-            let hosted = topic.and_then(|topic| topic.partitions.get(partition as usize));
-            let ours = hosted.is_some_and(|partition| partition.replicas.contains(&node_id));
-            let is_its = |log: &Arc<Log>| ours && topic.is_some_and(|topic| is_of(log, topic));
-            // Until it is fenced, the former life of this broker may join, for records that only the damaged log has.
-            let is_held_by_others =
-                !image.is_active(node_id) && hosted.is_some_and(|partition| is_held_without(node_id, partition));
-            let of_it = logs.iter().filter(|found| !found.is_settled && is_its(&found.log));
-            let kept =
-                of_it.max_by(|one, other| by_reach(one, other, is_held_by_others)).map(|found| found.log.clone());
-            for Found { dir, log, is_settled } in logs.iter_mut().filter(|found| !found.is_settled) {
-                match &kept {
-                    Some(kept) if Arc::ptr_eq(kept, log) => continue,
-                    Some(kept) if is_its(log) && is_covered(log, kept) => remove_copy(log, dirs[*dir].dir()),
-                    _ => set_aside(log, dirs[*dir].dir()),
-                }
-                *is_settled = true;
-            }
-        }
-    }
-}
-
-/// Which of two logs under one name is the partition: both are there if a move to another directory was interrupted
-/// just when the copy took over, or if the old one's directory had failed. The one that reaches further was appended to
-/// last: into a later leader epoch, whatever its end, since the other may end with records that no other replica had;
-/// else to a later offset. If both reach as far, they hold the same but for what was deleted at the front; then the one
-/// goes first of which more is known to be on the disk.
-///
-/// A damaged log gives way to a sound one that reaches as far. To one that lacks records it does so only where others have
-/// them.
-fn by_reach(one: &Found, other: &Found, is_held_by_others: bool) -> Ordering {
-    let is_sound = |found: &Found| found.log.quarantine().is_none();
-    let by_soundness = is_sound(one).cmp(&is_sound(other));
-    // One without records may know of none.
-    let epochs = one.log.latest_epoch().zip(other.log.latest_epoch());
-    let by_epoch = epochs.map_or(Ordering::Equal, |(one, other)| one.cmp(&other));
-    let by_end = one.log.log_end_offset().cmp(&other.log.log_end_offset());
-    let by_records = by_epoch.then(by_end);
-    let rest = |Found { dir, log, .. }: &Found| (log.log_start_offset(), log.flushed_offset(), Reverse(*dir));
-    let first = if is_held_by_others { by_soundness.then(by_records) } else { by_records.then(by_soundness) };
-    first.then_with(|| rest(one).cmp(&rest(other)))
-}
-
-/// Whether others have everything, and none of them counts on `node`.
-fn is_held_without(node: i32, partition: &PartitionImage) -> bool {
-    let mut holders = partition.isr.iter().chain(partition.elr()).peekable();
-    holders.peek().is_some() && !holders.any(|holder| *holder == node)
-}
-
-/// Whether nothing is lost without `log`.
-fn is_covered(log: &Log, kept: &Log) -> bool {
-    kept.quarantine().is_none() && log.log_end_offset() <= kept.log_end_offset() && log.topic_id() == kept.topic_id()
-}
-
-fn remove_copy(log: &Arc<Log>, dir: &LogDir) {
-    let (topic, partition, path) = (log.topic(), log.partition(), log.path().display());
-    match dir.detach(std::slice::from_ref(log)) {
-        Ok(_) => {
-            tracing::warn!(topic, partition, %path, "removed a duplicate copy of a partition, left by a move between log directories")
-        }
-        Err(error) => tracing::error!(topic, partition, %path, %error, "cannot remove a duplicate copy of a partition"),
-    }
-}
-
-/// A log without an id is from before ids, and known by its name.
-fn is_of(log: &Log, topic: &TopicImage) -> bool {
-    log.topic_id() == topic.id || log.topic_id().is_nil()
-}
-
-fn set_aside(log: &Arc<Log>, dir: &LogDir) {
-    let (topic, partition, id) = (log.topic(), log.partition(), log.topic_id());
-    match dir.set_aside(log) {
-        Ok(path) => tracing::warn!(
-            topic, partition, %id, path = %path.display(),
-            "found a stray partition (its topic is unknown, or another copy is in use): its directory was set aside; \
-             delete it if it is not needed"
-        ),
-        Err(error) => tracing::error!(topic, partition, %id, %error, "cannot set a stray partition aside"),
     }
 }
 

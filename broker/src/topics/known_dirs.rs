@@ -7,14 +7,15 @@ use std::sync::atomic::Ordering;
 
 use jackdaw_broker_core::metadata::image::Image;
 
-use super::hosting::FoundLogs;
-use super::{Topics, absolute};
+use super::found_logs::FoundLogs;
+use super::hosting::Hosting;
+use super::moves::absolute;
 use crate::partition::Flusher;
 
 /// Ids with paths.
 type Dirs = BTreeMap<String, String>;
 
-impl Topics {
+impl Hosting {
     /// What should be here and is not, in words.
     pub(super) fn absent_dirs(&self, image: &Image) -> Vec<String> {
         let here = self.dirs_here();
@@ -29,16 +30,16 @@ impl Topics {
 
     /// The directories that are here, and those that are not for as long as something may be in them: what the metadata
     /// shall remember of this broker, by the registration that follows.
-    pub fn dirs_to_remember(&self) -> BTreeMap<String, String> {
+    pub(super) fn dirs_to_remember(&self) -> BTreeMap<String, String> {
         let mut dirs = self.dirs_here();
         if self.may_miss_logs() {
-            dirs.extend(self.image().log_dirs.get(&self.node_id).cloned().unwrap_or_default());
+            dirs.extend(self.registry.load().image.log_dirs.get(&self.node_id).cloned().unwrap_or_default());
         }
         dirs
     }
 
     /// Whether partitions may be in directories that are not here.
-    pub fn may_miss_logs(&self) -> bool {
+    pub(super) fn may_miss_logs(&self) -> bool {
         self.has_offline.load(Ordering::Relaxed) || !self.failed_dirs.is_empty()
     }
 

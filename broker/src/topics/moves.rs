@@ -16,7 +16,8 @@ use jackdaw_broker_core::metadata::names;
 use jackdaw_storage::{FutureLog, Log, StorageError};
 use parking_lot::{Condvar, Mutex};
 
-use super::{FindError, Topics};
+use super::hosting::Hosting;
+use super::registry::FindError;
 use crate::partition::{Flusher, Partition};
 
 /// Why a partition is not moved.
@@ -120,19 +121,19 @@ impl Move {
     }
 }
 
-impl Topics {
+impl Hosting {
     /// Begins to move a partition to the log directory of that path; one that is there already stays, and a move of it
     /// elsewhere ends. Waits for the disk, but not for the move.
     ///
     /// # Errors
     /// It does not begin. For a partition that does not exist the directory is remembered.
-    pub fn move_partition(self: &Arc<Self>, topic: &str, index: i32, path: &str) -> Result<(), MoveError> {
+    pub(super) fn move_partition(self: &Arc<Self>, topic: &str, index: i32, path: &str) -> Result<(), MoveError> {
         let dir = self.dir_of_path(path)?;
         if self.is_cordoned(dir) {
             return Err(MoveError::Cordoned(path.into()));
         }
         // No topic is deleted meanwhile, no other move begins, and none takes over.
-        let _hosting = self.hosting.lock();
+        let _hosting = self.changing.lock();
         let partition = match self.find(topic, index) {
             Ok(partition) => partition,
             Err(FindError::Offline) => return Err(MoveError::Offline),
@@ -164,7 +165,7 @@ impl Topics {
     }
 
     /// Goes on with the moves that were interrupted when the broker stopped.
-    pub fn resume_moves(self: &Arc<Self>) {
+    pub(super) fn resume_moves(self: &Arc<Self>) {
         for flusher in &self.dirs {
             for (topic, partition) in flusher.dir().interrupted_moves() {
                 let path = absolute(flusher.dir().path());
@@ -176,7 +177,7 @@ impl Topics {
     }
 
     /// What moves into the `dir`-th log directory.
-    pub fn futures_in(&self, dir: usize) -> Vec<FutureReplica> {
+    pub(super) fn futures_in(&self, dir: usize) -> Vec<FutureReplica> {
         let moves = self.moves.state.lock().moves.clone();
         let describe = |running: &Arc<Move>| {
             let future = running.future.lock().clone()?;
@@ -187,7 +188,7 @@ impl Topics {
     }
 
     /// Ends all threads. Moves are left as they are.
-    pub fn stop_moves(&self) {
+    pub(super) fn stop_moves(&self) {
         let threads = {
             let mut state = self.moves.state.lock();
             state.stopping = true;
@@ -224,8 +225,8 @@ impl Topics {
         if state.stopping || state.busy.contains(&dir) {
             return;
         }
-        let topics = self.clone();
-        match std::thread::Builder::new().name("mover".into()).spawn(move || topics.run_mover(dir)) {
+        let hosting = self.clone();
+        match std::thread::Builder::new().name("mover".into()).spawn(move || hosting.run_mover(dir)) {
             Ok(thread) => {
                 state.busy.push(dir);
                 state.threads.retain(|thread| !thread.is_finished());
@@ -287,7 +288,7 @@ impl Topics {
             }
         };
         // In this order everywhere: commands take turns first.
-        let _hosting = self.hosting.lock();
+        let _hosting = self.changing.lock();
         if running.partition.log().is_deleted() {
             self.end_move(running);
             return copied;

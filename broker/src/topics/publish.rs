@@ -4,7 +4,6 @@
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
@@ -14,13 +13,11 @@ use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
 
 use super::dynamic::layers;
-use super::hosting::{FoundLogs, Opener};
+use super::found_logs::FoundLogs;
+use super::hosting::{Hosting, Opener};
 use super::placement::Candidate;
-use super::{Registry, Topic, Topics};
+use super::registry::{Registry, Topic};
 use crate::partition::{Flusher, Partition};
-
-/// How often somebody who waits for another broker looks whether that is still the one to ask.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Told after each publication, on the publisher's thread: it should not take long.
 pub type Listener = dyn Fn(&Arc<Registry>) + Send + Sync;
@@ -78,49 +75,36 @@ impl Published {
     }
 }
 
-/// Publishes until the topics are gone, or nothing can change any more.
-pub(super) fn run(topics: &Weak<Topics>, news: &News) {
+/// Publishes until `hosting` is dropped, or nothing can change any more.
+pub(super) fn run(hosting: &Weak<Hosting>, news: &News) {
     loop {
-        let Some(version) = topics.upgrade().map(|topics| topics.published.version()) else { return };
+        let Some(version) = hosting.upgrade().map(|hosting| hosting.published.version()) else { return };
         if !news.wait_beyond(version) {
             return;
         }
-        let Some(topics) = topics.upgrade() else { return };
-        topics.publish(&mut FoundLogs::default(), false);
+        let Some(hosting) = hosting.upgrade() else { return };
+        hosting.publish(&mut FoundLogs::default(), false);
     }
 }
 
-impl Topics {
+impl Hosting {
     /// Has `listener` told of every publication from now on, and of what is published already.
-    pub fn on_publish(&self, listener: Arc<Listener>) {
+    pub(super) fn on_publish(&self, listener: Arc<Listener>) {
         self.published.listeners.lock().push(listener.clone());
-        listener(&self.registry());
+        listener(&self.registry.load_full());
     }
 
     /// Blocks until the metadata that this node has applied so far is published, and returns its version.
-    pub(crate) fn wait_published(&self) -> u64 {
+    pub(super) fn wait_published(&self) -> u64 {
         let version = self.quorum.version();
         self.published.wait_for(version);
         version
     }
 
-    /// What `call` comes to, or `None` once the metadata do not say `still` any more: who is asked as the leader of something
-    /// may be frozen, and answer long after another one leads, or never.
-    pub async fn call_while<T>(&self, still: impl Fn(&Image) -> bool, call: impl Future<Output = T>) -> Option<T> {
-        tokio::pin!(call);
-        while still(&self.image()) {
-            tokio::select! {
-                answer = &mut call => return Some(answer),
-                () = tokio::time::sleep(LOOK_EVERY) => {}
-            }
-        }
-        None
-    }
-
     /// Publishes all that was applied. `found` are logs that lie on the disk already; `everything` looks at every topic, and sets
     /// those aside that are of none.
     pub(super) fn publish(&self, found: &mut FoundLogs, everything: bool) {
-        let _hosting = self.hosting.lock();
+        let _hosting = self.changing.lock();
         let (image, touched) =
             self.quorum.look(|machine| (Arc::new(machine.catalog().image().clone()), self.quorum.news().take()));
         let before = self.registry.load_full();
@@ -241,14 +225,14 @@ impl Topics {
     }
 
     /// Whether `cordoned.log.dirs` names the `dir`-th log directory.
-    pub fn is_cordoned(&self, dir: usize) -> bool {
+    pub(super) fn is_cordoned(&self, dir: usize) -> bool {
         let config = self.config.load();
         let path = self.dirs[dir].dir().path();
         config.cordoned_log_dirs.iter().any(|entry| entry == "*" || std::path::Path::new(entry) == path)
     }
 
     /// Whether it names all of them: this broker takes no new partition.
-    pub fn is_all_cordoned(&self) -> bool {
+    pub(super) fn is_all_cordoned(&self) -> bool {
         !self.dirs.is_empty() && (0..self.dirs.len()).all(|dir| self.is_cordoned(dir))
     }
 

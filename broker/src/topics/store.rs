@@ -313,7 +313,7 @@ fn taken_by(image: &Image, records: &[Record]) -> Option<usize> {
     let mut catalog = Catalog::default();
     let is_format = |record: &Record| matches!(record, Record::FeatureLevelChanged { .. });
     if !records.iter().take(super::TAKEN_OVER_AT_ONCE).any(is_format) {
-        catalog.apply(&super::format_record()).ok()?; // it came with the first command
+        catalog.apply(&super::metadata_store::format_record()).ok()?; // it came with the first command
     }
     for (taken, record) in records.iter().enumerate() {
         if catalog.image().version == image.version {

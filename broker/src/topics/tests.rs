@@ -4,12 +4,17 @@
 #![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::catalog::{AddPartitions, AddPartitionsError, CreateTopic};
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_storage::{LogDir, LogDirOptions, Operation};
+use parking_lot::Mutex;
 
+use super::commands::new_topic_id;
 use super::*;
 use crate::testing::TestBroker;
 
@@ -291,8 +296,8 @@ async fn a_topic_created_by_many_at_once_is_created_once() {
 async fn a_topic_that_the_quorum_agreed_on_is_answered_as_made_though_the_controller_stops_meanwhile() {
     let broker = TestBroker::start(&[]).await;
     let topics = &broker.broker().topics;
-    let nothing_is_published = topics.hosting.lock();
-    topics.published.close();
+    let nothing_is_published = topics.hosting.changing.lock();
+    topics.hosting.published.close();
     let made = topics.create(&[CreateTopic::with_defaults("t")], false).remove(0);
     drop(nothing_is_published);
     assert!(made.is_ok(), "{made:?}");

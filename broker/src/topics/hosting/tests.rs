@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "a test looks at the files and damages them")]
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use arc_swap::ArcSwap;
@@ -8,13 +9,14 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::catalog::{AddPartitions, Catalog};
-use jackdaw_broker_core::metadata::record::{PartitionState, Registration};
+use jackdaw_broker_core::metadata::record::{PartitionState, Record, Registration};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, LogConfig, LogDirOptions, Origin};
+use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use uuid::Uuid;
 
 use super::*;
 use crate::testing::TestBroker;
-use crate::topics::MetadataQuorum;
+use crate::topics::Topics;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_whose_log_could_not_be_made_is_made_as_soon_as_that_can_be() {
@@ -39,7 +41,7 @@ async fn the_logs_of_a_topic_that_is_deleted_while_a_broker_starts_are_not_in_th
     let topics = &broker.broker().topics;
     topics.dirs()[0].dir().create("t", Uuid::from_u128(1001), 0, LogConfig::default()).unwrap();
     // By the time that the logs are hosted, the metadata do not name it any more.
-    topics.publish(&mut FoundLogs::scan(topics.dirs()), true);
+    topics.hosting.publish(&mut FoundLogs::scan(topics.dirs()), true);
     broker.create("t", 1, &[]);
     assert!(topics.partition("t", 0).is_some());
 }

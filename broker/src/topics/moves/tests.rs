@@ -11,7 +11,7 @@ use jackdaw_storage::{LogDir, LogDirOptions, Operation, Origin};
 
 use super::*;
 use crate::broker::Broker;
-use crate::topics::MetadataQuorum;
+use crate::topics::{MetadataQuorum, Topics};
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 

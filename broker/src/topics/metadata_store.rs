@@ -1,0 +1,90 @@
+//! The metadata store: every change of topics, brokers, ACLs, quotas and tokens is decided under its command lock and
+//! committed by the quorum. It does not use the log directories.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::{growth, record_versions};
+
+use super::command_lock::{Turn, Turns};
+use super::error::ChangeError;
+use super::quorum::MetadataQuorum;
+
+/// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
+const METADATA_VERSION_LEVEL: i16 = 27;
+
+/// The write side of the metadata on this node.
+pub(crate) struct MetadataStore {
+    pub(super) node_id: i32,
+    pub(super) config: Arc<ArcSwap<Config>>,
+    pub(super) quorum: Arc<MetadataQuorum>,
+    clock: Arc<Clock>,
+    turns: Turns,
+}
+
+/// The command lock, and the state that its holder decides on.
+pub(super) struct Writer<'a> {
+    pub(super) catalog: Arc<Catalog>,
+    _turn: Turn<'a>,
+}
+
+impl MetadataStore {
+    pub(super) fn new(quorum: Arc<MetadataQuorum>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> MetadataStore {
+        let node_id = config.load().node_id;
+        MetadataStore { node_id, config, quorum, clock, turns: Turns::default() }
+    }
+
+    /// Waits for the command lock.
+    pub(super) fn lock(&self) -> Writer<'_> {
+        let turn = self.turns.wait(self.clock.monotonic());
+        Writer { catalog: self.quorum.catalog(), _turn: turn }
+    }
+
+    /// The monotonic arrival time of the oldest command that holds or waits for the lock.
+    pub(super) fn oldest_command(&self) -> Option<Duration> {
+        self.turns.oldest()
+    }
+
+    /// Commits records that were decided on the writer's state, and returns the new version. They are then durable and
+    /// applied, but may not be published yet.
+    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<u64, ChangeError> {
+        // The response to CreateDelegationToken has no field for the reason.
+        static LOG: LogThrottle = LogThrottle::new();
+        if self.quorum.is_importing() {
+            return Err(ChangeError::NotController { leader: None });
+        }
+        growth::check(writer.catalog.image(), records, &self.config.load().memory).inspect_err(|error| {
+            if LOG.is_due(self.clock.coarse_ms()) {
+                tracing::warn!(%error, "rejected a metadata change");
+            }
+        })?;
+        self.commit_unlimited(writer, records)
+    }
+
+    /// Like [`MetadataStore::commit`], for state that is already on disk and must load even above the limits.
+    pub(super) fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<u64, ChangeError> {
+        let image = writer.catalog.image();
+        record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
+        let base = image.version;
+        let format = (base == 0).then(format_record);
+        let has_format = records.iter().any(|record| matches!(record, Record::FeatureLevelChanged { .. }));
+        let records: Vec<Record> = format.filter(|_| !has_format).into_iter().chain(records.iter().cloned()).collect();
+        // While a reference to the catalog exists, applying a change copies it.
+        writer.catalog = Arc::default();
+        let proposed = jackdaw_broker_core::metadata::machine::by_command(&records)
+            .try_fold(base, |base, records| self.quorum.propose(base, records));
+        writer.catalog = self.quorum.catalog();
+        proposed
+    }
+}
+
+/// The first record of all.
+pub(super) fn format_record() -> Record {
+    Record::FeatureLevelChanged { name: "metadata.version".into(), level: METADATA_VERSION_LEVEL }
+}
