@@ -5,8 +5,9 @@
 //!
 //! - The metadata store: `metadata_store` (commits changes), `command_lock`, `quorum` (this node's role in the metadata
 //!   quorum), `commands` (topics), `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
-//! - Replica hosting: `hosting`, `publish` (puts committed metadata into effect), `registry` (open partitions), `moves`;
-//!   at startup `log_dirs`, `found_logs` and `known_dirs`.
+//! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
+//!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `moves`; at
+//!   startup `log_dirs`, `found_logs` and `known_dirs`.
 
 mod command_lock;
 mod commands;
@@ -16,14 +17,18 @@ mod found_logs;
 mod hosting;
 mod known_dirs;
 pub(crate) mod log_dirs;
+mod log_queues;
+mod log_worker;
 mod metadata_store;
 mod moves;
 mod placement;
 mod publish;
+mod published;
 pub(crate) mod quorum;
 pub mod registry;
 pub mod seed;
 pub mod store;
+mod update;
 
 #[doc(hidden)]
 pub use crate::compat::topics::*;
@@ -46,10 +51,10 @@ pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
 use found_logs::FoundLogs;
 use hosting::Hosting;
-use metadata_store::MetadataStore;
+pub use hosting::Listener;
+pub(crate) use metadata_store::MetadataStore;
 pub(crate) use moves::absolute;
 pub use moves::{FutureReplica, MoveError};
-pub use publish::Listener;
 pub use quorum::MetadataQuorum;
 pub use registry::{FindError, Registry, Topic};
 /// Why the metadata cannot be read at start.
@@ -104,6 +109,7 @@ impl Topics {
         }
         self.hosting.publish(&mut found, true);
         self.hosting.note_offline(&found);
+        self.hosting.published.wait_for_all_logs(None);
         Ok(())
     }
 
@@ -133,7 +139,7 @@ impl Topics {
                 topics = adopted.len(),
                 "no metadata found: recovering the topics from the log directories, with default configs"
             );
-            return self.store.commit_unlimited(&mut writer, &adopted).map(drop).map_err(in_store);
+            return self.store.commit_unlimited(&mut writer, &adopted).map_err(in_store);
         }
         Ok(())
     }
@@ -143,10 +149,10 @@ impl Topics {
         &self.store.quorum
     }
 
-    /// Ends this node's part in the metadata quorum, and the publication of changes. One that makes or deletes logs just then
-    /// comes to its end first: the log directories may be closed afterwards.
+    /// Ends this node's part in the metadata quorum, and the publication of changes. Waits for the logs that are being
+    /// created or deleted, so the log directories may be closed afterwards.
     pub fn stop(&self) {
-        self.hosting.published.close();
+        self.hosting.begin_shutdown();
         self.store.quorum.stop();
         self.hosting.join();
     }
@@ -245,7 +251,7 @@ impl Topics {
 
     /// Retries the creation of logs that failed, for example on a full disk. Waits for the disk.
     pub fn make_missing_logs(&self) {
-        self.hosting.make_missing_logs();
+        self.hosting.retry_failed_logs();
     }
 
     /// Starts to move a partition to the log directory of that path, and cancels a move of it to another one. Waits for
@@ -279,12 +285,12 @@ impl Topics {
 
     /// Blocks until the metadata that this node has applied so far is published, and returns its version.
     pub(crate) fn wait_published(&self) -> u64 {
-        self.hosting.wait_published()
+        self.hosting.wait_published(None)
     }
 
-    /// The monotonic arrival time of the oldest command that holds or waits for the command lock.
-    pub(crate) fn oldest_command(&self) -> Option<Duration> {
-        self.store.oldest_command()
+    /// The metadata store, for changes that must not wait for this node's log directories.
+    pub(crate) fn store(&self) -> &MetadataStore {
+        &self.store
     }
 
     /// What `call` comes to, or `None` once the metadata do not say `still` any more: who is asked as the leader of something

@@ -13,7 +13,7 @@ impl Handler for AllocateProducerIdsRequest {
         }
         let (broker, epoch) = (self.broker_id.0, self.broker_epoch);
         let allocated = ctx.broker.blocking(|| {
-            ctx.broker.topics.change(|catalog| {
+            ctx.broker.topics.store().change(|catalog| {
                 if catalog.image().broker_of_epoch(broker, epoch).is_none() {
                     return (Vec::new(), Err(refusal(catalog.image().brokers.contains_key(&broker))));
                 }

@@ -27,7 +27,7 @@ impl Handler for AlterPartitionRequest {
         let defaults = election_defaults(&ctx.broker.config());
         let version = ctx.api_version;
         let changed = ctx.broker.blocking(|| {
-            ctx.broker.topics.change(|catalog| {
+            ctx.broker.topics.store().change(|catalog| {
                 let mut records = Vec::new();
                 let response = decide(self, catalog.image(), version, defaults, &mut records);
                 (records, response)

@@ -44,7 +44,7 @@ impl Handler for BrokerHeartbeatRequest {
                 _ => members::learns(ctx.broker, said.broker, Some(address)),
             }
         }
-        let failure = match ctx.broker.blocking(|| members::beat(ctx.broker, &said, connection)) {
+        let failure = match members::beat(ctx.broker, &said, connection) {
             Ok(Ok(reply)) => {
                 let end = self.unknown_tagged_fields.get(&END_TAG).and_then(|bytes| bytes.first_chunk().copied());
                 if let Some(end) = end.map(i64::from_be_bytes) {

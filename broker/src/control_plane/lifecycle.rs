@@ -307,7 +307,8 @@ fn offline_partitions(broker: &Broker) -> Vec<(Uuid, i32)> {
             let counts = partition.leader == node || partition.isr.contains(&node);
             let alone = partition.replicas.len() < 2;
             let is_replica = partition.replicas.contains(&node);
-            if is_replica && !alone && !topic.partition(index).is_ok_and(is_served) {
+            let is_new = topic.is_creating(index as usize);
+            if is_replica && !alone && !is_new && !topic.partition(index).is_ok_and(is_served) {
                 offline.push(((!counts, !has_heir(partition)), (topic.id(), index)));
             }
         }

@@ -13,6 +13,7 @@ use jackdaw_broker_core::controller::registration::{
     self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError,
 };
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::ApiVersionsRequest;
@@ -54,20 +55,21 @@ pub fn register(
     let now = broker.clock.monotonic();
     // The former process of this node has ended, or we would not be here.
     let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, wish.broker) };
-    let granted = broker.topics.change(|catalog| {
-        match registration::register(catalog.image(), cluster_id, presence, wish, defaults) {
-            Ok(mut granted) => {
-                granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
-                if is_own && !granted.records.is_empty() {
-                    let (broker, epoch) = (wish.broker, granted.epoch);
-                    let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);
-                    granted.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
-                }
-                (granted.records, Ok(granted.epoch))
+    let decide = |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, wish, defaults)
+    {
+        Ok(mut granted) => {
+            granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
+            if is_own && !granted.records.is_empty() {
+                let (broker, epoch) = (wish.broker, granted.epoch);
+                let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);
+                granted.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
             }
-            Err(refused) => (Vec::new(), Err(refused)),
+            (granted.records, Ok(granted.epoch))
         }
-    })?;
+        Err(refused) => (Vec::new(), Err(refused)),
+    };
+    // This broker serves clients next, and leads nothing before its registration is published.
+    let granted = if is_own { broker.topics.change(decide) } else { broker.topics.store().change(decide) }?;
     if let Ok(epoch) = &granted {
         broker.members.liveness.lock().heard(broker.clock.monotonic(), wish.broker, *epoch, connection);
         broker.members.news.notify_one();
@@ -75,7 +77,7 @@ pub fn register(
     Ok(granted)
 }
 
-/// Takes a heartbeat.
+/// Handles a heartbeat. Only one that changes the metadata takes the command lock and blocks.
 ///
 /// # Errors
 /// As [`register`].
@@ -84,24 +86,36 @@ pub fn beat(
     said: &Beat,
     connection: Option<u64>,
 ) -> Result<Result<HeartbeatReply, BrokerEpochError>, ChangeError> {
+    let (store, members) = (broker.topics.store(), &broker.members);
     let defaults = election_defaults(&broker.config());
-    let mut reply = broker.topics.change(|catalog| {
-        let (mut offline, mut full) = (broker.members.offline.lock(), broker.members.full.lock());
-        match registration::beat_among(catalog.image(), &offline, &full, said, defaults) {
-            Ok(mut reply) => {
-                // In its turn: the report of an earlier life does not take the place of a later one's.
-                offline.heard(catalog.image(), said.broker, said.epoch, &said.offline);
-                full.said(broker.clock.monotonic(), said.broker, &said.full);
-                (std::mem::take(&mut reply.records), Ok(reply))
-            }
-            Err(stale) => (Vec::new(), Err(stale)),
-        }
-    })?;
+    let decide = |offline: &mut Offline, catalog: &Catalog| {
+        let mut full = members.full.lock();
+        let reply = registration::beat_among(catalog.image(), offline, &full, said, defaults)?;
+        offline.heard(catalog.image(), said.broker, said.epoch, &said.offline);
+        full.said(broker.clock.monotonic(), said.broker, &said.full);
+        Ok::<_, BrokerEpochError>(reply)
+    };
+    // A broker must not take the response for a lease while the record that fences it is in flight.
+    let is_being_fenced = members.fencing.lock().contains(&(said.broker, said.epoch));
+    let mut reply = {
+        // Locked before the catalog is read, so that the report of an earlier broker epoch cannot replace a later one.
+        let mut offline = members.offline.lock();
+        let catalog = store.active_catalog()?;
+        decide(&mut offline, &catalog)
+    };
+    if reply.as_ref().is_ok_and(|reply| !reply.records.is_empty()) {
+        reply = broker.blocking(|| {
+            store.change(|catalog| {
+                let mut reply = decide(&mut members.offline.lock(), catalog);
+                (reply.as_mut().map(|reply| std::mem::take(&mut reply.records)).unwrap_or_default(), reply)
+            })
+        })?;
+    }
     if let Ok(reply) = &mut reply {
-        // Not when it came: it may have waited long for its turn.
+        // Not the time of arrival: it may have waited for the command lock.
         let now = broker.clock.monotonic();
-        let mut liveness = broker.members.liveness.lock();
-        reply.is_sure = liveness.heard(now, said.broker, said.epoch, connection);
+        let mut liveness = members.liveness.lock();
+        reply.is_sure = liveness.heard(now, said.broker, said.epoch, connection) && !is_being_fenced;
         if liveness.missed(now, said.broker, &said.missed) {
             broker.members.news.notify_one();
         }
@@ -140,7 +154,7 @@ fn change_learner(broker: &Arc<Broker>, id: i32, address: Option<String>, hears_
     let votes = known.as_ref().map(|known| known.member.voter);
     let answers = |known: MemberStatus| known.refused.is_none() && known.since_contact.is_some_and(|ago| ago < SILENT);
     let hears_nothing = hears_nothing && !known.is_some_and(answers);
-    let is_broker = || address.is_none() || broker.topics.image().brokers.contains_key(&id);
+    let is_broker = || address.is_none() || broker.topics.quorum().catalog().image().brokers.contains_key(&id);
     if !is_due(votes, address.is_some(), hears_nothing) || !is_broker() || !broker.members.learners.lock().insert(id) {
         return;
     }
@@ -242,7 +256,7 @@ fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {
 
 fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
     let own = (broker.node_id(), broker.lifecycle.epoch());
-    let held_up_since = broker.topics.oldest_command();
+    let held_up_since = broker.topics.store().oldest_command();
     let active = unfenced(broker);
     let mut liveness = broker.members.liveness.lock();
     if own.1 >= 0 {
@@ -259,8 +273,9 @@ fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
 /// The brokers that are not fenced, nor about to be, with their epochs.
 fn unfenced(broker: &Broker) -> Vec<(i32, i64)> {
     let fencing = broker.members.fencing.lock();
-    let image = broker.topics.image();
-    let active = image.brokers.iter().filter(|(_, known)| !known.fenced);
+    // The applied state: publication may lag behind a fencing.
+    let catalog = broker.topics.quorum().catalog();
+    let active = catalog.image().brokers.iter().filter(|(_, known)| !known.fenced);
     active.map(|(id, known)| (*id, known.registration.epoch)).filter(|known| !fencing.contains(known)).collect()
 }
 
@@ -288,7 +303,7 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
         let (here, ids) = (broker.clone(), gone.clone());
         let fenced = tokio::task::spawn_blocking(move || {
             let defaults = election_defaults(&here.config());
-            here.topics.change(|catalog| {
+            here.topics.store().change(|catalog| {
                 let record = |(id, epoch): &(i32, i64)| registration::fence(catalog.image(), *id, *epoch, defaults);
                 let records: Vec<Record> = ids.iter().filter_map(record).collect();
                 let news = !records.is_empty();
@@ -313,9 +328,10 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
 
 /// Where other brokers reach this one.
 fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u16)> {
-    let image = broker.topics.image();
+    let catalog = broker.topics.quorum().catalog();
+    let image = catalog.image();
     let known = image.broker_of_epoch(id, epoch).map(|known| &known.registration.listeners);
-    let own = broker.channel.broker_address(&image, id);
+    let own = broker.channel.broker_address(image, id);
     own.or_else(|| known?.first().map(|endpoint| (endpoint.host.clone(), endpoint.port)))
 }
 

@@ -1,5 +1,5 @@
-//! Serializes metadata commands, each of which may wait for disks. The liveness check needs the age of the oldest
-//! queued command, because heartbeats wait in this queue.
+//! Serializes metadata commands, each until the quorum has applied it. The liveness check needs the age of the oldest
+//! queued command, because heartbeats can wait behind a request in this queue.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

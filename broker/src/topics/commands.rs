@@ -1,4 +1,7 @@
 //! Commands that create, change and delete topics, and the general [`Topics::change`].
+//!
+//! Each releases the command lock once its records are applied. It then waits for their publication and for the logs that
+//! it creates or deletes on this broker, each for at most `request.timeout.ms`.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -9,10 +12,10 @@ use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::metadata::catalog::{
     AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
 };
-use jackdaw_broker_core::metadata::growth;
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::placement::{Broker, State};
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::{NotChanged, growth};
 use uuid::Uuid;
 
 use super::Topics;
@@ -32,25 +35,39 @@ impl Topics {
     /// Creates topics, each or none of its partitions; results are in the order of `commands`. With `validate_only`
     /// nothing changes. Waits for the disk.
     pub fn create(&self, commands: &[CreateTopic], validate_only: bool) -> Vec<Result<CreatedTopic, CreateTopicError>> {
-        let mut writer = self.store.lock();
-        let config = self.store.config.load_full();
-        let catalog = &writer.catalog;
-        let mut results =
-            catalog.create_topics(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
-        let records: Vec<Record> = results.iter().flatten().cloned().collect();
-        if validate_only && let Err(error) = growth::check(catalog.image(), &records, &config.memory) {
-            fail_all(&mut results, CreateTopicError::Storage(ChangeError::from(error).into()));
-        }
-        if !validate_only && !records.is_empty() {
-            if let Err(error) = self.check_room(&records) {
-                fail_all(&mut results, CreateTopicError::Storage(error.into()));
-            } else if let Err(error) = self.commit(&mut writer, &records) {
-                fail_all(&mut results, CreateTopicError::Storage(error.into()));
-            } else {
-                self.take_back(&mut writer, &mut results);
+        let (mut results, config) = self.command(|writer| {
+            let (config, catalog) = (self.store.config.load_full(), &writer.catalog);
+            let mut results =
+                catalog.create_topics(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
+            if let Err(error) = self.commit_partitions(writer, &results, validate_only) {
+                fail_all(&mut results, CreateTopicError::Storage(error));
             }
+            (results, config)
+        });
+        if !validate_only {
+            // Also for a topic that exists already: another client may have created it a moment ago.
+            self.wait_for_logs_of(commands.iter().map(|command| command.name.as_str()));
+            self.roll_back_failed(&mut results);
         }
         results.into_iter().map(|result| Ok(created(&result?, &config))).collect()
+    }
+
+    /// Commits the records of new topics or partitions, or only checks them.
+    fn commit_partitions<E>(
+        &self,
+        writer: &mut Writer<'_>,
+        results: &[Result<Record, E>],
+        validate_only: bool,
+    ) -> Result<(), NotChanged> {
+        let records: Vec<Record> = results.iter().flatten().cloned().collect();
+        if validate_only {
+            let checked = growth::check(writer.catalog.image(), &records, &self.store.config.load().memory);
+            checked.map_err(ChangeError::from)?;
+        } else if !records.is_empty() {
+            self.check_room(&records)?;
+            self.store.commit(writer, &records)?;
+        }
+        Ok(())
     }
 
     /// Refuses new partitions that only this broker would have while every log directory is full, before anything of them is
@@ -74,26 +91,34 @@ impl Topics {
         assignments.iter().any(|replicas| *replicas == [self.store.node_id])
     }
 
-    /// Removes topics whose logs could not be made, and that no other broker has, so that the client may try again.
-    fn take_back(&self, writer: &mut Writer<'_>, results: &mut [Result<Record, CreateTopicError>]) {
-        let made: Vec<Record> = results.iter().flatten().cloned().collect();
-        let mut failed = self.hosting.published.failed(&ids(&made));
-        let is_only_here =
-            |topic: &Arc<TopicImage>| topic.partitions.iter().all(|p| *p.replicas == [self.store.node_id]);
-        failed.retain(|id, _| writer.catalog.image().topic_by_id(*id).is_some_and(is_only_here));
+    /// Fails the new topics whose logs could not be created and that no other broker has, and removes them, so that the
+    /// client can retry. A topic stays if another client has produced to one of its partitions meanwhile.
+    fn roll_back_failed(&self, results: &mut [Result<Record, CreateTopicError>]) {
+        let is_only_here = |topic: &TopicImage| topic.partitions.iter().all(|p| *p.replicas == [self.store.node_id]);
+        let mut failed = Vec::new();
+        for result in results {
+            if let Ok(Record::TopicCreated { id, .. }) = result
+                && let Some(topic) = self.topic_by_id(*id)
+                && let Some(error) = topic.failed.values().next_back()
+                && is_only_here(&topic.image)
+            {
+                failed.push(topic.id());
+                *result = Err(CreateTopicError::Storage(error.to_string().into()));
+            }
+        }
         if failed.is_empty() {
             return;
         }
-        let records: Vec<Record> = failed.keys().map(|id| Record::TopicRemoved { id: *id }).collect();
-        if let Err(error) = self.commit(writer, &records) {
+        let is_empty = |topic: Arc<Topic>| topic.partitions().all(|partition| partition.log().log_end_offset() == 0);
+        let removed = self.change(|catalog| {
+            failed.retain(|id| {
+                catalog.image().topic_by_id(*id).is_some_and(|topic| is_only_here(topic))
+                    && self.topic_by_id(*id).is_some_and(is_empty)
+            });
+            (failed.iter().map(|id| Record::TopicRemoved { id: *id }).collect(), ())
+        });
+        if let Err(error) = removed {
             tracing::error!(%error, "cannot roll back a topic whose logs could not be created: its partitions are offline");
-        }
-        for result in results {
-            if let Ok(Record::TopicCreated { id, .. }) = result
-                && let Some(error) = failed.get(id)
-            {
-                *result = Err(CreateTopicError::Storage(error.clone().into()));
-            }
         }
     }
 
@@ -118,30 +143,26 @@ impl Topics {
         commands: &[AddPartitions],
         validate_only: bool,
     ) -> Vec<Result<(), AddPartitionsError>> {
-        let mut writer = self.store.lock();
-        let config = self.store.config.load_full();
-        let catalog = &writer.catalog;
-        let mut results =
-            catalog.add_partitions(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
-        let records: Vec<Record> = results.iter().flatten().cloned().collect();
-        if validate_only && let Err(error) = growth::check(catalog.image(), &records, &config.memory) {
-            fail_all(&mut results, AddPartitionsError::Storage(ChangeError::from(error).into()));
-        }
-        if !validate_only && !records.is_empty() {
-            if let Err(error) = self.check_room(&records) {
-                fail_all(&mut results, AddPartitionsError::Storage(error.into()));
-            } else if let Err(error) = self.commit(&mut writer, &records) {
-                fail_all(&mut results, AddPartitionsError::Storage(error.into()));
-            } else {
-                let failed = self.hosting.published.failed(&ids(&records));
-                for result in &mut results {
-                    if let Ok(record) = &*result
-                        && let Record::PartitionsAdded { id, .. } = record
-                        && self.is_needed_for(record)
-                        && let Some(error) = failed.get(id)
-                    {
-                        *result = Err(AddPartitionsError::Storage(error.clone().into()));
-                    }
+        let mut results = self.command(|writer| {
+            let (config, catalog) = (self.store.config.load_full(), &writer.catalog);
+            let mut results =
+                catalog.add_partitions(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
+            if let Err(error) = self.commit_partitions(writer, &results, validate_only) {
+                fail_all(&mut results, AddPartitionsError::Storage(error));
+            }
+            results
+        });
+        if !validate_only {
+            self.wait_for_logs_of(commands.iter().map(|command| command.topic.as_str()));
+            for (result, command) in results.iter_mut().zip(commands) {
+                let count = usize::try_from(command.count).unwrap_or(0);
+                if let Ok(record) = &*result
+                    && let Record::PartitionsAdded { id, assignments } = record
+                    && self.is_needed_for(record)
+                    && let Some(topic) = self.topic_by_id(*id)
+                    && let Some((_, error)) = topic.failed.range(count.saturating_sub(assignments.len())..count).last()
+                {
+                    *result = Err(AddPartitionsError::Storage(error.to_string().into()));
                 }
             }
         }
@@ -150,23 +171,26 @@ impl Topics {
 
     /// Deletes topics with all they hold. Readers in flight finish. Waits for the disk.
     pub fn delete(&self, topics: &[Uuid]) -> Vec<Result<(), DeleteTopicError>> {
-        let mut writer = self.store.lock();
-        let known = |id: &Uuid| writer.catalog.image().topic_by_id(*id).is_some();
-        let mut results: Vec<Result<Record, DeleteTopicError>> = Vec::with_capacity(topics.len());
-        let mut seen = HashSet::with_capacity(topics.len());
-        for id in topics {
-            results.push(if known(id) && seen.insert(*id) {
-                Ok(Record::TopicRemoved { id: *id })
-            } else {
-                Err(DeleteTopicError::UnknownTopicId)
-            });
-        }
-        let records: Vec<Record> = results.iter().flatten().cloned().collect();
-        if !records.is_empty()
-            && let Err(error) = self.commit(&mut writer, &records)
-        {
-            fail_all(&mut results, DeleteTopicError::Storage(error.into()));
-        }
+        let results = self.command(|writer| {
+            let known = |id: &Uuid| writer.catalog.image().topic_by_id(*id).is_some();
+            let mut results: Vec<Result<Record, DeleteTopicError>> = Vec::with_capacity(topics.len());
+            let mut seen = HashSet::with_capacity(topics.len());
+            for id in topics {
+                results.push(if known(id) && seen.insert(*id) {
+                    Ok(Record::TopicRemoved { id: *id })
+                } else {
+                    Err(DeleteTopicError::UnknownTopicId)
+                });
+            }
+            let records: Vec<Record> = results.iter().flatten().cloned().collect();
+            if !records.is_empty()
+                && let Err(error) = self.store.commit(writer, &records)
+            {
+                fail_all(&mut results, DeleteTopicError::Storage(error.into()));
+            }
+            results
+        });
+        self.wait_for_logs(topics);
         results.into_iter().map(|result| result.map(|_| ())).collect()
     }
 
@@ -177,30 +201,44 @@ impl Topics {
         topic: &str,
         change: impl FnOnce(&Configs) -> Result<Configs, E>,
     ) -> Result<(), AlterConfigsError<E>> {
-        let mut writer = self.store.lock();
-        let topic = writer.catalog.image().topic(topic).cloned().ok_or(AlterConfigsError::UnknownTopic)?;
-        let configs = change(&topic.configs).map_err(AlterConfigsError::Refused)?;
-        if configs == topic.configs {
-            return Ok(());
-        }
-        self.commit(&mut writer, &[Record::TopicConfigsChanged { id: topic.id, configs }])
-            .map_err(|error| AlterConfigsError::Storage(error.into()))
+        self.command(|writer| {
+            let topic = writer.catalog.image().topic(topic).cloned().ok_or(AlterConfigsError::UnknownTopic)?;
+            let configs = change(&topic.configs).map_err(AlterConfigsError::Refused)?;
+            if configs == topic.configs {
+                return Ok(());
+            }
+            self.store
+                .commit(writer, &[Record::TopicConfigsChanged { id: topic.id, configs }])
+                .map_err(|error| AlterConfigsError::Storage(error.into()))
+        })
     }
 
-    /// Changes the metadata as the active controller: `decide` sees the state as of now and gives the records of the
-    /// change, with an answer for the caller. Commands take turns, so the state is still this when the records are
-    /// applied. When it returns, the change is durable and published here. With no records nothing happens.
+    /// Changes the metadata as the active controller: `decide` sees the current state and returns the records of the
+    /// change, with a result for the caller. Commands run one at a time, so the records are applied to that state. When
+    /// this returns, the change is durable and published here, and its logs are created or deleted; a disk that hangs is
+    /// awaited only for `request.timeout.ms`. With no records nothing happens.
     ///
     /// # Errors
-    /// Nothing was changed then, or, after [`ChangeError::Storage`] and [`ChangeError::GivesWay`], nobody knows.
+    /// Nothing was changed then. After [`ChangeError::Storage`] and [`ChangeError::GivesWay`], the outcome is unknown.
     pub fn change<T>(&self, decide: impl FnOnce(&Catalog) -> (Vec<Record>, T)) -> Result<T, ChangeError> {
-        let mut writer = self.store.lock();
-        writer.catalog = self.store.quorum.active_catalog()?;
-        let (records, answer) = decide(&writer.catalog);
-        if !records.is_empty() {
-            self.commit(&mut writer, &records)?;
+        let node = self.store.node_id;
+        let (result, topics, registers_here) = self.store.change(|catalog| {
+            let (records, result) = decide(catalog);
+            let topics: Vec<Uuid> =
+                records.iter().filter_map(|record| topic_with_other_logs(catalog.image(), record, node)).collect();
+            let registers_here = records
+                .iter()
+                .any(|record| matches!(record, Record::BrokerRegistered { broker, .. } if *broker == node));
+            (records, (result, topics, registers_here))
+        })?;
+        let timeout = Some(self.hosting.request_timeout());
+        self.hosting.wait_published(timeout);
+        if registers_here {
+            // The logs of a replaced disk are recreated once the previous broker epoch has ended.
+            self.hosting.published.wait_for_all_logs(timeout);
         }
-        Ok(answer)
+        self.wait_for_logs(&topics);
+        Ok(result)
     }
 
     /// Producer ids that no producer has or had, and that are this broker's from now on.
@@ -208,7 +246,7 @@ impl Topics {
     /// # Errors
     /// This node is not the active controller, or the metadata cannot be stored.
     pub fn allocate_producer_ids(&self) -> Result<Range<i64>, ChangeError> {
-        self.change(|catalog| {
+        self.store.change(|catalog| {
             let (record, first) = catalog.allocate_producer_ids(self.store.node_id);
             (vec![record], first..first + PRODUCER_ID_BLOCK)
         })
@@ -216,7 +254,9 @@ impl Topics {
 
     /// The first of [`Topics::allocate_producer_ids`], for programs that take one at a time.
     pub fn next_producer_id(&self) -> Result<i64, ChangeError> {
-        Ok(self.allocate_producer_ids()?.start)
+        let ids = self.allocate_producer_ids()?;
+        self.hosting.wait_published(Some(self.hosting.request_timeout()));
+        Ok(ids.start)
     }
 
     fn rules<'a>(&'a self, image: &'a Image, config: &Config, check_configs: &'a CheckConfigs<'a>) -> Rules<'a> {
@@ -239,9 +279,22 @@ impl Topics {
         }
     }
 
-    /// Commits records, and waits until they are published or this node shuts down.
-    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
-        self.store.commit(writer, records).map(|version| self.hosting.published.wait_for(version))
+    /// Calls `run` under the command lock, releases the lock, and waits until the state that `run` left is published.
+    pub(super) fn command<T>(&self, run: impl FnOnce(&mut Writer<'_>) -> T) -> T {
+        let mut writer = self.store.lock();
+        let result = run(&mut writer);
+        drop(writer);
+        self.hosting.wait_published(Some(self.hosting.request_timeout()));
+        result
+    }
+
+    fn wait_for_logs(&self, topics: &[Uuid]) {
+        self.hosting.published.wait_for_logs(topics, Some(self.hosting.request_timeout()));
+    }
+
+    fn wait_for_logs_of<'a>(&self, names: impl Iterator<Item = &'a str>) {
+        let topics: Vec<Uuid> = names.filter_map(|name| Some(self.topic(name)?.id())).collect();
+        self.wait_for_logs(&topics);
     }
 }
 
@@ -257,30 +310,16 @@ fn created(record: &Record, config: &Config) -> CreatedTopic {
     CreatedTopic { image, config }
 }
 
-fn ids(records: &[Record]) -> Vec<Uuid> {
-    let id = |record: &Record| match record {
-        Record::TopicCreated { id, .. }
-        | Record::PartitionsAdded { id, .. }
-        | Record::TopicRemoved { id }
-        | Record::LeaderEpochsRaised { id, .. }
-        | Record::PartitionChanged { id, .. }
-        | Record::TopicConfigsChanged { id, .. } => Some(*id),
-        Record::BrokerConfigsChanged { .. }
-        | Record::GroupConfigsChanged { .. }
-        | Record::ClientMetricsChanged { .. }
-        | Record::ProducerIdsAllocated { .. }
-        | Record::FeatureLevelChanged { .. }
-        | Record::BrokerStarted { .. }
-        | Record::BrokerRegistered { .. }
-        | Record::BrokerFenced { .. }
-        | Record::BrokerUnfenced { .. }
-        | Record::BrokerInControlledShutdown { .. }
-        | Record::BrokerCordoned { .. }
-        | Record::BrokerUnregistered { .. }
-        | Record::AccessChanged { .. }
-        | Record::LogDirsChanged { .. } => None,
-    };
-    records.iter().filter_map(id).collect()
+/// The topic in which the record may add or remove a replica of `node`.
+fn topic_with_other_logs(image: &Image, record: &Record, node: i32) -> Option<Uuid> {
+    match record {
+        Record::TopicCreated { id, .. } | Record::PartitionsAdded { id, .. } | Record::TopicRemoved { id } => Some(*id),
+        Record::PartitionChanged { id, partition, state } => {
+            let before = image.topic_by_id(*id)?.partitions.get(usize::try_from(*partition).ok()?)?;
+            (before.replicas.contains(&node) != state.replicas.contains(&node)).then_some(*id)
+        }
+        _ => None,
+    }
 }
 
 fn fail_all<T, E: Clone>(results: &mut [Result<T, E>], error: E) {

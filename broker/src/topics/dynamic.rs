@@ -38,28 +38,31 @@ impl Topics {
         validate_only: bool,
         change: impl FnOnce(&Configs) -> Result<Configs, E>,
     ) -> Result<(), AlterBrokerConfigsError<E>> {
-        let mut writer = self.store.lock();
-        let image = writer.catalog.image();
-        let before = match broker {
-            None => Configs::clone(&image.cluster_configs),
-            Some(id) => own_configs(image, id),
-        };
-        let after = change(&before).map_err(AlterBrokerConfigsError::Refused)?;
-        if broker.is_some() {
-            check_min_isr(&before, &after).map_err(AlterBrokerConfigsError::Invalid)?;
-        }
-        self.check_change(image, broker, &after).map_err(AlterBrokerConfigsError::Invalid)?;
-        if validate_only || after == before {
-            return Ok(());
-        }
-        let is_other_min = broker.is_some() && before.get(MIN_ISR) != after.get(MIN_ISR);
-        let struck_off = if is_other_min { strike_off_eligible(image) } else { Vec::new() };
-        // First, and by themselves: they may be more than one command holds.
-        if !struck_off.is_empty() {
-            self.commit(&mut writer, &struck_off).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))?;
-        }
-        let changed = Record::BrokerConfigsChanged { broker, configs: after };
-        self.commit(&mut writer, &[changed]).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))
+        self.command(|writer| {
+            let image = writer.catalog.image();
+            let before = match broker {
+                None => Configs::clone(&image.cluster_configs),
+                Some(id) => own_configs(image, id),
+            };
+            let after = change(&before).map_err(AlterBrokerConfigsError::Refused)?;
+            if broker.is_some() {
+                check_min_isr(&before, &after).map_err(AlterBrokerConfigsError::Invalid)?;
+            }
+            self.check_change(image, broker, &after).map_err(AlterBrokerConfigsError::Invalid)?;
+            if validate_only || after == before {
+                return Ok(());
+            }
+            let is_other_min = broker.is_some() && before.get(MIN_ISR) != after.get(MIN_ISR);
+            let struck_off = if is_other_min { strike_off_eligible(image) } else { Vec::new() };
+            // First, and by themselves: they may be more than one command holds.
+            if !struck_off.is_empty() {
+                self.store
+                    .commit(writer, &struck_off)
+                    .map_err(|error| AlterBrokerConfigsError::Storage(error.into()))?;
+            }
+            let changed = Record::BrokerConfigsChanged { broker, configs: after };
+            self.store.commit(writer, &[changed]).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))
+        })
     }
 
     /// Replaces the settings of a group by what `change` makes of them. Waits for the disk.
@@ -95,13 +98,14 @@ impl Topics {
         record: impl FnOnce(Configs) -> Record,
         change: impl FnOnce(&Configs) -> Result<Configs, E>,
     ) -> Result<(), AlterConfigsError<E>> {
-        let mut writer = self.store.lock();
-        let before = known(writer.catalog.image()).cloned().unwrap_or_default();
-        let configs = change(&before).map_err(AlterConfigsError::Refused)?;
-        if configs == before {
-            return Ok(());
-        }
-        self.commit(&mut writer, &[record(configs)]).map_err(|error| AlterConfigsError::Storage(error.into()))
+        self.command(|writer| {
+            let before = known(writer.catalog.image()).cloned().unwrap_or_default();
+            let configs = change(&before).map_err(AlterConfigsError::Refused)?;
+            if configs == before {
+                return Ok(());
+            }
+            self.store.commit(writer, &[record(configs)]).map_err(|error| AlterConfigsError::Storage(error.into()))
+        })
     }
 
     /// Puts the settings stored with the metadata into effect, at start, and checks that all topics go with those of

@@ -1,24 +1,30 @@
 //! Replica hosting: keeps the open partitions of this broker in line with the metadata.
+//!
+//! The publisher thread (`publish`) applies settings and roles, and publishes the image. It leaves the creation and
+//! deletion of logs to one thread for each log directory (`log_worker`). Both change the registry through an `Update`.
 
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::config::{Config, TopicConfig};
-use jackdaw_broker_core::metadata::image::TopicImage;
-use jackdaw_storage::{Log, StorageError};
+use jackdaw_broker_core::config::Config;
 use parking_lot::Mutex;
 
-use super::found_logs::{FoundLogs, is_held_without};
 use super::log_dirs::FailedDir;
+use super::log_queues::LogQueues;
 use super::moves::Moves;
-use super::placement::{Candidate, choose};
-use super::publish::{self, Published};
+use super::published::Published;
 use super::quorum::MetadataQuorum;
-use super::registry::{FindError, Registry, Topic};
+use super::registry::{FindError, Registry};
+use super::{log_worker, publish};
 use crate::partition::{Flusher, Partition, View};
+
+/// Called after each publication, in order, on the thread that publishes: it must not take long. Logs that were created
+/// are published too, so several calls may have the same image.
+pub type Listener = dyn Fn(&Arc<Registry>) + Send + Sync;
 
 /// The replicas of this broker, and the published metadata.
 pub(super) struct Hosting {
@@ -31,12 +37,15 @@ pub(super) struct Hosting {
     pub(super) failed_dirs: Vec<FailedDir>,
     pub(super) moves: Moves,
     pub(super) quorum: Arc<MetadataQuorum>,
-    /// Held while the registry changes.
-    pub(super) changing: Mutex<()>,
+    /// Locked while the registry changes, and never while a log is created, deleted or moved.
+    pub(super) queues: Mutex<LogQueues>,
     /// Whether logs are hosted yet: only after the node has caught up with the cluster's metadata.
     pub(super) hosts: AtomicBool,
+    stopping: AtomicBool,
     pub(super) published: Published,
+    pub(super) listeners: Mutex<Vec<Arc<Listener>>>,
     publisher: Mutex<Option<JoinHandle<()>>>,
+    log_workers: Mutex<Vec<JoinHandle<()>>>,
     pub(super) registry: ArcSwap<Registry>,
     pub(super) view: Arc<View>,
     /// Partitions may be in log directories that are missing.
@@ -53,6 +62,7 @@ impl Hosting {
         clock: Arc<Clock>,
     ) -> std::io::Result<Arc<Hosting>> {
         let (node_id, view) = (config.load().node_id, View::new(&config.load(), clock.clone()));
+        let (senders, receivers): (Vec<_>, Vec<_>) = dirs.iter().map(|_| mpsc::channel()).unzip();
         let hosting = Arc::new(Hosting {
             node_id,
             view,
@@ -62,142 +72,90 @@ impl Hosting {
             failed_dirs,
             moves: Moves::default(),
             quorum,
-            changing: Mutex::default(),
+            queues: Mutex::new(LogQueues::new(senders)),
             hosts: AtomicBool::new(false),
+            stopping: AtomicBool::new(false),
             published: Published::default(),
+            listeners: Mutex::default(),
             publisher: Mutex::default(),
+            log_workers: Mutex::default(),
             registry: ArcSwap::default(),
             has_offline: AtomicBool::new(false),
         });
+        for (dir, jobs) in receivers.into_iter().enumerate() {
+            let (weak, worker) = (Arc::downgrade(&hosting), std::thread::Builder::new().name("log-worker".to_owned()));
+            hosting.log_workers.lock().push(worker.spawn(move || log_worker::run(&weak, dir, &jobs))?);
+        }
         let (weak, news) = (Arc::downgrade(&hosting), hosting.quorum.news().clone());
         let publisher = std::thread::Builder::new().name("publisher".to_owned());
         *hosting.publisher.lock() = Some(publisher.spawn(move || publish::run(&weak, &news))?);
         Ok(hosting)
     }
 
-    /// Waits for the publisher to end. The quorum must be stopped first.
+    /// Releases the callers that wait for a publication, and starts no more creations: the next startup creates those logs.
+    pub(super) fn begin_shutdown(&self) {
+        self.stopping.store(true, Ordering::Release);
+        self.published.close();
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Acquire)
+    }
+
+    /// Waits for the threads, after the quorum has stopped. They finish the queued deletions, because the next startup
+    /// would keep those logs as strays.
     pub(super) fn join(&self) {
+        // The panic hook has reported any panic.
         let publisher = self.publisher.lock().take();
         if let Some(publisher) = publisher {
-            // The panic hook has reported a panic.
             let _ = publisher.join();
+        }
+        self.queues.lock().stop_workers();
+        let workers = std::mem::take(&mut *self.log_workers.lock());
+        for worker in workers {
+            let _ = worker.join();
         }
     }
 
     pub(super) fn find(&self, topic: &str, index: i32) -> Result<Arc<Partition>, FindError> {
         self.registry.load().topic(topic).ok_or(FindError::UnknownTopic)?.partition(index).cloned()
     }
-}
 
-/// Opens the partitions of one topic.
-pub(super) struct Opener<'a> {
-    pub(super) node_id: i32,
-    pub(super) dirs: &'a [Arc<Flusher>],
-    /// None of the log directories has failed since before the start.
-    pub(super) are_whole: bool,
-    /// The former life of this broker is not fenced: a leader may still have it join, for records that are not here.
-    pub(super) may_join_as_before: bool,
-    pub(super) topic: &'a TopicImage,
-    pub(super) config: &'a Arc<TopicConfig>,
-    pub(super) found: &'a mut FoundLogs,
-    /// What is known of each directory.
-    pub(super) load: &'a mut [Candidate],
-    pub(super) moves: &'a Moves,
-    /// Takes what was hosted and is another broker's now.
-    pub(super) left: &'a mut Vec<Arc<Partition>>,
-    /// What the partitions see of the cluster.
-    pub(super) view: &'a Arc<View>,
-}
-
-impl Opener<'_> {
-    /// The partition as it should be, given what it was `before`.
-    pub(super) fn settle(
-        &mut self,
-        index: usize,
-        before: Option<&Topic>,
-    ) -> Result<Option<Arc<Partition>>, StorageError> {
-        let is_ours = self.topic.partitions[index].replicas.contains(&self.node_id);
-        match before.and_then(|before| Some((before.image.partitions.get(index)?, before.hosted.get(index)?))) {
-            Some((_, Some(open))) if is_ours => Ok(Some(self.keep(index, open))),
-            Some((_, Some(open))) => {
-                self.left.push(self.keep(index, open));
-                Ok(None)
-            }
-            // One that is offline stays so: an empty log elsewhere would hide that it is.
-            Some((was, None))
-                if was.replicas.contains(&self.node_id)
-                    && !before.is_some_and(|before| before.unmade.contains(&index))
-                    && !self.is_held_by_others(index) =>
-            {
-                Ok(None)
-            }
-            _ => self.host(index),
-        }
+    /// Calls `listener` with the current registry, and after every later publication.
+    pub(super) fn on_publish(&self, listener: Arc<Listener>) {
+        self.listeners.lock().push(listener.clone());
+        listener(&self.registry.load_full());
     }
 
-    /// Whether others have everything, and do not count on this broker: where a disk was replaced, they fill the new one.
-    fn is_held_by_others(&self, index: usize) -> bool {
-        self.are_whole && !self.may_join_as_before && is_held_without(self.node_id, &self.topic.partitions[index])
+    /// Blocks until the metadata that this node has applied so far is published, and returns its version.
+    pub(super) fn wait_published(&self, timeout: Option<Duration>) -> u64 {
+        let version = self.quorum.version();
+        self.published.wait_for_version(version, timeout);
+        version
     }
 
-    /// Keeps an open partition, with the settings and the role of now.
-    fn keep(&self, index: usize, open: &Arc<Partition>) -> Arc<Partition> {
-        open.set_config(self.config.clone());
-        open.update_role(self.view, &self.topic.partitions[index]);
-        open.clone()
+    /// How long a request waits for its change to take effect here. A disk that hangs must not hold its thread forever,
+    /// and the change is committed in any case.
+    pub(super) fn request_timeout(&self) -> Duration {
+        Duration::from_millis(self.config.load().request_timeout_ms)
     }
 
-    /// Takes a partition's log among those found, or makes one. None if it is another broker's, or in a directory that is
-    /// not here.
-    fn host(&mut self, index: usize) -> Result<Option<Arc<Partition>>, StorageError> {
-        let partition = &self.topic.partitions[index];
-        if !partition.replicas.contains(&self.node_id) {
-            return Ok(None);
-        }
-        let is_held_by_others = self.is_held_by_others(index);
-        let index = index as i32;
-        let (dir, log, is_new) = match self.found.take(self.topic, index) {
-            Some((dir, log)) => {
-                log.update_config(self.config.shared_log());
-                let is_new = log.learn_topic_id(self.topic.id);
-                (dir, log, is_new)
-            }
-            None if !self.found.absent.is_empty() && !is_held_by_others => {
-                let topic = &self.topic.name;
-                tracing::error!(%topic, partition = index, "the partition is offline: it is not in any available log directory");
-                self.found.offline += 1;
-                return Ok(None);
-            }
-            None => {
-                let (dir, log) = self.create(index)?;
-                (dir, log, true)
-            }
-        };
-        self.load[dir].partitions += 1;
-        let flusher = self.dirs[dir].clone();
-        let open = Partition::new(self.topic.name.clone(), self.topic.id, index, log, self.config.clone(), flusher);
-        open.update_role(self.view, partition);
-        if is_new {
-            open.sync_soon();
-        }
-        Ok(Some(open))
+    /// Whether `cordoned.log.dirs` names the `dir`-th log directory.
+    pub(super) fn is_cordoned(&self, dir: usize) -> bool {
+        let config = self.config.load();
+        let path = self.dirs[dir].dir().path();
+        config.cordoned_log_dirs.iter().any(|entry| entry == "*" || std::path::Path::new(entry) == path)
     }
 
-    fn create(&self, index: i32) -> Result<(usize, Arc<Log>), StorageError> {
-        let wish = self.moves.take_wish(&self.topic.name, index);
-        // If none is online, the first one says why.
-        let dir = choose(self.load, wish).unwrap_or(0);
-        let log = self.dirs[dir].dir().create(&self.topic.name, self.topic.id, index, self.config.shared_log())?;
-        Ok((dir, log))
+    /// Whether it names all of them: this broker takes no new partition.
+    pub(super) fn is_all_cordoned(&self) -> bool {
+        !self.dirs.is_empty() && (0..self.dirs.len()).all(|dir| self.is_cordoned(dir))
     }
-}
 
-impl Hosting {
-    /// Tries again to make the logs that could not be made: a disk may have been full, or descriptors short.
-    pub(super) fn make_missing_logs(&self) {
-        if self.registry.load().unmade().len() > 0 {
-            self.publish(&mut FoundLogs::default(), false);
-        }
+    /// The index of the log directory that the partition is in now.
+    pub(super) fn dir_of(&self, partition: &Partition) -> usize {
+        let flusher = partition.flusher();
+        self.dirs.iter().position(|dir| Arc::ptr_eq(dir, &flusher)).expect("partitions live in these directories")
     }
 }
 

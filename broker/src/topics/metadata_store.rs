@@ -40,6 +40,23 @@ impl MetadataStore {
         MetadataStore { node_id, config, quorum, clock, turns: Turns::default() }
     }
 
+    /// Changes the metadata as the active controller, like [`Topics::change`](super::Topics::change), but returns as soon as
+    /// the change is applied. Fencing and ISR changes use this, because publication may wait for a data disk.
+    pub(crate) fn change<T>(&self, decide: impl FnOnce(&Catalog) -> (Vec<Record>, T)) -> Result<T, ChangeError> {
+        let mut writer = self.lock();
+        writer.catalog = self.quorum.active_catalog()?;
+        let (records, result) = decide(&writer.catalog);
+        if !records.is_empty() {
+            self.commit(&mut writer, &records)?;
+        }
+        Ok(result)
+    }
+
+    /// The applied state on the active controller, without the command lock.
+    pub(crate) fn active_catalog(&self) -> Result<Arc<Catalog>, ChangeError> {
+        self.quorum.active_catalog()
+    }
+
     /// Waits for the command lock.
     pub(super) fn lock(&self) -> Writer<'_> {
         let turn = self.turns.wait(self.clock.monotonic());
@@ -47,13 +64,13 @@ impl MetadataStore {
     }
 
     /// The monotonic arrival time of the oldest command that holds or waits for the lock.
-    pub(super) fn oldest_command(&self) -> Option<Duration> {
+    pub(crate) fn oldest_command(&self) -> Option<Duration> {
         self.turns.oldest()
     }
 
-    /// Commits records that were decided on the writer's state, and returns the new version. They are then durable and
+    /// Commits records that were decided on the writer's state. They are then durable and
     /// applied, but may not be published yet.
-    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<u64, ChangeError> {
+    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
         // The response to CreateDelegationToken has no field for the reason.
         static LOG: LogThrottle = LogThrottle::new();
         if self.quorum.is_importing() {
@@ -68,7 +85,7 @@ impl MetadataStore {
     }
 
     /// Like [`MetadataStore::commit`], for state that is already on disk and must load even above the limits.
-    pub(super) fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<u64, ChangeError> {
+    pub(super) fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
         let image = writer.catalog.image();
         record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
         let base = image.version;
@@ -80,7 +97,7 @@ impl MetadataStore {
         let proposed = jackdaw_broker_core::metadata::machine::by_command(&records)
             .try_fold(base, |base, records| self.quorum.propose(base, records));
         writer.catalog = self.quorum.catalog();
-        proposed
+        proposed.map(drop)
     }
 }
 

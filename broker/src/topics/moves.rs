@@ -4,7 +4,7 @@
 //! copies a little of each of its moves in turn, no faster than `replica.alter.log.dirs.io.max.bytes.per.second`, and lets a
 //! copy that has caught up take over. Moves that a stop or a crash interrupts begin again at the next start.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -52,6 +52,8 @@ pub struct FutureReplica {
 pub(super) struct Moves {
     state: Mutex<State>,
     wake: Condvar,
+    /// Held while a move starts or takes over, which waits for the disks. Taken before `Hosting::queues`.
+    switching: Mutex<()>,
 }
 
 #[derive(Default)]
@@ -132,8 +134,8 @@ impl Hosting {
         if self.is_cordoned(dir) {
             return Err(MoveError::Cordoned(path.into()));
         }
-        // No topic is deleted meanwhile, no other move begins, and none takes over.
-        let _hosting = self.changing.lock();
+        // If the partition is deleted meanwhile, `step` ends the move.
+        let _switching = self.moves.switching.lock();
         let partition = match self.find(topic, index) {
             Ok(partition) => partition,
             Err(FindError::Offline) => return Err(MoveError::Offline),
@@ -287,9 +289,10 @@ impl Hosting {
                 return 0;
             }
         };
-        // In this order everywhere: commands take turns first.
-        let _hosting = self.changing.lock();
-        if running.partition.log().is_deleted() {
+        let _switching = self.moves.switching.lock();
+        // A partition leaves the registry before its log is deleted.
+        let hosted = self.find(running.partition.topic(), running.partition.index());
+        if !hosted.is_ok_and(|hosted| running.is_of(&hosted)) {
             self.end_move(running);
             return copied;
         }
@@ -310,8 +313,16 @@ impl Hosting {
     fn take_over(&self, running: &Move, future: &FutureLog) -> Result<(), StorageError> {
         let (partition, to) = (&running.partition, &self.dirs[running.dir]);
         let (from, old) = (partition.flusher(), partition.log().clone());
+        let from_dir = self.dir_of(partition);
         future.take_over(|log| partition.move_to(log.clone(), to.clone()))?;
         partition.resume_syncs();
+        {
+            let mut queues = self.queues.lock();
+            queues.loads[from_dir] -= 1;
+            queues.loads[running.dir] += 1;
+            // A concurrent publication may have given new settings only to the old log.
+            partition.set_config(partition.topic_config());
+        }
         // The last of it was copied and not synced, and nobody may write any more.
         partition.sync_soon();
         let left = Left { dir: running.dir, flusher: from.clone(), log: old, since: self.clock.monotonic() };
@@ -355,8 +366,14 @@ impl Hosting {
         future.is_some()
     }
 
-    /// Deletes what moves of these partitions have left: a topic of the same name may come next, in the same directory.
-    pub(super) fn remove_left_of(&self, partitions: &[Arc<Partition>]) {
+    /// Prepares the deletion of partitions that have left the registry: waits for a move that is taking over, and deletes
+    /// the old logs of finished moves, because a topic of the same name may come next. Later steps end their moves.
+    pub(super) fn end_moves_of(&self, partitions: &[Arc<Partition>]) {
+        let moves = self.moves.state.lock().moves.clone();
+        let moving: HashSet<_> = moves.iter().map(|running| Arc::as_ptr(&running.partition)).collect();
+        if partitions.iter().any(|partition| moving.contains(&Arc::as_ptr(partition))) {
+            drop(self.moves.switching.lock());
+        }
         self.remove_left(|Left { log, .. }| {
             partitions.iter().any(|gone| (&**gone.topic(), gone.index()) == (log.topic(), log.partition()))
         });

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
-use super::ChangeError;
+use super::error::ChangeError;
 use super::store::MetadataError;
 
 /// How long a node alone may take until it leads itself: it has only its own files to read.

@@ -1,10 +1,12 @@
 //! What this broker hosts at one moment: the image, and for each topic its settings in force and its open partitions. The
 //! access rules of the image are here too, ready to be asked.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::{Arc, OnceLock};
 
+use imbl::shared_ptr::DefaultSharedPtr;
+use imbl::{GenericHashMap, OrdSet};
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_security::acl::Index;
@@ -21,10 +23,12 @@ pub struct Topic {
     pub config: Arc<TopicConfig>,
     /// This broker.
     pub(super) node_id: i32,
-    /// By index; none that is offline or another broker's.
-    pub(super) hosted: Vec<Option<Arc<Partition>>>,
-    /// Indexes of those whose logs could not be made, for want of space or descriptors, say: that is tried again.
-    pub(super) unmade: Vec<usize>,
+    /// By index; `None` for a partition that is offline, has no log yet, or belongs to other brokers.
+    pub(super) hosted: Arc<[Option<Arc<Partition>>]>,
+    /// The partitions that wait for the creation of their logs.
+    pub(super) creating: BTreeSet<usize>,
+    /// The partitions whose logs could not be created, with the reasons. They stay here during a retry.
+    pub(super) failed: BTreeMap<usize, Arc<str>>,
 }
 
 /// Why a partition cannot be had.
@@ -36,6 +40,7 @@ pub enum FindError {
     UnknownPartition,
     #[error("the partition's log directory is offline")]
     Offline,
+    /// Also while the log of a new replica is being created: clients retry.
     #[error("this broker has no replica of the partition")]
     Elsewhere,
 }
@@ -60,9 +65,14 @@ impl Topic {
             Some(None) => {
                 let replicas = self.image.partitions.get(index).map(|partition| &partition.replicas);
                 let is_ours = replicas.is_none_or(|replicas| replicas.contains(&self.node_id));
-                Err(if is_ours { FindError::Offline } else { FindError::Elsewhere })
+                Err(if is_ours && !self.is_creating(index) { FindError::Offline } else { FindError::Elsewhere })
             }
         }
+    }
+
+    /// Whether the first attempt to create the partition's log is still in flight.
+    pub(crate) fn is_creating(&self, index: usize) -> bool {
+        self.creating.contains(&index) && !self.failed.contains_key(&index)
     }
 
     /// The partitions that are hosted and online, in order.
@@ -87,17 +97,18 @@ impl Hasher for IdHasher {
     }
 }
 
-/// All of it. Replaced as a whole with each change.
+/// All topics. Each publication replaces the registry by a copy that shares its unchanged parts.
 #[derive(Clone, Default)]
 pub struct Registry {
     /// What the metadata says.
     pub image: Arc<Image>,
     /// Its access rules, arranged when somebody asks them first.
     rules: Arc<OnceLock<Index>>,
-    by_name: HashMap<Arc<str>, Arc<Topic>>,
-    by_id: HashMap<Uuid, Arc<Topic>, BuildHasherDefault<IdHasher>>,
-    /// Topics with partitions whose logs could not be made.
-    unmade: BTreeSet<Uuid>,
+    /// Its hasher has a random seed, and is fast enough to pay for the levels of a persistent map.
+    by_name: GenericHashMap<Arc<str>, Arc<Topic>, foldhash::quality::RandomState, DefaultSharedPtr>,
+    by_id: GenericHashMap<Uuid, Arc<Topic>, BuildHasherDefault<IdHasher>, DefaultSharedPtr>,
+    /// Topics with partitions whose logs could not be created.
+    unmade: OrdSet<Uuid>,
 }
 
 impl Registry {
@@ -135,7 +146,7 @@ impl Registry {
 
     pub(super) fn put(&mut self, topic: Topic) {
         let topic = Arc::new(topic);
-        if topic.unmade.is_empty() {
+        if topic.failed.is_empty() {
             self.unmade.remove(&topic.id());
         } else {
             self.unmade.insert(topic.id());

@@ -296,7 +296,7 @@ async fn a_topic_created_by_many_at_once_is_created_once() {
 async fn a_topic_that_the_quorum_agreed_on_is_answered_as_made_though_the_controller_stops_meanwhile() {
     let broker = TestBroker::start(&[]).await;
     let topics = &broker.broker().topics;
-    let nothing_is_published = topics.hosting.changing.lock();
+    let nothing_is_published = topics.hosting.queues.lock();
     topics.hosting.published.close();
     let made = topics.create(&[CreateTopic::with_defaults("t")], false).remove(0);
     drop(nothing_is_published);

@@ -88,6 +88,7 @@ async fn a_broker_whose_process_is_gone_is_fenced_when_its_connection_closes() {
     let said =
         jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
     let reply = here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
+    here.topics.wait_published();
     assert!(!reply.fenced && here.topics.image().is_active(7));
     here.members.connection_closed(here.clock.monotonic(), 70);
     until("the broker to be fenced", || !here.topics.image().is_active(7)).await;
@@ -105,6 +106,7 @@ async fn a_broker_that_only_lost_its_connection_stays_and_one_that_is_silent_doe
     let said =
         jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
     here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
+    here.topics.wait_published();
     let began = here.clock.monotonic();
     here.members.connection_closed(began, 70);
     until("the session to end", || !here.topics.image().is_active(7)).await;

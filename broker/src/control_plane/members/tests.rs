@@ -71,6 +71,50 @@ async fn a_new_controller_looks_after_brokers_that_are_not_published_yet() {
     assert_ne!(presence, Presence::Gone);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_heartbeat_that_changes_nothing_does_not_wait_for_the_command_lock() {
+    let test = TestBroker::start(&[]).await;
+    let here = test.broker();
+    here.topics.change(|_| (registered(6, registration(6, far_epoch(6))).to_vec(), ())).unwrap();
+    let said = Beat { broker: 6, epoch: far_epoch(6), applied: far_epoch(6), ..Beat::default() };
+    let under_lock = || {
+        let (responds, response) = mpsc::channel();
+        let (broker, said) = (here.clone(), said.clone());
+        let heartbeat = |_: &Catalog| {
+            std::thread::spawn(move || responds.send(beat(&broker, &said, Some(60)).unwrap().unwrap()).is_ok());
+            (Vec::new(), response.recv_timeout(Duration::from_secs(20)))
+        };
+        here.topics.change(heartbeat).unwrap().unwrap()
+    };
+    assert!(under_lock().is_sure);
+    here.members.fencing.lock().insert((6, far_epoch(6)));
+    assert!(!under_lock().is_sure, "no lease for a broker that is being fenced");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fencing_and_producer_ids_do_not_wait_for_publication() {
+    let test = TestBroker::start(&[("request.timeout.ms", "600000")]).await;
+    let here = test.broker();
+    let (resume, resumed) = mpsc::channel::<()>();
+    let resumed = parking_lot::Mutex::new(resumed);
+    here.topics.on_publish(Arc::new(move |registry| {
+        if registry.image.brokers.contains_key(&6) {
+            let _ = resumed.lock().recv();
+        }
+    }));
+    here.topics.store().change(|_| (registered(6, registration(6, far_epoch(6))).to_vec(), ())).unwrap();
+    let broker = here.clone();
+    let decisions = tokio::spawn(async move {
+        fence(broker.clone(), vec![(6, far_epoch(6))]).await;
+        crate::control_plane::producer_ids::next(&broker).await
+    });
+    let decided = tokio::time::timeout(Duration::from_secs(20), decisions).await;
+    let unfenced = unfenced(here);
+    drop(resume);
+    decided.unwrap().unwrap().unwrap();
+    assert!(unfenced.iter().all(|(id, _)| *id != 6));
+}
+
 /// The heartbeat that lets a broker in may be answered with an error, and be carried out later.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_was_let_in_without_being_heard_is_looked_after() {

@@ -1,0 +1,136 @@
+//! The thread of a log directory that creates and deletes its logs. A slow disk delays only those.
+
+use std::sync::mpsc::Receiver;
+use std::sync::{Arc, Weak};
+
+use jackdaw_storage::StorageError;
+
+use super::hosting::Hosting;
+use super::log_queues::{Job, LogId};
+use super::registry::Topic;
+use super::update::Update;
+use crate::partition::Partition;
+
+/// A large job publishes its logs in batches of at least this size,
+const MIN_BATCH: usize = 256;
+/// and in at most this many batches, because each one copies the topic's list of partitions.
+const MAX_BATCHES: usize = 32;
+
+/// The result of a creation; `None` if it was skipped.
+type Created = Option<Result<Arc<Partition>, StorageError>>;
+
+/// Runs the jobs of the `dir`-th directory, until shutdown or until `hosting` is dropped.
+pub(super) fn run(hosting: &Weak<Hosting>, dir: usize, jobs: &Receiver<Job>) {
+    // A job may queue another one behind `Stop`.
+    for job in jobs.iter().take_while(|job| !matches!(job, Job::Stop)).chain(jobs.try_iter()) {
+        let Some(hosting) = hosting.upgrade() else { return };
+        match job {
+            Job::Create(logs) => hosting.create_logs(dir, &logs),
+            Job::Delete(partitions) => hosting.delete_logs(&partitions),
+            Job::Stop => {}
+        }
+    }
+}
+
+impl Hosting {
+    /// Retries the creations that failed, for example on a full disk, and waits for the results.
+    pub(super) fn retry_failed_logs(&self) {
+        let failed: Vec<_> = self.registry.load().unmade().collect();
+        if failed.is_empty() {
+            return;
+        }
+        let mut update = Update::begin(self);
+        for id in &failed {
+            let Some(before) = update.registry.topic_by_id(*id).cloned() else { continue };
+            let mut topic = Topic::clone(&before);
+            before.failed.keys().for_each(|index| update.create_log(&mut topic, *index));
+            update.put(topic);
+        }
+        update.publish();
+        self.published.wait_for_logs(&failed, Some(self.request_timeout()));
+    }
+
+    fn create_logs(&self, dir: usize, logs: &[LogId]) {
+        for batch in logs.chunks(logs.len().div_ceil(MAX_BATCHES).max(MIN_BATCH)) {
+            let results: Vec<_> = batch.iter().map(|log| (log, self.create_log(dir, log))).collect();
+            let mut update = Update::begin(self);
+            for of_topic in results.chunk_by(|(one, _), (other, _)| one.topic_id == other.topic_id) {
+                self.open_created(&mut update, dir, of_topic);
+            }
+            update.publish();
+        }
+    }
+
+    /// Skips the log at shutdown, and if its topic was deleted or its replica reassigned meanwhile.
+    fn create_log(&self, dir: usize, id: &LogId) -> Created {
+        let is_wanted = |topic: &&Arc<Topic>| topic.creating.contains(&id.index) && !self.is_stopping();
+        let config = self.registry.load().topic_by_id(id.topic_id).filter(is_wanted)?.config.clone();
+        let (flusher, index) = (&self.dirs[dir], id.index as i32);
+        let log = flusher.dir().create(&id.topic, id.topic_id, index, config.shared_log());
+        Some(log.map(|log| Partition::new(id.topic.clone(), id.topic_id, index, log, config, flusher.clone())))
+    }
+
+    /// Puts the results for one topic into the registry, with the settings and roles that are published by now.
+    fn open_created(&self, update: &mut Update<'_>, dir: usize, results: &[(&LogId, Created)]) {
+        let mut topic = update.registry.topic_by_id(results[0].0.topic_id).map(|topic| Topic::clone(topic));
+        let mut absent = Vec::new();
+        for (log, result) in results {
+            let (index, wanted) = (log.index, topic.as_mut().filter(|topic| topic.creating.contains(&log.index)));
+            match (result, wanted) {
+                (Some(Ok(partition)), Some(topic)) => {
+                    if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
+                        partition.set_config(topic.config.clone());
+                    }
+                    partition.update_role(&self.view, &topic.image.partitions[index]);
+                    partition.sync_soon();
+                    topic.creating.remove(&index);
+                    topic.failed.remove(&index);
+                    Arc::make_mut(&mut topic.hosted)[index] = Some(partition.clone());
+                    update.opened(log);
+                }
+                (Some(Ok(partition)), None) => {
+                    update.opened(log);
+                    update.delete_log(partition.clone());
+                }
+                (Some(Err(error)), Some(topic)) => {
+                    topic.creating.remove(&index);
+                    if topic.failed.insert(index, error.to_string().into()).is_none() {
+                        tracing::error!(topic = %log.topic, partition = index, %error, "cannot open a partition; retrying");
+                    }
+                    absent.push(log);
+                }
+                (Some(Err(_)) | None, _) => absent.push(log),
+            }
+        }
+        if let Some(topic) = topic {
+            update.put(topic);
+        }
+        absent.into_iter().for_each(|log| update.finish(dir, log));
+    }
+
+    /// Takes logs out of service that are no longer in the registry. Housekeeping's `purge` removes their files.
+    fn delete_logs(&self, partitions: &[Arc<Partition>]) {
+        // From here on, none of them changes its directory.
+        self.end_moves_of(partitions);
+        let mut by_dir = vec![Vec::new(); self.dirs.len()];
+        for partition in partitions {
+            by_dir[self.dir_of(partition)].push(partition.log().clone());
+        }
+        for (flusher, logs) in self.dirs.iter().zip(&by_dir).filter(|(_, logs)| !logs.is_empty()) {
+            if let Err(error) = flusher.dir().detach(logs) {
+                let dir = flusher.dir().path().display();
+                tracing::error!(%dir, %error, "cannot delete obsolete logs");
+            }
+        }
+        let mut update = Update::begin(self);
+        for partition in partitions {
+            // Again, for the requests that began to wait since the publication.
+            partition.gone(&self.view);
+            update.finish(self.dir_of(partition), &LogId::of(partition));
+        }
+        update.publish();
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,141 @@
+//! One change of the registry: the next registry, and the logs to create and delete once it is published.
+
+use std::sync::Arc;
+
+use parking_lot::MutexGuard;
+use uuid::Uuid;
+
+use super::hosting::Hosting;
+use super::log_queues::{Job, LogId, LogQueues};
+use super::placement::{Candidate, choose};
+use super::registry::{Registry, Topic};
+use crate::partition::Partition;
+
+/// A change of the registry in progress. There is one at a time.
+pub(super) struct Update<'a> {
+    pub(super) hosting: &'a Hosting,
+    pub(super) queues: MutexGuard<'a, LogQueues>,
+    /// The next registry.
+    pub(super) registry: Registry,
+    candidates: Vec<Candidate>,
+    /// By log directory.
+    creations: Vec<Vec<LogId>>,
+    deletions: Vec<Arc<Partition>>,
+    /// The topics that changed, or whose logs did.
+    changed: Vec<Uuid>,
+}
+
+impl<'a> Update<'a> {
+    pub(super) fn begin(hosting: &'a Hosting) -> Update<'a> {
+        let queues = hosting.queues.lock();
+        Update {
+            hosting,
+            queues,
+            registry: Registry::clone(&hosting.registry.load()),
+            candidates: Vec::new(),
+            creations: vec![Vec::new(); hosting.dirs.len()],
+            deletions: Vec::new(),
+            changed: Vec::new(),
+        }
+    }
+
+    pub(super) fn put(&mut self, topic: Topic) {
+        self.note_change(topic.id());
+        self.registry.put(topic);
+    }
+
+    /// Removes a topic, and deletes its logs.
+    pub(super) fn remove(&mut self, id: Uuid) {
+        let Some(topic) = self.registry.remove(id) else { return };
+        self.note_change(id);
+        topic.partitions().for_each(|partition| self.delete_log(partition.clone()));
+    }
+
+    /// Queues the creation of a partition's log. While its name is busy, [`Update::finish`] does that later.
+    pub(super) fn create_log(&mut self, topic: &mut Topic, index: usize) {
+        topic.creating.insert(index);
+        self.queue_creation(LogId { topic: topic.name().clone(), topic_id: topic.id(), index });
+    }
+
+    /// Queues the deletion of a log that is not in the next registry.
+    pub(super) fn delete_log(&mut self, partition: Arc<Partition>) {
+        let is_free = self.queues.reserve(&LogId::of(&partition));
+        debug_assert!(is_free, "nothing is in flight for the name of an open log");
+        self.deletions.push(partition);
+    }
+
+    /// Records that a log is open now.
+    pub(super) fn opened(&mut self, log: &LogId) {
+        self.queues.release(log);
+        self.note_change(log.topic_id);
+    }
+
+    /// Records that the `dir`-th directory does not have the log, and queues the creation that waits for its name, if any.
+    pub(super) fn finish(&mut self, dir: usize, log: &LogId) {
+        self.queues.loads[dir] -= 1;
+        self.queues.release(log);
+        self.note_change(log.topic_id);
+        let waiting = self.registry.topic(&log.topic).filter(|topic| topic.creating.contains(&log.index));
+        if let Some(topic_id) = waiting.map(|topic| topic.id()) {
+            self.queue_creation(LogId { topic_id, ..log.clone() });
+        }
+    }
+
+    /// Publishes the registry, and then hands the logs to the threads of their directories.
+    pub(super) fn publish(self) {
+        let Update { hosting, queues, registry, creations, deletions, changed, .. } = self;
+        let registry = Arc::new(registry);
+        hosting.registry.store(registry.clone());
+        let mut deletions_by_dir = vec![Vec::new(); hosting.dirs.len()];
+        for partition in deletions {
+            // Waiting requests and fetchers must not depend on the disk.
+            partition.gone(&hosting.view);
+            deletions_by_dir[hosting.dir_of(&partition)].push(partition);
+        }
+        for (dir, partitions) in deletions_by_dir.into_iter().enumerate().filter(|(_, logs)| !logs.is_empty()) {
+            queues.send(dir, Job::Delete(partitions));
+        }
+        for (dir, logs) in creations.into_iter().enumerate().filter(|(_, logs)| !logs.is_empty()) {
+            queues.send(dir, Job::Create(logs));
+        }
+        let listeners = hosting.listeners.lock().clone();
+        listeners.iter().for_each(|listener| listener(&registry));
+        // Last, so that a caller that waited for the change finds it everywhere on this node.
+        let is_pending =
+            |id| queues.is_busy(id) || registry.topic_by_id(id).is_some_and(|topic| !topic.creating.is_empty());
+        hosting.published.advance(registry.image.version, changed.into_iter().map(|id| (id, is_pending(id))));
+    }
+
+    fn note_change(&mut self, id: Uuid) {
+        if self.changed.last() != Some(&id) {
+            self.changed.push(id);
+        }
+    }
+
+    fn queue_creation(&mut self, log: LogId) {
+        if self.hosting.is_stopping() || !self.queues.reserve(&log) {
+            return;
+        }
+        let wish = self.hosting.moves.take_wish(&log.topic, log.index as i32);
+        // If none is online, the creation fails with the error of the first one.
+        let dir = choose(self.candidates(), wish).unwrap_or(0);
+        self.queues.loads[dir] += 1;
+        self.creations[dir].push(log);
+    }
+
+    fn candidates(&mut self) -> &[Candidate] {
+        let hosting = self.hosting;
+        if self.candidates.is_empty() {
+            self.candidates.extend(hosting.dirs.iter().enumerate().map(|(dir, flusher)| Candidate {
+                partitions: 0,
+                is_online: flusher.dir().is_online(),
+                is_full: flusher.dir().is_full(),
+                is_cordoned: hosting.is_cordoned(dir),
+            }));
+        }
+        for (candidate, load) in self.candidates.iter_mut().zip(&self.queues.loads) {
+            candidate.partitions = *load;
+        }
+        &self.candidates
+    }
+}
