@@ -154,16 +154,24 @@ fn extras(broker: &Broker) -> Bytes {
 
 /// Is heard by the controller, until the task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut trouble = Trouble::default();
+    let (mut trouble, mut sweep) = (Trouble::default(), Sweep::default());
     loop {
         let interval = Duration::from_millis(broker.config().broker_heartbeat_interval_ms);
-        let said = heartbeat(&broker, broker.lifecycle.is_stopping());
+        let (offline, offline_count) = offline_partitions(&broker);
+        let said = heartbeat(&broker, broker.lifecycle.is_stopping(), &offline);
+        // A failed heartbeat starts the sweep again.
+        let previous = std::mem::take(&mut sweep);
         let wait = match beat(&broker, &said).await {
             Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
                 None => {
                     trouble.over();
-                    // One that waits to be let in asks again soon.
-                    if answer.is_fenced { PAUSE } else { interval }
+                    sweep = previous.after_heartbeat(offline_count);
+                    match (answer.is_fenced, sweep.heartbeats_left) {
+                        // A broker that waits to be unfenced retries soon.
+                        (true, _) => PAUSE,
+                        (false, 0) => interval,
+                        (false, _) => Duration::ZERO,
+                    }
                 }
                 Some(ResponseError::StaleBrokerEpoch | ResponseError::BrokerIdNotRegistered)
                     if !broker.lifecycle.is_stopping() =>
@@ -214,6 +222,22 @@ async fn wait_for_next_heartbeat(broker: &Broker, wait: Duration) {
     }
 }
 
+/// The heartbeats that follow each other without a pause, until each offline partition has been named once. Partitions
+/// that stay offline after that are named at the usual interval.
+#[derive(Clone, Copy, Default)]
+struct Sweep {
+    offline: usize,
+    heartbeats_left: usize,
+}
+
+impl Sweep {
+    /// The state after a successful heartbeat, at which this many partitions were offline.
+    fn after_heartbeat(self, offline: usize) -> Sweep {
+        let needed = if offline > self.offline { offline.div_ceil(NAMED_AT_ONCE) } else { self.heartbeats_left };
+        Sweep { offline, heartbeats_left: needed.saturating_sub(1) }
+    }
+}
+
 /// Says once what is wrong, and once that it is over.
 #[derive(Default)]
 struct Trouble(Option<String>);
@@ -234,9 +258,8 @@ impl Trouble {
 }
 
 /// What the broker has to say now.
-fn heartbeat(broker: &Broker, want_shut_down: bool) -> BrokerHeartbeatRequest {
+fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> BrokerHeartbeatRequest {
     let applied = i64::try_from(broker.topics.image().version).unwrap_or(i64::MAX);
-    let offline = offline_partitions(broker);
     let failed = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_online());
     let mut request = BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(broker.node_id()))
@@ -253,7 +276,7 @@ fn heartbeat(broker: &Broker, want_shut_down: bool) -> BrokerHeartbeatRequest {
         request = request.with_unknown_tagged_field(CONTROLLER_TAG, Bytes::from(address));
     }
     if !offline.is_empty() {
-        request = request.with_unknown_tagged_field(OFFLINE_TAG, write_partitions(&offline));
+        request = request.with_unknown_tagged_field(OFFLINE_TAG, write_partitions(offline));
     }
     let missed = broker.topics.view().missed();
     if !missed.is_empty() {
@@ -286,13 +309,13 @@ async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<
 }
 
 /// Partitions that this broker has a replica of and cannot serve: their log directory has failed, or their logs could
-/// not be made, or are damaged and take no records.
-fn offline_partitions(broker: &Broker) -> Vec<(Uuid, i32)> {
+/// not be created, or are corrupt and take no records. Returns those for the next heartbeat, and the number of all.
+fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
     let is_sound = |dir: &LogDir| dir.is_online() && !dir.has_quarantined_logs();
     let all_sound = broker.flushers().iter().all(|flusher| is_sound(flusher.dir()));
     let registry = broker.topics.registry();
     if all_sound && !broker.topics.may_miss_logs() && registry.unmade().len() == 0 {
-        return Vec::new();
+        return (Vec::new(), 0);
     }
     let node = broker.node_id();
     let is_served =
@@ -318,7 +341,9 @@ fn offline_partitions(broker: &Broker) -> Vec<(Uuid, i32)> {
     // Those that nobody in sync can take over are named again and again. So are those that nobody counts on this broker
     // for: it must not get them. They come last. Only the controller knows whom an unclean election could choose.
     let turn = broker.lifecycle.turn.load(Ordering::Relaxed);
-    named(offline, NAMED_AT_ONCE, turn, |(stays, _)| stays).into_iter().map(|(_, partition)| partition).collect()
+    let count = offline.len();
+    let named = named(offline, NAMED_AT_ONCE, turn, |(stays, _)| stays);
+    (named.into_iter().map(|(_, partition)| partition).collect(), count)
 }
 
 /// Partitions that it cannot append to, since their disk is full, while others count on it for them.
@@ -358,7 +383,7 @@ pub(crate) async fn leave(broker: &Arc<Broker>) {
     broker.lifecycle.stopping.store(true, Ordering::Release);
     let handed_over = async {
         loop {
-            match beat(broker, &heartbeat(broker, true)).await {
+            match beat(broker, &heartbeat(broker, true, &offline_partitions(broker).0)).await {
                 Ok(answer) if answer.error_code == 0 && answer.should_shut_down => break,
                 Ok(answer) if answer.error_code != 0 => {
                     tracing::debug!(error = %reason(answer.error_code, None), "the controller has not accepted the controlled shutdown yet");

@@ -214,6 +214,34 @@ async fn a_full_disk_is_told_at_once_and_not_with_the_next_heartbeat() {
     partition.flusher().stop();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[allow(clippy::disallowed_methods, reason = "a test puts files in the way")]
+async fn thousands_of_offline_partitions_are_reported_without_a_pause_between_heartbeats() {
+    const PARTITIONS: usize = 2 * NAMED_AT_ONCE + 1;
+    let hour = "3600000";
+    let broker =
+        TestBroker::start(&[("broker.heartbeat.interval.ms", hour), ("broker.session.timeout.ms", hour)]).await;
+    let (here, node) = (broker.broker(), broker.broker().node_id());
+    (0..PARTITIONS).for_each(|index| std::fs::write(broker.data_dir().join(format!("t-{index}")), "").unwrap());
+    let (name, id, assignments) = ("t".to_owned(), Uuid::from_u128(1001), vec![vec![node, 7]; PARTITIONS]);
+    let created = Record::TopicCreated { name, id, assignments, configs: BTreeMap::new() };
+    let other = testing::registered(7, testing::registration(7, testing::far_epoch(7)));
+    here.topics.change(|_| (other.into_iter().chain([created]).collect(), ())).unwrap();
+    here.lifecycle.hurry();
+    let has_moved = || here.topics.image().topic("t").unwrap().partitions.iter().all(|now| now.leader == 7);
+    until("all partitions to move", has_moved).await;
+}
+
+#[test]
+fn partitions_that_stay_offline_are_named_at_the_usual_interval_after_one_sweep() {
+    let mut sweep = Sweep::default();
+    let left = [0, 2500, 2500, 2500, 2500, 2400, 3001].map(|offline| {
+        sweep = sweep.after_heartbeat(offline);
+        sweep.heartbeats_left
+    });
+    assert_eq!(left, [0, 2, 1, 0, 0, 0, 3]);
+}
+
 #[test]
 fn partitions_on_full_disks_that_have_to_stay_keep_no_other_from_being_named() {
     let all: Vec<_> = (0..4).map(|index| (Uuid::from_u128(1), index)).collect();
