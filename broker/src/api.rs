@@ -37,6 +37,8 @@ pub use shared::throttle::Throttled;
 
 pub use crate::errors;
 use crate::net::Outgoing;
+use crate::topics::Caller;
+use shared::admission::admit;
 use shared::forward::{gave_way, serve_or_forward};
 use shared::throttle;
 
@@ -143,6 +145,12 @@ pub trait Handler: Request<Response: Send + Throttled> + Send + 'static {
     const ADVERTISED_MIN: i16 = Self::MIN;
     /// Whether it asks the quotas for thread time by itself, or has none.
     const ASKS_QUOTAS: bool = false;
+
+    /// Whether handling this request may create a topic as a side effect. It then waits for a permit, so its API must be
+    /// `exclusive`.
+    fn auto_creates(&self, _ctx: &Context<'_>) -> bool {
+        false
+    }
 
     /// Does the work of one request of version `ctx.api_version`.
     fn handle(self, ctx: &Context<'_>) -> Reply<Self::Response>;
@@ -252,7 +260,14 @@ const fn row<H: Handler>(name: &'static str) -> Row {
 /// The row of an API that only the controller decides: any broker takes its requests and passes them on.
 const fn forwarded_row<H: Forwarded>(name: &'static str) -> Row {
     let work = Work::Each(serve_or_forward::<H>);
-    Row { scope: Scope::Everywhere, is_forwarded: true, gave_way: gave_way::<H>, work, ..row::<H>(name) }
+    Row {
+        scope: Scope::Everywhere,
+        is_forwarded: true,
+        is_exclusive: true,
+        gave_way: gave_way::<H>,
+        work,
+        ..row::<H>(name)
+    }
 }
 
 const PRODUCE: Row = Row {
@@ -298,7 +313,9 @@ pub static TABLE: &[Row] = &[
     ]),
     row::<OffsetCommitRequest>("OffsetCommit").asks(&[(Read, Group), (Read, Topic)]),
     row::<OffsetFetchRequest>("OffsetFetch").asks(&[(Describe, Group), (Describe, Topic)]),
-    row::<FindCoordinatorRequest>("FindCoordinator").asks(&[(Describe, Group), (Describe, TransactionalId)]),
+    row::<FindCoordinatorRequest>("FindCoordinator")
+        .exclusive()
+        .asks(&[(Describe, Group), (Describe, TransactionalId)]),
     row::<JoinGroupRequest>("JoinGroup").asks(&[(Read, Group)]),
     row::<HeartbeatRequest>("Heartbeat").asks(&[(Read, Group)]),
     row::<LeaveGroupRequest>("LeaveGroup").asks(&[(Read, Group)]),
@@ -435,11 +452,17 @@ pub fn decode<R: Request>(version: i16, body: Bytes) -> Result<R, String> {
 }
 
 fn serve<H: Handler>(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Served {
+    match decode::<H>(ctx.api_version, body) {
+        Ok(request) if request.auto_creates(ctx) => {
+            admit(Caller::AutoCreation, ctx, out, move |ctx, out| respond(request, ctx, correlation_id, out))
+        }
+        Ok(request) => respond(request, ctx, correlation_id, out),
+        Err(reason) => Served::Close(reason),
+    }
+}
+
+fn respond<H: Handler>(request: H, ctx: &Context<'_>, correlation_id: i32, out: &mut Outgoing) -> Served {
     let version = ctx.api_version;
-    let request = match decode::<H>(version, body) {
-        Ok(request) => request,
-        Err(reason) => return Served::Close(reason),
-    };
     let reply = request.handle(ctx);
     let throttle_ms = if H::ASKS_QUOTAS { 0 } else { throttle::of_request(ctx) };
     match reply {

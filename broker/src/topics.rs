@@ -52,7 +52,7 @@ pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
 use found_logs::FoundLogs;
 use hosting::Hosting;
 pub use hosting::Listener;
-pub(crate) use metadata_store::MetadataStore;
+pub(crate) use metadata_store::{Caller, MetadataStore};
 pub(crate) use moves::absolute;
 pub use moves::{FutureReplica, MoveError};
 pub use quorum::MetadataQuorum;

@@ -56,6 +56,8 @@ impl Handler for DescribeQuorumRequest {
 }
 
 impl Forwarded for DescribeQuorumRequest {
+    const IS_READ_ONLY: bool = true;
+
     fn refuse(self, _version: i16, error: ResponseError, message: &str) -> DescribeQuorumResponse {
         DescribeQuorumResponse::default()
             .with_error_code(error.code())

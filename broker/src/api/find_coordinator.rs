@@ -24,6 +24,15 @@ const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
 
 impl Handler for FindCoordinatorRequest {
+    fn auto_creates(&self, ctx: &Context<'_>) -> bool {
+        let topic = match self.key_type {
+            GROUP => CONSUMER_OFFSETS,
+            TRANSACTION => TRANSACTION_STATE,
+            _ => return false,
+        };
+        ctx.broker.topics.glance().topic(topic).is_none()
+    }
+
     fn handle(self, ctx: &Context<'_>) -> Reply<FindCoordinatorResponse> {
         let find = |key: &StrBytes| find(ctx, self.key_type, key);
         let mut response = FindCoordinatorResponse::default();

@@ -44,6 +44,8 @@ impl Handler for ListPartitionReassignmentsRequest {
 }
 
 impl Forwarded for ListPartitionReassignmentsRequest {
+    const IS_READ_ONLY: bool = true;
+
     fn refuse(self, _version: i16, error: ResponseError, message: &str) -> ListPartitionReassignmentsResponse {
         ListPartitionReassignmentsResponse::default()
             .with_error_code(error.code())

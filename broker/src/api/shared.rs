@@ -3,9 +3,11 @@
 //! - `context`, `authorization`, `throttle`, `response_budget`: the state, ACL checks, quotas and size limits of a
 //!   request.
 //! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
+//! - `admission`: bounds the requests that wait to change the metadata.
 //! - `topology`, `leader_hints`: brokers, partitions and leaders in responses.
 //! - `group`, `txn`, `token`: code common to the group, transaction and delegation token APIs.
 
+pub(super) mod admission;
 pub(super) mod authorization;
 pub(super) mod context;
 pub(crate) mod forward;

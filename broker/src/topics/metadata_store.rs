@@ -11,6 +11,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::{growth, record_versions};
+use tokio::sync::Semaphore;
 
 use super::command_lock::{Turn, Turns};
 use super::error::ChangeError;
@@ -19,6 +20,16 @@ use super::quorum::MetadataQuorum;
 /// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
 const METADATA_VERSION_LEVEL: i16 = 27;
 
+/// How many requests of each [`Caller`] may block a thread to change the metadata. Fencing waits behind at most these.
+const PERMITS: usize = 8;
+
+/// Clients that change the metadata. Each kind has its own permits, so that auto-creation cannot starve an operator.
+#[derive(Clone, Copy)]
+pub(crate) enum Caller {
+    Admin,
+    AutoCreation,
+}
+
 /// The write side of the metadata on this node.
 pub(crate) struct MetadataStore {
     pub(super) node_id: i32,
@@ -26,6 +37,8 @@ pub(crate) struct MetadataStore {
     pub(super) quorum: Arc<MetadataQuorum>,
     clock: Arc<Clock>,
     turns: Turns,
+    /// By [`Caller`].
+    permits: [Semaphore; 2],
 }
 
 /// The command lock, and the state that its holder decides on.
@@ -37,7 +50,19 @@ pub(super) struct Writer<'a> {
 impl MetadataStore {
     pub(super) fn new(quorum: Arc<MetadataQuorum>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> MetadataStore {
         let node_id = config.load().node_id;
-        MetadataStore { node_id, config, quorum, clock, turns: Turns::default() }
+        MetadataStore {
+            node_id,
+            config,
+            quorum,
+            clock,
+            turns: Turns::default(),
+            permits: [const { Semaphore::const_new(PERMITS) }; 2],
+        }
+    }
+
+    /// A request handler takes one of these before it blocks its thread on a change.
+    pub(crate) fn permits(&self, caller: Caller) -> &Semaphore {
+        &self.permits[caller as usize]
     }
 
     /// Changes the metadata as the active controller, like [`Topics::change`](super::Topics::change), but returns as soon as

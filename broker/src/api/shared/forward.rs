@@ -13,15 +13,20 @@ use jackdaw_protocol::messages::{
     Decodable, DefaultPrincipalData, Encodable, EnvelopeRequest, HeaderVersion, ResponseError, StrBytes,
 };
 
+use super::admission::admit;
 use super::throttle;
 use crate::api::errors::Failure;
 use crate::api::{ConnectionInfo, Context, Handler, Reply, Served, Serving, decode, serve, write};
 use crate::broker::Broker;
 use crate::control_plane::call::{ControllerRequest, call_controller};
 use crate::net::Outgoing;
+use crate::topics::Caller;
 
 /// A request that only the active controller decides.
 pub trait Forwarded: Handler + ControllerRequest {
+    /// Whether it never changes the metadata, and so needs no permit.
+    const IS_READ_ONLY: bool = false;
+
     /// The answer to a request that found no controller: everything in it failed, for this reason.
     fn refuse(self, version: i16, error: ResponseError, message: &str) -> Self::Response;
 
@@ -46,7 +51,12 @@ pub(crate) fn serve_or_forward<H: Forwarded>(
     let (version, is_client) = (ctx.api_version, ctx.connection.serving == Serving::Clients);
     if ctx.broker.channel.is_active() {
         let serve = if is_client { serve_here::<H> } else { serve::<H> };
-        return serve(ctx, correlation_id, body, out);
+        // Each other broker forwards over one connection, and so blocks one thread at most.
+        let is_from_here = is_client || ctx.connection.id == 0;
+        if H::IS_READ_ONLY || !is_from_here {
+            return serve(ctx, correlation_id, body, out);
+        }
+        return admit(Caller::Admin, ctx, out, move |ctx, out| serve(ctx, correlation_id, body, out));
     }
     let request = match decode::<H>(version, body.clone()) {
         Ok(request) => request,
