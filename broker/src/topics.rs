@@ -60,10 +60,7 @@ pub use registry::{FindError, Registry, Topic};
 /// Why the metadata cannot be read at start.
 pub use store::MetadataError as OpenError;
 pub use store::MetadataError;
-use store::Store;
-
-/// Records of an earlier release that are proposed together.
-const TAKEN_OVER_AT_ONCE: usize = 1000;
+use store::{Store, TAKEN_OVER_AT_ONCE};
 
 /// How often [`Topics::call_while`] checks its condition.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

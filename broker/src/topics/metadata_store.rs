@@ -16,9 +16,7 @@ use tokio::sync::Semaphore;
 use super::command_lock::{Turn, Turns};
 use super::error::ChangeError;
 use super::quorum::MetadataQuorum;
-
-/// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
-const METADATA_VERSION_LEVEL: i16 = 27;
+use super::store::format_record;
 
 /// How many requests of each [`Caller`] may block a thread to change the metadata. Fencing waits behind at most these.
 const PERMITS: usize = 8;
@@ -124,9 +122,4 @@ impl MetadataStore {
         writer.catalog = self.quorum.catalog();
         proposed.map(drop)
     }
-}
-
-/// The first record of all.
-pub(super) fn format_record() -> Record {
-    Record::FeatureLevelChanged { name: "metadata.version".into(), level: METADATA_VERSION_LEVEL }
 }

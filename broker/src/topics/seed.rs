@@ -115,7 +115,7 @@ fn add(
     let base = catalog.image().version;
     let mut records = Vec::new();
     if base == 0 {
-        records.push(super::metadata_store::format_record());
+        records.push(super::store::format_record());
     }
     for topic in topics {
         records.push(Record::TopicCreated {

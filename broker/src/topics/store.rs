@@ -17,6 +17,12 @@ use uuid::Uuid;
 use super::quorum;
 use crate::topics::log_dirs::FailedDir;
 
+/// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
+const METADATA_VERSION_LEVEL: i16 = 27;
+
+/// Records of an earlier release that are proposed together.
+pub(super) const TAKEN_OVER_AT_ONCE: usize = 1000;
+
 #[doc(hidden)]
 pub use crate::compat::topics_store::*;
 
@@ -312,8 +318,8 @@ impl Store {
 fn taken_by(image: &Image, records: &[Record]) -> Option<usize> {
     let mut catalog = Catalog::default();
     let is_format = |record: &Record| matches!(record, Record::FeatureLevelChanged { .. });
-    if !records.iter().take(super::TAKEN_OVER_AT_ONCE).any(is_format) {
-        catalog.apply(&super::metadata_store::format_record()).ok()?; // it came with the first command
+    if !records.iter().take(TAKEN_OVER_AT_ONCE).any(is_format) {
+        catalog.apply(&format_record()).ok()?; // it came with the first command
     }
     for (taken, record) in records.iter().enumerate() {
         if catalog.image().version == image.version {
@@ -353,4 +359,9 @@ fn read_batch(
         take(offset, Record::decode(stored).map_err(|source| MetadataError::Decode { offset, source })?)?;
     }
     Ok(())
+}
+
+/// The first record of all.
+pub(super) fn format_record() -> Record {
+    Record::FeatureLevelChanged { name: "metadata.version".into(), level: METADATA_VERSION_LEVEL }
 }
