@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Settings};
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, topic};
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
-use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -207,10 +207,11 @@ fn alter_all(
     let is_a = |kind: Resource, resource: &ResourceChanges| Resource::of(resource.resource_type) == Some(kind);
     let admitted = resources.iter().enumerate().filter(|(at, _)| results[*at].is_ok());
     let (topics, others): (Vec<_>, Vec<_>) = admitted.partition(|(_, resource)| is_a(Resource::Topic, resource));
-    let mut may_elect = !topics.is_empty();
+    let mut may_elect = false;
     if !topics.is_empty() {
         let altered = broker.blocking(|| alter_topics(broker, &topics, mode, validate_only));
         topics.iter().zip(altered).for_each(|((at, _), result)| results[*at] = result);
+        may_elect = topics.iter().any(|(_, topic)| lacks_leader(&broker.topics.image(), &topic.name));
     }
     for (at, resource) in others {
         let is_broker = is_a(Resource::Broker, resource);
@@ -225,6 +226,12 @@ fn alter_all(
         broker.blocking(|| crate::tasks::leader_balance::elect_where_allowed(broker));
     }
     results
+}
+
+/// Whether a partition of the topic has no leader. An election pass visits all topics, so it runs only then.
+fn lacks_leader(image: &Image, topic: &str) -> bool {
+    let mut partitions = image.topic(topic).into_iter().flat_map(|topic| &topic.partitions);
+    partitions.any(|partition| partition.leader == PartitionImage::NO_LEADER)
 }
 
 /// The audit log has which settings of brokers changed: the right to do it is one on the cluster, and names no broker.
@@ -278,7 +285,7 @@ fn alter_one(broker: &Broker, resource: &ResourceChanges, mode: Mode, validate_o
     }
 }
 
-/// Alters topics, each named once. Many of them are one change of the metadata: each change costs a look at all that is hosted here, and
+/// Alters topics, each named once. Many of them are one change of the metadata: each change costs a commit of the quorum, and
 /// tools name all topics that they move.
 fn alter_topics(
     broker: &Broker,
