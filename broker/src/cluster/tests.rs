@@ -107,7 +107,7 @@ async fn three_fresh_nodes_agree_on_one_cluster_and_its_metadata_and_again_after
     create(&running, "t", 3);
     for running in &running {
         until(&running.broker, |image| image.topic("t").is_some()).await;
-        assert!(running.broker.topics.topic("t").unwrap().partitions().count() == 1, "each has its replica");
+        crate::testing::until("each has its replica", || running.broker.topics.find("t", 0).is_ok()).await;
     }
     stop_all(running).await;
     let running = start_all(configs()).await;

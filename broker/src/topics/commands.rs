@@ -1,7 +1,7 @@
 //! Commands that create, change and delete topics, and the general [`Topics::change`].
 //!
 //! Each releases the command lock once its records are applied. It then waits for their publication and for the logs that
-//! it creates or deletes on this broker, each for at most `request.timeout.ms`.
+//! it creates or deletes on this broker, each with a timeout.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -216,7 +216,7 @@ impl Topics {
     /// Changes the metadata as the active controller: `decide` sees the current state and returns the records of the
     /// change, with a result for the caller. Commands run one at a time, so the records are applied to that state. When
     /// this returns, the change is durable and published here, and its logs are created or deleted; a disk that hangs is
-    /// awaited only for `request.timeout.ms`. With no records nothing happens.
+    /// awaited only until a timeout. With no records nothing happens.
     ///
     /// # Errors
     /// Nothing was changed then. After [`ChangeError::Storage`] and [`ChangeError::GivesWay`], the outcome is unknown.

@@ -22,6 +22,9 @@ use super::registry::{FindError, Registry};
 use super::{log_worker, publish};
 use crate::partition::{Flusher, Partition, View};
 
+/// `request.timeout.ms` may be lowered for requests to other nodes, but the logs of a large topic take seconds.
+const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Called after each publication, in order, on the thread that publishes: it must not take long. Logs that were created
 /// are published too, so several calls may have the same image.
 pub type Listener = dyn Fn(&Arc<Registry>) + Send + Sync;
@@ -137,7 +140,7 @@ impl Hosting {
     /// How long a request waits for its change to take effect here. A disk that hangs must not hold its thread forever,
     /// and the change is committed in any case.
     pub(super) fn request_timeout(&self) -> Duration {
-        Duration::from_millis(self.config.load().request_timeout_ms)
+        Duration::from_millis(self.config.load().request_timeout_ms).max(MIN_REQUEST_TIMEOUT)
     }
 
     /// Whether `cordoned.log.dirs` names the `dir`-th log directory.
