@@ -1,10 +1,12 @@
 //! Kafka's access rules: who may, or may not, do what to which resources from which host.
 //!
-//! Each enum has Kafka's number on the wire, its name in Kafka's tools, and its form in the metadata. [`Index`] answers what the
-//! rules allow; [`Filter`] finds rules.
+//! Each enum has Kafka's number on the wire, its name in Kafka's tools, and its form in the metadata. [`Index`] authorizes
+//! requests; [`Lookup`] finds the ACLs that a [`Filter`] matches.
 
 mod filter;
 mod index;
+mod lookup;
+mod trie;
 
 use std::fmt;
 
@@ -12,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use filter::{Filter, PatternFilter};
 pub use index::{Index, Rights};
+pub use lookup::Lookup;
 
 use crate::principal::Principal;
 

@@ -1,13 +1,17 @@
-//! What the rules allow, so arranged that an answer costs a few look-ups however many rules there are.
+//! The index that authorizes requests. A check, and the addition or removal of an ACL, cost a few lookups however many ACLs
+//! exist.
 //!
-//! Rules are kept by principal, then by resource. The rights that a rule with ALLOW implies are worked out when the
-//! index is built.
+//! ACLs are stored by principal, then by resource pattern, then by host. All levels are persistent, so a published index
+//! shares its memory with the next one. The operations that an ALLOW implies are computed when the ACL is added.
 
-use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use foldhash::fast::RandomState;
+use imbl::shared_ptr::DefaultSharedPtr;
+use imbl::{GenericHashMap, OrdMap};
 
+use super::trie::Trie;
 use super::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use crate::principal::{Principal, USER};
 
@@ -75,144 +79,110 @@ fn implied(operation: Operation) -> u32 {
     }
 }
 
-/// Rights on the resources of one pattern, by host.
+/// The ACLs of one principal, pattern and host. They differ in operation and permission, so they are few.
+#[derive(Clone, Debug, Default)]
+struct HostAcls {
+    /// What they allow and deny together.
+    rights: Rights,
+    acls: Vec<Arc<Acl>>,
+}
+
+/// The ACLs of one principal and pattern.
 #[derive(Clone, Debug, Default)]
 struct ByHost {
-    everywhere: Rights,
-    at: BTreeMap<IpAddr, Rights>,
-    /// The DENY ACLs of this pattern, which the audit log names.
-    denials: Vec<Acl>,
+    everywhere: HostAcls,
+    at: OrdMap<IpAddr, Arc<HostAcls>>,
 }
 
 impl ByHost {
-    fn add(&mut self, host: &str, rights: Rights) {
+    fn update(&mut self, host: &str, change: impl FnOnce(&mut Vec<Arc<Acl>>)) {
+        let apply = |of_host: &mut HostAcls| {
+            change(&mut of_host.acls);
+            of_host.rights = Rights::default();
+            of_host.acls.iter().for_each(|acl| of_host.rights.add(Rights::of(acl)));
+        };
         if host == WILDCARD {
-            self.everywhere.add(rights);
+            apply(&mut self.everywhere);
         } else if let Ok(address) = host.parse::<IpAddr>() {
-            // Another text is no address, and nobody comes from there.
-            self.at.entry(address.to_canonical()).or_default().add(rights);
+            // Any other text matches no client.
+            let address = address.to_canonical();
+            let mut of_host = self.at.remove(&address).unwrap_or_default();
+            apply(Arc::make_mut(&mut of_host));
+            if !of_host.acls.is_empty() {
+                self.at.insert(address, of_host);
+            }
         }
     }
 
-    fn from(&self, host: IpAddr) -> Rights {
-        let mut rights = self.everywhere;
-        rights.add(self.at.get(&host).copied().unwrap_or_default());
+    fn is_empty(&self) -> bool {
+        self.everywhere.acls.is_empty() && self.at.is_empty()
+    }
+
+    fn rights(&self, host: IpAddr) -> Rights {
+        let mut rights = self.everywhere.rights;
+        if let Some(of_host) = self.at.get(&host) {
+            rights.add(of_host.rights);
+        }
         rights
+    }
+
+    /// The first ACL that gives a client at `host` this permission for the operation.
+    fn deciding(&self, host: IpAddr, permission: Permission, operation: Operation) -> Option<&Acl> {
+        let of_host = self.at.get(&host).into_iter().flat_map(|of_host| &of_host.acls);
+        self.everywhere.acls.iter().chain(of_host).map(|acl| &**acl).find(|acl| {
+            let Rights { allowed, denied } = Rights::of(acl);
+            acl.permission == permission && (allowed | denied) & operation.bit() != 0
+        })
     }
 }
 
-/// Something for each pattern of names.
+/// A value for each resource pattern of one resource type.
 #[derive(Clone, Debug)]
 struct Patterns<T> {
-    literal: HashMap<Box<str>, T, RandomState>,
     wildcard: Option<T>,
-    /// In order, so that the prefixes of a name are found from the last one that is not behind it.
-    prefixed: Vec<Prefixed<T>>,
-    /// So many bytes are the same at the beginning of all prefixes.
-    common: usize,
-    /// The bytes behind these, as numbers: they tell most prefixes apart.
-    heads: Vec<u64>,
+    names: Trie<T>,
 }
-
-#[derive(Clone, Debug)]
-struct Prefixed<T> {
-    prefix: Box<str>,
-    /// The longest other prefix that this one begins with.
-    parent: Option<usize>,
-    value: T,
-}
-
-/// Patterns that are still added to.
-type Growing<T> = BTreeMap<(PatternType, Box<str>), T>;
 
 impl<T> Default for Patterns<T> {
     fn default() -> Patterns<T> {
-        Patterns { literal: HashMap::default(), wildcard: None, prefixed: Vec::new(), common: 0, heads: Vec::new() }
+        Patterns { wildcard: None, names: Trie::default() }
     }
 }
 
-impl<T> Patterns<T> {
-    fn of(grown: Growing<T>) -> Patterns<T> {
-        let mut patterns = Patterns::default();
-        // Those that the last one begins with, the longest last.
-        let mut open: Vec<usize> = Vec::new();
-        for ((pattern, name), value) in grown {
-            match pattern {
-                PatternType::Literal if *name == *WILDCARD => patterns.wildcard = Some(value),
-                PatternType::Literal => {
-                    patterns.literal.insert(name, value);
-                }
-                PatternType::Prefixed => {
-                    while open.last().is_some_and(|last| !name.starts_with(&*patterns.prefixed[*last].prefix)) {
-                        open.pop();
-                    }
-                    let parent = open.last().copied();
-                    open.push(patterns.prefixed.len());
-                    patterns.prefixed.push(Prefixed { prefix: name, parent, value });
-                }
-            }
+impl<T: Clone> Patterns<T> {
+    /// Lets `change` set, change or clear the value for the pattern of `acl`.
+    fn update(&mut self, acl: &Acl, change: impl FnOnce(&mut Option<T>)) {
+        match acl.pattern {
+            PatternType::Literal if acl.resource == WILDCARD => change(&mut self.wildcard),
+            pattern => self.names.update(pattern, &acl.resource, change),
         }
-        if let [first, .., last] = &patterns.prefixed[..] {
-            // All between the first and the last one share what these two share.
-            patterns.common =
-                first.prefix.bytes().zip(last.prefix.bytes()).take_while(|(one, other)| one == other).count();
-        }
-        let rest = |known: &Prefixed<T>| head(&known.prefix.as_bytes()[patterns.common..]);
-        patterns.heads = patterns.prefixed.iter().map(rest).collect();
-        patterns
     }
 
-    /// Where the first prefix is that comes after a name; 0 where none can be one of it.
-    fn behind(&self, name: &str) -> usize {
-        let Some(first) = self.prefixed.first() else { return 0 };
-        let Some(rest) = name.as_bytes().strip_prefix(&first.prefix.as_bytes()[..self.common]) else { return 0 };
-        let head = head(rest);
-        let behind = self.heads.partition_point(|known| *known <= head);
-        if behind > 0 && self.heads[behind - 1] == head && *self.prefixed[behind - 1].prefix > *name {
-            // Those with the head of the name differ from it only behind that.
-            return self.prefixed[..behind].partition_point(|known| *known.prefix <= *name);
-        }
-        behind
+    fn is_empty(&self) -> bool {
+        self.wildcard.is_none() && self.names.is_empty()
     }
 
-    /// What stands for the prefixes of a name, the longest first.
-    fn prefixes(&self, name: &str) -> impl Iterator<Item = &T> {
-        // Between a prefix of the name and the name itself, everything begins with that prefix.
-        let behind = self.behind(name);
-        let up = |at: &usize| self.prefixed[*at].parent;
-        let candidates = std::iter::successors(behind.checked_sub(1), up).map(|at| &self.prefixed[at]);
-        candidates.skip_while(|known| !name.starts_with(&*known.prefix)).map(|known| &known.value)
+    /// Visits the values of all patterns that match `name`, the most specific last.
+    #[inline]
+    fn for_each_match<'a>(&'a self, name: &str, mut visit: impl FnMut(&'a T)) {
+        self.wildcard.iter().for_each(&mut visit);
+        self.names.for_each_match(name, visit);
     }
-
-    /// What stands for all patterns that a name falls under.
-    fn matching(&self, name: &str) -> impl Iterator<Item = &T> {
-        self.literal.get(name).into_iter().chain(&self.wildcard).chain(self.prefixes(name))
-    }
-}
-
-/// The first eight bytes as a number, in the order of the bytes.
-fn head(bytes: &[u8]) -> u64 {
-    let filled_up = || {
-        let mut word = [0; 8];
-        word[..bytes.len()].copy_from_slice(bytes);
-        word
-    };
-    u64::from_be_bytes(bytes.first_chunk().copied().unwrap_or_else(filled_up))
 }
 
 const TYPES: usize = ResourceType::ALL.len();
 
-/// What one principal may, by resource type.
-type Granted = [Patterns<ByHost>; TYPES];
+/// The ACLs of one principal, by resource type.
+type Granted = [Patterns<Arc<ByHost>>; TYPES];
 
-/// The rules of a cluster, ready to be asked.
+/// The ACLs of a cluster, arranged for authorization. Clones share their memory.
 #[derive(Clone, Debug, Default)]
 pub struct Index {
-    principals: HashMap<Principal, Granted, RandomState>,
-    /// What rules for `User:*` say.
+    principals: GenericHashMap<Arc<Principal>, Arc<Granted>, RandomState, DefaultSharedPtr>,
+    /// The ACLs for `User:*`.
     everybody: Granted,
-    /// The patterns that have any rule.
-    ruled: [Patterns<()>; TYPES],
+    /// The number of ACLs of each pattern.
+    ruled: [Patterns<usize>; TYPES],
 }
 
 fn place(resource_type: ResourceType) -> usize {
@@ -221,28 +191,50 @@ fn place(resource_type: ResourceType) -> usize {
 }
 
 impl Index {
-    /// Arranges the rules.
+    /// An index of these ACLs.
     pub fn new<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Index {
-        let mut principals: HashMap<&Principal, [Growing<ByHost>; TYPES]> = HashMap::new();
-        let mut ruled: [Growing<()>; TYPES] = Default::default();
-        for acl in acls {
-            let (at, pattern) = (place(acl.resource_type), (acl.pattern, Box::from(acl.resource.as_str())));
-            ruled[at].insert(pattern.clone(), ());
-            let grown = &mut principals.entry(&acl.principal).or_default()[at];
-            let by_host = grown.entry(pattern).or_default();
-            by_host.add(&acl.host, Rights::of(acl));
-            if acl.permission == Permission::Deny {
-                by_host.denials.push(acl.clone());
-            }
-        }
-        let arranged = principals.into_iter().map(|(who, grown)| (who.clone(), grown.map(Patterns::of)));
-        let mut principals: HashMap<_, _, RandomState> = arranged.collect();
-        let everybody = principals.remove(&Principal::user(WILDCARD)).unwrap_or_default();
-        Index { principals, everybody, ruled: ruled.map(Patterns::of) }
+        let mut index = Index::default();
+        acls.into_iter().for_each(|acl| index.insert(&Arc::new(acl.clone())));
+        index
     }
 
-    /// What applies to a principal: the rules for everybody, and its own.
-    fn granted(&self, principal: &Principal, at: usize) -> impl Iterator<Item = &Patterns<ByHost>> {
+    /// Adds an ACL. One that is added twice applies until it is removed twice.
+    pub fn insert(&mut self, acl: &Arc<Acl>) {
+        self.ruled[place(acl.resource_type)].update(acl, |count| *count.get_or_insert(0) += 1);
+        self.update(acl, |acls| acls.push(acl.clone()));
+    }
+
+    /// Removes an ACL, which must have been added.
+    pub fn remove(&mut self, acl: &Acl) {
+        self.ruled[place(acl.resource_type)].update(acl, |count| *count = count.filter(|n| *n > 1).map(|n| n - 1));
+        self.update(acl, |acls| {
+            if let Some(at) = acls.iter().position(|known| **known == *acl) {
+                acls.remove(at);
+            }
+        });
+    }
+
+    /// Changes the list of ACLs with the principal, pattern and host of `acl`, and drops the levels that become empty.
+    fn update(&mut self, acl: &Acl, change: impl FnOnce(&mut Vec<Arc<Acl>>)) {
+        let apply = |granted: &mut Granted| {
+            granted[place(acl.resource_type)].update(acl, |slot| {
+                Arc::make_mut(slot.get_or_insert_default()).update(&acl.host, change);
+                slot.take_if(|by_host| by_host.is_empty());
+            });
+        };
+        if acl.principal.name == WILDCARD && acl.principal.kind == USER {
+            return apply(&mut self.everybody);
+        }
+        let known = self.principals.remove_with_key(&acl.principal);
+        let (principal, mut granted) = known.unwrap_or_else(|| (Arc::new(acl.principal.clone()), Arc::default()));
+        apply(Arc::make_mut(&mut granted));
+        if !granted.iter().all(Patterns::is_empty) {
+            self.principals.insert(principal, granted);
+        }
+    }
+
+    /// The ACLs that apply to a principal: those for `User:*`, and its own.
+    fn granted(&self, principal: &Principal, at: usize) -> impl Iterator<Item = &Patterns<Arc<ByHost>>> {
         std::iter::once(&self.everybody[at]).chain(self.principals.get(principal).map(|own| &own[at]))
     }
 
@@ -250,7 +242,7 @@ impl Index {
     pub fn rights(&self, principal: &Principal, host: IpAddr, resource_type: ResourceType, name: &str) -> Rights {
         let (mut rights, host) = (Rights::default(), host.to_canonical());
         for granted in self.granted(principal, place(resource_type)) {
-            granted.matching(name).for_each(|by_host| rights.add(by_host.from(host)));
+            granted.for_each_match(name, |by_host| rights.add(by_host.rights(host)));
         }
         rights
     }
@@ -264,18 +256,35 @@ impl Index {
         resource_type: ResourceType,
         name: &str,
     ) -> Option<&Acl> {
-        let patterns = self.granted(principal, place(resource_type)).flat_map(|granted| granted.matching(name));
-        let mut denials = patterns.flat_map(|by_host| &by_host.denials);
-        denials.find(|acl| acl.decides(principal, host, operation, resource_type, name))
+        self.deciding(Permission::Deny, principal, host, operation, resource_type, name)
     }
 
-    /// Whether any rule is about a resource, whoever it is for.
+    /// An ACL with this permission for the operation. Only the ACLs for this principal and resource are examined.
+    pub fn deciding(
+        &self,
+        permission: Permission,
+        principal: &Principal,
+        host: IpAddr,
+        operation: Operation,
+        resource_type: ResourceType,
+        name: &str,
+    ) -> Option<&Acl> {
+        let (mut found, host) = (None, host.to_canonical());
+        for granted in self.granted(principal, place(resource_type)) {
+            granted.for_each_match(name, |by_host| found = by_host.deciding(host, permission, operation).or(found));
+        }
+        found
+    }
+
+    /// Whether any ACL, of any principal, matches a resource.
     pub fn is_ruled(&self, resource_type: ResourceType, name: &str) -> bool {
-        self.ruled[place(resource_type)].matching(name).next().is_some()
+        let mut is_ruled = false;
+        self.ruled[place(resource_type)].for_each_match(name, |_| is_ruled = true);
+        is_ruled
     }
 
-    /// Whether a principal may do that to some resource of a type, whatever its name: what is allowed somewhere, and not
-    /// forbidden right there.
+    /// Whether a principal may perform the operation on some resource of a type: an ACL allows it for a pattern, and none
+    /// denies it for all of that pattern.
     pub fn allows_somewhere(
         &self,
         principal: &Principal,
@@ -286,24 +295,22 @@ impl Index {
         let (at, host) = (place(resource_type), host.to_canonical());
         let mut everywhere = Rights::default();
         for granted in self.granted(principal, at) {
-            granted.wildcard.iter().for_each(|by_host| everywhere.add(by_host.from(host)));
+            granted.wildcard.iter().for_each(|by_host| everywhere.add(by_host.rights(host)));
         }
         if everywhere.denies(operation) || everywhere.allows(operation) {
             return everywhere.allows(operation);
         }
-        let is_allowed = |by_host: &ByHost| by_host.from(host).allowed & operation.bit() != 0;
-        let is_denied_below = |prefix: &str| {
-            let mut denied = self.granted(principal, at).flat_map(|granted| granted.prefixes(prefix));
-            denied.any(|by_host| by_host.from(host).denies(operation))
+        let is_denied = |acl: &Acl| match acl.pattern {
+            PatternType::Literal => self.rights(principal, host, resource_type, &acl.resource).denies(operation),
+            PatternType::Prefixed => {
+                let mut shorter = self.granted(principal, at).flat_map(|granted| granted.names.prefixes(&acl.resource));
+                shorter.any(|by_host| by_host.rights(host).denies(operation))
+            }
         };
-        self.granted(principal, at).any(|granted| {
-            let mut literal = granted.literal.iter().filter(|(_, by_host)| is_allowed(by_host));
-            let mut prefixed = granted.prefixed.iter().filter(|known| is_allowed(&known.value));
-            literal.any(|(name, _)| !self.rights(principal, host, resource_type, name).denies(operation))
-                || prefixed.any(|known| !is_denied_below(&known.prefix))
-        })
+        let patterns = self.granted(principal, at).flat_map(|granted| granted.names.values());
+        patterns.filter_map(|by_host| by_host.deciding(host, Permission::Allow, operation)).any(|acl| !is_denied(acl))
     }
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -46,7 +46,7 @@ fn by_the_book(acls: &[Acl], who: &Principal, host: IpAddr, operation: Operation
     !relevant.iter().any(|acl| says(acl, Permission::Deny)) && relevant.iter().any(|acl| says(acl, Permission::Allow))
 }
 
-fn acls() -> impl Strategy<Value = Vec<Acl>> {
+pub(in crate::acl) fn acls() -> impl Strategy<Value = Vec<Acl>> {
     let resource_type = prop_oneof![4 => Just(ResourceType::Topic), 1 => Just(ResourceType::Group)];
     let pattern = proptest::sample::select(PatternType::ALL);
     let permission = prop_oneof![3 => Just(Permission::Allow), 1 => Just(Permission::Deny)];
@@ -70,6 +70,28 @@ fn acls() -> impl Strategy<Value = Vec<Acl>> {
 
 proptest! {
     #[test]
+    fn removing_acls_leaves_the_index_of_the_others_and_does_not_change_a_clone(kept in acls(), added in acls()) {
+        // Some ACLs are in the index twice, and one of the two is removed.
+        let removed: Vec<&Acl> = added.iter().chain(kept.iter().step_by(3)).collect();
+        let mut index = Index::new(removed.iter().copied().chain(&kept));
+        let before = index.clone();
+        removed.iter().for_each(|acl| index.remove(acl));
+        let results = |index: &Index| {
+            let (alice, topic) = (Principal::user("alice"), ResourceType::Topic);
+            let of = |acl: &Acl| {
+                let somewhere = index.allows_somewhere(&alice, here(), acl.operation, topic);
+                (index.rights(&alice, here(), topic, &acl.resource), index.is_ruled(topic, &acl.resource), somewhere)
+            };
+            kept.iter().chain(&added).map(of).collect::<Vec<_>>()
+        };
+        prop_assert_eq!(results(&index), results(&Index::new(&kept)));
+        prop_assert_eq!(results(&before), results(&Index::new(kept.iter().chain(&added))));
+        kept.iter().for_each(|acl| index.remove(acl));
+        prop_assert!(index.principals.is_empty() && index.everybody.iter().all(Patterns::is_empty));
+        prop_assert!(index.ruled.iter().all(Patterns::is_empty));
+    }
+
+    #[test]
     fn the_index_says_what_the_rules_say(acls in acls(), names in proptest::collection::vec("[ab]{1,5}|aabaabaab[ab]{0,4}", 8)) {
         let index = Index::new(&acls);
         let alice = Principal::user("alice");
@@ -85,6 +107,9 @@ proptest! {
                 prop_assert_eq!(by(Permission::Allow) && !by(Permission::Deny), expected, "{:?} {}", operation, name);
                 let denial = index.denial(&alice, here(), *operation, ResourceType::Topic, name);
                 prop_assert_eq!(denial.map(|acl| acl.permission), by(Permission::Deny).then_some(Permission::Deny));
+                let grant = index.deciding(Permission::Allow, &alice, here(), *operation, ResourceType::Topic, name);
+                let decides = grant.map(|acl| acl.decides(&alice, here(), *operation, ResourceType::Topic, name));
+                prop_assert_eq!(decides, by(Permission::Allow).then_some(true));
                 if expected {
                     prop_assert!(index.is_ruled(ResourceType::Topic, name));
                     prop_assert!(index.allows_somewhere(&alice, here(), *operation, ResourceType::Topic)

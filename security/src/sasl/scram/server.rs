@@ -108,15 +108,24 @@ impl Challenged {
     }
 }
 
-/// What challenges to users look like, each look once: the bytes of the salt, whether they are text, and the iterations.
+/// The distinct forms of the users' challenges (salt length, whether the salt is text, iterations), each with an example and
+/// its number of users.
 #[derive(Clone, Debug, Default)]
-pub struct Looks(BTreeMap<(usize, bool, i32), Credential>);
+pub struct Looks(BTreeMap<(usize, bool, i32), (Credential, usize)>);
 
 impl Looks {
-    /// Takes in that of one user.
+    /// Counts the credential of one user.
     pub fn add(&mut self, salt: &[u8], iterations: i32) {
         let example = || Credential { salt: salt.to_vec(), stored_key: Vec::new(), server_key: Vec::new(), iterations };
-        self.0.entry((salt.len(), is_text(salt), iterations)).or_insert_with(example);
+        self.0.entry((salt.len(), is_text(salt), iterations)).or_insert_with(|| (example(), 0)).1 += 1;
+    }
+
+    /// Reverts [`Looks::add`].
+    pub fn remove(&mut self, salt: &[u8], iterations: i32) {
+        let form = (salt.len(), is_text(salt), iterations);
+        if let Some((example, users)) = self.0.remove(&form).filter(|(_, users)| *users > 1) {
+            self.0.insert(form, (example, users - 1));
+        }
     }
 
     /// What a user who does not exist is to look like, for [`made_up`]. A name keeps its look for as long as any user has it
@@ -124,7 +133,7 @@ impl Looks {
     pub fn choose(&self, secret: &[u8], name: &str) -> Option<&Credential> {
         // The salt is made of other messages, which begin with a number.
         let chance = |look: &(usize, bool, i32)| Hash::Sha256.hmac(secret, format!("{look:?},{name}").as_bytes());
-        self.0.iter().max_by_key(|(look, _)| chance(look)).map(|(_, example)| example)
+        self.0.iter().max_by_key(|(look, _)| chance(look)).map(|(_, (example, _))| example)
     }
 }
 
