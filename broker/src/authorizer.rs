@@ -1,6 +1,5 @@
 //! Who may do what: Kafka's StandardAuthorizer, over the rules that the cluster has agreed on, and its audit log.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,7 +10,6 @@ use jackdaw_broker_core::config::{Config, authorization};
 use jackdaw_protocol::messages::ApiKey;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, CLUSTER, Index, Operation, Permission, ResourceType};
-use uuid::Uuid;
 
 use crate::topics::{Registry, Topics};
 
@@ -92,7 +90,7 @@ impl Authorizer {
         let (registry, is_loaded) = self.acls(topics);
         let rules = registry.rules();
         let result = self.judge(rules, is_loaded, asker, action);
-        Said { asker, action, result, rules, acls: &registry.image.access.acls }.note();
+        Said { asker, action, result, rules }.note();
         result.0
     }
 
@@ -105,7 +103,7 @@ impl Authorizer {
         if !result.0 {
             result = self.judge(rules, is_loaded, asker, action);
         }
-        Said { asker, action, result, rules, acls: &registry.image.access.acls }.note();
+        Said { asker, action, result, rules }.note();
         result.0
     }
 
@@ -169,7 +167,6 @@ struct Said<'a> {
     action: Action<'a>,
     result: AuthorizationResult,
     rules: &'a Index,
-    acls: &'a BTreeMap<Uuid, Acl>,
 }
 
 impl Said<'_> {
@@ -214,18 +211,12 @@ impl fmt::Display for Said<'_> {
 }
 
 impl Said<'_> {
-    /// The first rule that says so.
+    /// An ACL that explains the result.
     fn rule(&self) -> Option<&Acl> {
         let Asker { principal, host, .. } = self.asker;
         let Action { operation, resource_type, name } = self.action;
-        if !self.result.0 {
-            // Any client can cause denials, so their cost must not grow with the number of ACLs.
-            return self.rules.denial(principal, host, operation, resource_type, name);
-        }
-        let says_so = |acl: &&Acl| {
-            acl.permission == Permission::Allow && acl.decides(principal, host, operation, resource_type, name)
-        };
-        self.acls.values().find(says_so)
+        let permission = if self.result.0 { Permission::Allow } else { Permission::Deny };
+        self.rules.deciding(permission, principal, host, operation, resource_type, name)
     }
 }
 

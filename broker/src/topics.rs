@@ -40,8 +40,8 @@ use std::time::Duration;
 use arc_swap::{ArcSwap, Guard};
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::access::Acls;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_security::acl::Acl;
 use uuid::Uuid;
 
 use crate::partition::{Flusher, Partition, View};
@@ -164,8 +164,8 @@ impl Topics {
         self.hosting.registry.load().image.clone()
     }
 
-    /// Whether these are the access rules as of now.
-    pub fn has_acls(&self, acls: &Arc<BTreeMap<Uuid, Acl>>) -> bool {
+    /// Whether these are the published ACLs.
+    pub fn has_acls(&self, acls: &Arc<Acls>) -> bool {
         Arc::ptr_eq(&self.hosting.registry.load().image.access.acls, acls)
     }
 

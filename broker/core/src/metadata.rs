@@ -4,18 +4,21 @@
 //! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `names`
 //! (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
-//! earlier releases cannot read), `growth` (limits on what clients can add).
+//! earlier releases cannot read), `growth` (limits on what clients can add), `footprint` (the sizes that those limits
+//! count), `persistent_map` (the map type of everything that clients can add, other than topics).
 
 pub mod access;
 mod brokers;
 pub mod catalog;
 pub mod election;
 pub mod features;
+mod footprint;
 pub mod growth;
 pub mod image;
 pub mod machine;
 pub mod names;
 mod not_changed;
+pub mod persistent_map;
 pub mod placement;
 pub mod record;
 pub mod record_versions;

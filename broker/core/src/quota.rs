@@ -136,8 +136,8 @@ impl Quotas {
         if Arc::ptr_eq(&source, quotas) {
             return;
         }
+        self.rules.store(Arc::new(self.rules.load().updated(&source, quotas)));
         *source = quotas.clone();
-        self.rules.store(Arc::new(Rules::new(quotas)));
         self.is_on.store(!quotas.0.is_empty(), Ordering::Release);
     }
 

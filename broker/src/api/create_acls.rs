@@ -3,14 +3,14 @@
 //!
 //! Version notes: 1 adds prefixed patterns, 2 is flexible, 3 names users as resources.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use jackdaw_broker_core::metadata::access::AccessChange;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::create_acls_response::AclCreationResult;
 use jackdaw_protocol::messages::{CreateAclsRequest, CreateAclsResponse, ResponseError};
-use jackdaw_security::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType};
+use jackdaw_security::acl::{Acl, CLUSTER, Lookup, Operation, PatternType, Permission, ResourceType};
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
@@ -33,7 +33,7 @@ impl Handler for CreateAclsRequest {
         let wanted = || asked.iter().flatten();
         let changed = ctx.broker.blocking(|| {
             ctx.broker.topics.change(|catalog| {
-                let fresh = fresh(&catalog.image().access.acls, wanted());
+                let fresh = fresh(&catalog.image().access.acls.summary().lookup, wanted());
                 let create = |acl: &Acl| AccessChange::AclCreated { id: Uuid::new_v4(), acl: acl.clone() };
                 let records = fresh.iter().map(|acl| Record::AccessChanged { change: create(acl) }).collect();
                 (records, fresh)
@@ -79,11 +79,10 @@ pub(super) fn check_count(count: usize) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Those that are not there yet, each once.
-fn fresh<'a>(there: &BTreeMap<Uuid, Acl>, wanted: impl Iterator<Item = &'a Acl>) -> Vec<&'a Acl> {
-    let there: HashSet<&Acl> = there.values().collect();
+/// The ACLs that do not exist yet, without duplicates.
+fn fresh<'a>(existing: &Lookup, wanted: impl Iterator<Item = &'a Acl>) -> Vec<&'a Acl> {
     let mut seen = HashSet::new();
-    wanted.filter(|acl| !there.contains(*acl) && seen.insert(*acl)).collect()
+    wanted.filter(|acl| !existing.contains(acl) && seen.insert(*acl)).collect()
 }
 
 /// Reads one rule; the error says what it cannot be.

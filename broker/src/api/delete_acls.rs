@@ -1,13 +1,13 @@
 //! DeleteAcls, 1 to 3: removes the rules that filters find, all in one change of the metadata. Each filter is told what it found.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jackdaw_broker_core::metadata::access::AccessChange;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use jackdaw_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use jackdaw_protocol::messages::{DeleteAclsRequest, DeleteAclsResponse, ResponseError, StrBytes};
-use jackdaw_security::acl::{Acl, Filter};
+use jackdaw_security::acl::{Acl, Filter, Lookup};
 use uuid::Uuid;
 
 use super::create_acls::{MOST, may_change};
@@ -29,7 +29,7 @@ impl Handler for DeleteAclsRequest {
         let changed = ctx.broker.blocking(|| {
             ctx.broker.topics.change(|catalog| {
                 let acls = &catalog.image().access.acls;
-                let (gone, found) = find(acls, &filters);
+                let (gone, found) = find(&acls.summary().lookup, &filters);
                 let removed: Vec<Acl> = gone.iter().filter_map(|id| acls.get(id).cloned()).collect();
                 let delete = |id| Record::AccessChanged { change: AccessChange::AclDeleted { id } };
                 (gone.into_iter().map(delete).collect(), (removed, found))
@@ -60,19 +60,19 @@ fn filter(asked: &DeleteAclsFilter) -> Result<Filter, Failure> {
     describe_acls::filter(codes, [&asked.resource_name_filter, &asked.principal_filter, &asked.host_filter])
 }
 
-/// The rules that go, and the answer for each filter. Filters may find the same rules: the answers together have at
-/// most `MOST`.
-fn find(acls: &BTreeMap<Uuid, Acl>, filters: &[Result<Filter, Failure>]) -> (BTreeSet<Uuid>, Vec<Found>) {
+/// The ids of the ACLs to delete, and the result of each filter. Filters can match the same ACLs, and all results together
+/// have at most `MOST`.
+fn find(acls: &Lookup, filters: &[Result<Filter, Failure>]) -> (BTreeSet<Uuid>, Vec<Found>) {
     let (mut gone, mut left) = (BTreeSet::new(), MOST);
     let look = |filter: &Result<Filter, Failure>| -> Found {
         let filter = filter.as_ref().map_err(Failure::clone)?;
-        let found: Vec<_> = acls.iter().filter(|(_, acl)| filter.matches(acl)).take(left + 1).collect();
+        let found: Vec<_> = acls.find(filter).take(left + 1).collect();
         let Some(after) = left.checked_sub(found.len()) else {
             let message = format!("The request would delete more than {MOST} ACLs: use narrower filters.");
             return Err(Failure::with(ResponseError::PolicyViolation, message));
         };
         left = after;
-        gone.extend(found.iter().map(|(id, _)| **id));
+        gone.extend(found.iter().map(|(id, _)| *id));
         Ok(found.into_iter().map(|(_, acl)| acl.clone()).collect())
     };
     let found = filters.iter().map(look).collect();

@@ -32,7 +32,7 @@ fn found(request: &DescribeAclsRequest, ctx: &Context<'_>) -> Result<Vec<Describ
     let filter = filter(codes, texts)?;
     let image = ctx.broker.topics.image();
     let mut resources: BTreeMap<(ResourceType, &str, PatternType), Vec<AclDescription>> = BTreeMap::new();
-    for acl in image.access.acls.values().filter(|acl| filter.matches(acl)) {
+    for (_, acl) in image.access.acls.summary().lookup.find(&filter) {
         resources.entry((acl.resource_type, &acl.resource, acl.pattern)).or_default().push(described(acl));
     }
     let resource = |((resource_type, name, pattern), acls): ((ResourceType, &str, PatternType), _)| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use jackdaw_broker_core::metadata::access::{Access, ScramCredential};
+use jackdaw_broker_core::metadata::access::{Access, ScramUsers};
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::scram::server::{Hello, Looks, made_up};
@@ -15,23 +15,25 @@ use super::{Authentication, MetadataState};
 /// The lifetime of a session that starts before this node has caught up: its credential may have been changed or removed.
 const PROVISIONAL_SESSION_MS: i64 = 10_000;
 
-/// Users with their credentials by mechanism, as the metadata has them.
-type Users = BTreeMap<String, BTreeMap<String, ScramCredential>>;
-
-/// What the users of each mechanism look like, worked out once for each change of them.
+/// The forms of the users' credentials for each mechanism, which the credential of an unknown user imitates.
 #[derive(Default)]
 pub(super) struct Seen {
-    pub(super) users: Arc<Users>,
+    pub(super) users: Arc<ScramUsers>,
     looks: BTreeMap<String, Looks>,
 }
 
 impl Seen {
-    fn of(users: Arc<Users>) -> Seen {
-        let mut looks: BTreeMap<String, Looks> = BTreeMap::new();
-        for (mechanism, known) in users.iter().filter(|(name, _)| *name != NOBODY).flat_map(|(_, known)| known) {
-            looks.entry(mechanism.clone()).or_default().add(&known.salt, known.iterations);
+    /// Visits only the users that changed.
+    fn update(&mut self, users: &Arc<ScramUsers>) {
+        for (_, old, new) in users.changes_since(&self.users).filter(|(name, ..)| *name != NOBODY) {
+            for (mechanism, known) in old.into_iter().flatten() {
+                self.looks.entry(mechanism.clone()).or_default().remove(&known.salt, known.iterations);
+            }
+            for (mechanism, known) in new.into_iter().flatten() {
+                self.looks.entry(mechanism.clone()).or_default().add(&known.salt, known.iterations);
+            }
         }
-        Seen { users, looks }
+        self.users = users.clone();
     }
 }
 
@@ -88,14 +90,14 @@ impl Authentication {
         (known.unwrap_or(unknown), claim)
     }
 
-    fn nobody(&self, users: &Arc<Users>, mechanism: Mechanism, hash: Hash, name: &str) -> Credential {
+    fn nobody(&self, users: &Arc<ScramUsers>, mechanism: Mechanism, hash: Hash, name: &str) -> Credential {
         let shared = users.get(NOBODY).and_then(|nobody| nobody.get(mechanism.name()));
         let Some(shared) = shared.map(scram_users::credential) else {
             return made_up(hash, &self.secret, name, &self.usual(hash));
         };
         let mut seen = self.seen.lock();
         if !Arc::ptr_eq(&seen.users, users) {
-            *seen = Seen::of(users.clone());
+            seen.update(users);
         }
         let like = seen.looks.get(mechanism.name()).and_then(|looks| looks.choose(&shared.stored_key, name));
         made_up(hash, &shared.stored_key, name, like.unwrap_or(&shared))

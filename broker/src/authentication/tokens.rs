@@ -1,9 +1,10 @@
 //! Delegation tokens (KIP-48): who may have, renew and end them, and the records of that.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use jackdaw_broker_core::config::sasl::DelegationTokens;
-use jackdaw_broker_core::metadata::access::{Access, AccessChange, DelegationToken};
+use jackdaw_broker_core::metadata::access::{self, Access, AccessChange, DelegationToken};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::Mechanism;
@@ -13,7 +14,7 @@ use jackdaw_security::sasl::token::{TokenKey, fresh_id};
 use parking_lot::Mutex;
 
 /// All tokens, by their ids.
-pub type Known = BTreeMap<String, DelegationToken>;
+pub type Known = access::DelegationTokens;
 
 /// What this node knows of them beyond the metadata.
 pub struct Tokens {
@@ -22,6 +23,20 @@ pub struct Tokens {
     expiry_time_ms: i64,
     /// What proves tokens by which somebody has logged in: made once, for it costs what a client's login costs.
     proven: Mutex<HashMap<(String, Mechanism), Credential>>,
+    by_hmac: Mutex<ByHmac>,
+}
+
+/// Finds a token by its HMAC, without computing that of every token for each request.
+#[derive(Default)]
+struct ByHmac {
+    /// The tokens that `ids` is for.
+    tokens: Known,
+    ids: HashMap<Vec<u8>, String>,
+}
+
+/// The key of a token in [`ByHmac`]. It is an HMAC of the token's HMAC, so the time of a lookup reveals nothing about that secret.
+fn blinded(key: &TokenKey, hmac: &[u8]) -> Vec<u8> {
+    key.hmac(&format!("lookup {}", BASE64_STANDARD.encode(hmac)))
 }
 
 /// Why a request about tokens is refused.
@@ -82,6 +97,7 @@ impl Tokens {
             max_lifetime_ms: settings.max_lifetime_ms,
             expiry_time_ms: settings.expiry_time_ms,
             proven: Mutex::default(),
+            by_hmac: Mutex::default(),
         }
     }
 
@@ -92,7 +108,17 @@ impl Tokens {
     /// The token that `hmac` proves.
     fn find<'a>(&self, tokens: &'a Known, hmac: &[u8]) -> Result<(&'a String, &'a DelegationToken), Refused> {
         let key = self.key()?;
-        tokens.iter().find(|(id, _)| key.is_of(id, hmac)).ok_or(Refused::NotFound)
+        let mut by_hmac = self.by_hmac.lock();
+        let before = std::mem::replace(&mut by_hmac.tokens, tokens.clone());
+        for (id, _, token) in tokens.changes_since(&before) {
+            let place = blinded(key, &key.hmac(id));
+            match token {
+                Some(_) => by_hmac.ids.insert(place, id.clone()),
+                None => by_hmac.ids.remove(&place),
+            };
+        }
+        let id = by_hmac.ids.get(&blinded(key, hmac)).filter(|id| key.is_of(id, hmac));
+        id.and_then(|id| tokens.get_key_value(id)).ok_or(Refused::NotFound)
     }
 
     /// A new token of `owner`, asked for by `requester`. A lifetime of 0 or less is the longest.

@@ -16,9 +16,8 @@ fn a_denial_reads_as_in_kafkas_audit_log_and_forges_no_line() {
         operation: Operation::All,
         permission: Permission::Deny,
     };
-    let acls = BTreeMap::from([(Uuid::nil(), acl)]);
-    let rules = &Index::new(acls.values());
-    let line = |basis| Said { asker, action, result: (false, basis), rules, acls: &acls }.to_string();
+    let rules = &Index::new([&acl]);
+    let line = |basis| Said { asker, action, result: (false, basis), rules }.to_string();
     let begin = "Principal = User:eve\\nPrincipal = User:bob is Denied operation = WRITE from host = 10.0.0.1 on resource = \
                  TransactionalId:LITERAL:orders for request = Produce with resourceRefCount = 1 based on rule ";
     assert_eq!(line(Basis::Default), format!("{begin}DefaultDeny"));

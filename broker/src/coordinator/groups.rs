@@ -190,7 +190,7 @@ impl Groups {
         if registry.image.version < before.version {
             return;
         }
-        let gone = before.topics().filter(|topic| registry.image.topic_by_id(topic.id).is_none());
+        let gone = registry.image.topics_removed_since(&before);
         let successor = |name: &str| registry.image.topic(name).map(|topic| topic.id);
         let gone: Successors = gone.map(|topic| (topic.name.clone(), successor(&topic.name))).collect();
         *before = registry.image.clone();

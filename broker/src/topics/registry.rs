@@ -1,9 +1,8 @@
-//! What this broker hosts at one moment: the image, and for each topic its settings in force and its open partitions. The
-//! access rules of the image are here too, ready to be asked.
+//! What this broker hosts at one moment: the image, and for each topic its settings in force and its open partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasherDefault, Hasher};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use imbl::shared_ptr::DefaultSharedPtr;
 use imbl::{GenericHashMap, OrdSet};
@@ -102,8 +101,6 @@ impl Hasher for IdHasher {
 pub struct Registry {
     /// What the metadata says.
     pub image: Arc<Image>,
-    /// Its access rules, arranged when somebody asks them first.
-    rules: Arc<OnceLock<Index>>,
     /// Its hasher has a random seed, and is fast enough to pay for the levels of a persistent map.
     by_name: GenericHashMap<Arc<str>, Arc<Topic>, foldhash::quality::RandomState, DefaultSharedPtr>,
     by_id: GenericHashMap<Uuid, Arc<Topic>, BuildHasherDefault<IdHasher>, DefaultSharedPtr>,
@@ -112,9 +109,9 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// The access rules.
+    /// The index of the ACLs.
     pub fn rules(&self) -> &Index {
-        self.rules.get_or_init(|| Index::new(self.image.access.acls.values()))
+        &self.image.access.acls.summary().index
     }
 
     /// The topic of that name.
@@ -138,9 +135,6 @@ impl Registry {
     }
 
     pub(super) fn set_image(&mut self, image: Arc<Image>) {
-        if !Arc::ptr_eq(&self.image.access.acls, &image.access.acls) {
-            self.rules = Arc::default();
-        }
         self.image = image;
     }
 

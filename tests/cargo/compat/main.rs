@@ -262,3 +262,25 @@ fn released_methods_exist() {
     let _ = (Partition::follower_gets, Partition::look_at_replicas, Partition::surely_leads);
     let _ = (View::duties, View::wishes, View::wishes_now);
 }
+
+/// These fields were released as `Arc<BTreeMap>`.
+#[test]
+fn released_maps_read_like_btree_maps() {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use jackdaw_broker::metadata::image::Image;
+
+    fn len<K, V>(map: &BTreeMap<K, V>) -> usize {
+        map.len()
+    }
+
+    let image = Image::default();
+    let access = &image.access;
+    assert_eq!(len(&access.acls) + len(&access.scram) + len(&access.quotas.0) + len(&access.tokens), 0);
+    assert_eq!(len(&image.group_configs) + len(&image.client_metrics), 0);
+    assert!(Arc::ptr_eq(&access.acls, &access.acls.clone()) && *access.acls == BTreeMap::new());
+    assert!(!access.scram.contains_key("alice") && access.tokens.first_key_value().is_none());
+    assert_eq!((&*image.group_configs).into_iter().chain(image.client_metrics.range("a".to_owned()..)).count(), 0);
+    assert_eq!(BTreeMap::clone(&access.acls).into_values().count(), 0);
+}

@@ -80,16 +80,9 @@ fn all_sizes(image: &Image) -> impl Iterator<Item = Sizes> {
         .map(|(id, broker)| sizes(*id, &broker.registration, &image.cluster_configs, image.broker_configs.get(id)))
 }
 
-fn topic_sizes(image: &Image) -> impl Iterator<Item = (&str, u64)> {
-    image.topics().filter_map(|topic| {
-        let bytes = topic.configs.get(MAX_MESSAGE_BYTES)?.trim().parse().ok()?;
-        Some((&*topic.name, bytes))
-    })
-}
-
 /// The largest batch that anything accepts: what `replica.fetch.max.bytes` follows where it is not set.
 pub fn largest_batch(image: &Image) -> u64 {
-    topic_sizes(image).map(|(_, bytes)| bytes).max().unwrap_or(0).max(largest_of_brokers(image))
+    image.largest_max_message_bytes().map_or(0, |(_, bytes)| bytes).max(largest_of_brokers(image))
 }
 
 /// The largest batch that any broker accepts for a topic without a setting of its own: a leader goes by its own
@@ -113,7 +106,7 @@ fn check_brokers(fetcher: &Sizes, leader: &Sizes) -> Result<(), SizeConflict> {
 /// Whether a broker with these settings may join.
 ///
 /// # Errors
-/// The first conflict with a broker that is registered, or with a topic.
+/// The first conflict with a broker that is registered, or with the topic that accepts the largest batches.
 pub fn check_registration(image: &Image, broker: i32, registration: &Registration) -> Result<(), SizeConflict> {
     let this = sizes(broker, registration, &image.cluster_configs, image.broker_configs.get(&broker));
     check_brokers(&this, &this)?;
@@ -121,8 +114,8 @@ pub fn check_registration(image: &Image, broker: i32, registration: &Registratio
         check_brokers(&this, &other)?;
         check_brokers(&other, &this)?;
     }
-    topic_sizes(image)
-        .try_for_each(|(name, bytes)| check_pair(&this, || Accepts::Topic { name: name.to_owned(), bytes }, bytes))
+    let Some((name, bytes)) = image.largest_max_message_bytes() else { return Ok(()) };
+    check_pair(&this, || Accepts::Topic { name: name.to_owned(), bytes }, bytes)
 }
 
 /// Whether a topic with these overrides may be made, or be altered to have them. One that inherits follows

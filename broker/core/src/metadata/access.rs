@@ -4,22 +4,56 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jackdaw_security::Principal;
-use jackdaw_security::acl::Acl;
+use jackdaw_security::acl::{Acl, Index, Lookup};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// All of it. Each part has its own `Arc`, so that who derives something from one can tell whether it changed.
+use super::footprint::{self, Footprint, TokenFootprint};
+use super::persistent_map::{PersistentMap, Summary};
+
+/// ACLs by id.
+pub type Acls = PersistentMap<Uuid, Acl, AclIndexes>;
+/// SCRAM credentials by user and mechanism.
+pub type ScramUsers = PersistentMap<String, BTreeMap<String, ScramCredential>, Footprint>;
+/// Delegation tokens by id.
+pub type DelegationTokens = PersistentMap<String, DelegationToken, TokenFootprint>;
+
+/// The security metadata and quotas. Each part has its own `Arc`, so comparing pointers shows whether it changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Access {
-    /// Access rules by their ids.
-    pub acls: Arc<BTreeMap<Uuid, Acl>>,
+    /// ACLs by their ids.
+    pub acls: Arc<Acls>,
     /// Credentials of users by SCRAM mechanism.
-    pub scram: Arc<BTreeMap<String, BTreeMap<String, ScramCredential>>>,
+    pub scram: Arc<ScramUsers>,
     /// What clients may use.
     pub quotas: Arc<Quotas>,
     /// Delegation tokens by their ids.
-    pub tokens: Arc<BTreeMap<String, DelegationToken>>,
+    pub tokens: Arc<DelegationTokens>,
+}
+
+/// What is derived from the ACLs. It changes with them, so no request ever waits for an index to be built.
+#[derive(Clone, Default)]
+pub struct AclIndexes {
+    /// Authorizes requests.
+    pub index: Index,
+    /// Finds ACLs by their fields.
+    pub lookup: Lookup,
+    pub(super) bytes: usize,
+}
+
+impl Summary<Uuid, Acl> for AclIndexes {
+    fn add(&mut self, id: &Uuid, acl: &Arc<Acl>) {
+        self.index.insert(acl);
+        self.lookup.insert(*id, acl);
+        self.bytes += footprint::acl(acl);
+    }
+
+    fn remove(&mut self, id: &Uuid, acl: &Arc<Acl>) {
+        self.index.remove(acl);
+        self.lookup.remove(*id, acl);
+        self.bytes -= footprint::acl(acl);
+    }
 }
 
 /// What is kept of a password: it proves that somebody knows it, and does not tell it.
@@ -54,7 +88,7 @@ pub type QuotaEntity = BTreeMap<String, Option<String>>;
 /// Quotas by entity and by Kafka's names of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<(QuotaEntity, BTreeMap<String, Limit>)>", into = "Vec<(QuotaEntity, BTreeMap<String, Limit>)>")]
-pub struct Quotas(pub BTreeMap<QuotaEntity, BTreeMap<String, Limit>>);
+pub struct Quotas(pub PersistentMap<QuotaEntity, BTreeMap<String, Limit>, Footprint>);
 
 /// The value of a quota. Two are equal if their bits are.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -83,7 +117,7 @@ impl From<Vec<(QuotaEntity, BTreeMap<String, Limit>)>> for Quotas {
 
 impl From<Quotas> for Vec<(QuotaEntity, BTreeMap<String, Limit>)> {
     fn from(quotas: Quotas) -> Vec<(QuotaEntity, BTreeMap<String, Limit>)> {
-        quotas.0.into_iter().collect()
+        quotas.0.iter().map(|(entity, limits)| (entity.clone(), limits.clone())).collect()
     }
 }
 
@@ -128,21 +162,19 @@ impl Access {
             }
             AccessChange::ScramCredential { user, mechanism, credential } => {
                 let users = Arc::make_mut(&mut self.scram);
+                let mut mechanisms = users.get(&user).cloned().unwrap_or_default();
                 match credential {
-                    Some(credential) => {
-                        users.entry(user).or_default().insert(mechanism, credential);
-                    }
-                    None => {
-                        let mechanisms = users.entry(user.clone()).or_default();
-                        mechanisms.remove(&mechanism);
-                        if mechanisms.is_empty() {
-                            users.remove(&user);
-                        }
-                    }
-                }
+                    Some(credential) => mechanisms.insert(mechanism, credential),
+                    None => mechanisms.remove(&mechanism),
+                };
+                match mechanisms.is_empty() {
+                    true => users.remove(&user),
+                    false => users.insert(user, mechanisms),
+                };
             }
             AccessChange::Quotas { entity, limits } => {
-                let (entity, quotas) = (entity.into_iter().collect(), Arc::make_mut(&mut self.quotas));
+                let (entity, quotas): (QuotaEntity, _) =
+                    (entity.into_iter().collect(), Arc::make_mut(&mut self.quotas));
                 match limits.is_empty() {
                     true => quotas.0.remove(&entity),
                     false => quotas.0.insert(entity, limits),
@@ -160,7 +192,8 @@ impl Access {
 
     /// Whether nothing was ever set.
     pub fn is_empty(&self) -> bool {
-        *self == Access::default()
+        let Access { acls, scram, quotas, tokens } = self;
+        acls.is_empty() && scram.is_empty() && quotas.0.is_empty() && tokens.is_empty()
     }
 }
 

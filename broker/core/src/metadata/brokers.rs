@@ -101,6 +101,9 @@ impl Catalog {
     pub(super) fn configure_brokers(&mut self, configs: &Configs) -> Result<(), ApplyError> {
         let after = Arc::new(configs.clone());
         let before = std::mem::replace(&mut self.image_mut().cluster_configs, after.clone());
+        if min_isr(&Configs::new(), &before) == min_isr(&Configs::new(), &after) {
+            return Ok(());
+        }
         let is_concerned = |topic: &&Arc<TopicImage>| {
             min_isr(&topic.configs, &before) != min_isr(&topic.configs, &after)
                 && topic.partitions.iter().any(|p| !p.elr().is_empty())

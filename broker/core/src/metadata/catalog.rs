@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use imbl::OrdSet;
 use uuid::Uuid;
 
 use super::NotChanged;
-use super::image::{Configs, Image, PartitionImage, TopicImage};
+use super::image::{Configs, Image, NamedConfigs, PartitionImage, TopicImage};
 use super::names::{self, InvalidName};
 use super::placement::{self, PlacementError, State};
 use super::record::Record;
@@ -167,12 +168,12 @@ pub enum ApplyError {
     UnknownBroker { broker: i32, epoch: i64 },
 }
 
-/// The state machine.
+/// The state machine. Clones share their memory.
 #[derive(Clone, Default)]
 pub struct Catalog {
     image: Image,
-    /// Topics with `.` or `_` in their names by [`names::collision_key`].
-    colliding: HashMap<String, BTreeSet<Arc<str>>>,
+    /// Topics with `.` or `_` in their names as pairs of [`names::collision_key`] and name.
+    colliding: OrdSet<(Arc<str>, Arc<str>)>,
 }
 
 impl Catalog {
@@ -187,15 +188,15 @@ impl Catalog {
     }
 
     /// The topic whose name differs only in `.` and `_`, if there is one.
-    #[cfg(test)]
     pub(super) fn colliding_with(&self, name: &str) -> Option<String> {
-        let key = names::collision_key(name)?;
-        self.colliding.get(&key).and_then(|names| names.first().map(|name| name.to_string()))
+        let first: (Arc<str>, Arc<str>) = (names::collision_key(name)?.into(), Arc::default());
+        let (key, existing) = self.colliding.get_next(&first)?;
+        (*key == first.0).then(|| existing.to_string())
     }
 
     fn note_name(&mut self, name: &Arc<str>) {
         if let Some(key) = names::collision_key(name) {
-            self.colliding.entry(key).or_default().insert(name.clone());
+            self.colliding.insert((key.into(), name.clone()));
         }
     }
 
@@ -234,13 +235,17 @@ impl Catalog {
             Record::TopicConfigsChanged { id, configs } => self.configure_topic(*id, configs)?,
             Record::BrokerConfigsChanged { broker: None, configs } => self.configure_brokers(configs)?,
             Record::BrokerConfigsChanged { broker: Some(broker), configs } => {
-                put_or_clear(Arc::make_mut(&mut self.image.broker_configs), *broker, configs);
+                let all = Arc::make_mut(&mut self.image.broker_configs);
+                match configs.is_empty() {
+                    true => all.remove(broker),
+                    false => all.insert(*broker, configs.clone()),
+                };
             }
             Record::GroupConfigsChanged { group, configs } => {
-                put_or_clear(Arc::make_mut(&mut self.image.group_configs), group.clone(), configs);
+                put_or_clear(Arc::make_mut(&mut self.image.group_configs), group, configs);
             }
             Record::ClientMetricsChanged { name, configs } => {
-                put_or_clear(Arc::make_mut(&mut self.image.client_metrics), name.clone(), configs);
+                put_or_clear(Arc::make_mut(&mut self.image.client_metrics), name, configs);
             }
             Record::ProducerIdsAllocated { next, .. } => self.image.next_producer_id = *next,
             Record::FeatureLevelChanged { name, level } => {
@@ -275,19 +280,14 @@ impl Catalog {
 
     fn remove_topic(&mut self, id: Uuid) -> Result<(), ApplyError> {
         let topic = self.image.remove(id).ok_or(ApplyError::UnknownTopic(id))?;
-        if let Some(key) = names::collision_key(&topic.name)
-            && let Some(names) = self.colliding.get_mut(&key)
-        {
-            names.remove(&topic.name);
-            if names.is_empty() {
-                self.colliding.remove(&key);
-            }
+        if let Some(key) = names::collision_key(&topic.name) {
+            self.colliding.remove(&(Arc::<str>::from(key), topic.name.clone()));
         }
         Ok(())
     }
 
     pub(super) fn edit(&mut self, id: Uuid, change: impl FnOnce(&mut TopicImage)) -> Result<(), ApplyError> {
-        // Taken out, it is copied only where somebody else has it: once for all the partitions that a command changes.
+        // Once it is out of both maps, the topic is copied only if an earlier image shares it: once for each command.
         let mut topic = self.image.remove(id).ok_or(ApplyError::UnknownTopic(id))?;
         change(Arc::make_mut(&mut topic));
         self.image.put(topic);
@@ -348,8 +348,7 @@ impl Catalog {
         }
         names::check(name)?;
         if let Some(key) = names::collision_key(name) {
-            let existing = self.colliding.get(&key).and_then(|names| names.first().map(|name| name.to_string()));
-            let existing = existing.or_else(|| batch.colliding.get(&key).cloned());
+            let existing = self.colliding_with(name).or_else(|| batch.colliding.get(&key).cloned());
             if let Some(existing) = existing {
                 return Err(CreateTopicError::Collides { name: name.to_owned(), existing });
             }
@@ -545,11 +544,11 @@ fn new_partitions(image: &Image, assignments: &[Vec<i32>], existing: &[Partition
     assignments.iter().map(|replicas| begin(replicas.as_slice())).collect()
 }
 
-fn put_or_clear<K: Ord>(map: &mut BTreeMap<K, Configs>, key: K, configs: &Configs) {
+fn put_or_clear(map: &mut NamedConfigs, name: &str, configs: &Configs) {
     if configs.is_empty() {
-        map.remove(&key);
+        map.remove(name);
     } else {
-        map.insert(key, configs.clone());
+        map.insert(name.to_owned(), configs.clone());
     }
 }
 

@@ -6,10 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use jackdaw_security::Principal;
-use jackdaw_security::acl::Acl;
-
-use super::access::{AccessChange, DelegationToken, Limit, QuotaEntity, ScramCredential};
+use super::access::{AccessChange, DelegationToken, QuotaEntity, ScramCredential};
+use super::footprint::{acl, configs, credential, quota, resource, token};
 use super::image::{Configs, Image};
 use super::names;
 use super::record::Record;
@@ -21,8 +19,6 @@ pub const MAX_TOKEN_RENEWERS: usize = 100;
 const MAX_TOKEN_BYTES: usize = 64 << 10;
 /// The tokens of one owner can use this fraction of the limit on all tokens.
 const OWNER_SHARE: usize = 4;
-/// The first node of a map that belongs to one entry.
-const MAP_BYTES: usize = 512;
 
 /// A change would grow the metadata above a limit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -79,22 +75,20 @@ impl EntryType {
         }
     }
 
-    /// The estimated memory of all entries of this type. The scan is cheaper than the copy that a change makes of them.
+    /// The estimated memory of all entries of this type.
     fn total(self, image: &Image) -> usize {
         let access = &image.access;
         match self {
-            EntryType::Acl => access.acls.values().map(acl).sum(),
-            EntryType::Credential => {
-                access.scram.iter().flat_map(|(user, all)| all.values().map(|one| credential(user, one))).sum()
-            }
-            EntryType::Quota => access.quotas.0.iter().map(|(entity, limits)| quota(entity, limits)).sum(),
-            EntryType::Token => access.tokens.values().map(token).sum(),
-            EntryType::TopicConfig => image.topics().map(|topic| configs(&topic.configs)).sum(),
+            EntryType::Acl => access.acls.summary().bytes,
+            EntryType::Credential => access.scram.summary().0,
+            EntryType::Quota => access.quotas.0.summary().0,
+            EntryType::Token => access.tokens.summary().bytes,
+            EntryType::TopicConfig => image.topic_config_bytes,
             EntryType::BrokerConfig => {
                 image.broker_configs.values().chain([&*image.cluster_configs]).map(|all| resource("", all)).sum()
             }
-            EntryType::GroupConfig => image.group_configs.iter().map(|(name, all)| resource(name, all)).sum(),
-            EntryType::ClientMetrics => image.client_metrics.iter().map(|(name, all)| resource(name, all)).sum(),
+            EntryType::GroupConfig => image.group_configs.summary().0,
+            EntryType::ClientMetrics => image.client_metrics.summary().0,
         }
     }
 }
@@ -141,7 +135,7 @@ fn check_new_token(image: &Image, new: &DelegationToken, limit: usize) -> Result
     if new.renewers.len() > MAX_TOKEN_RENEWERS || token(new) > MAX_TOKEN_BYTES {
         return Err(OverLimit::Token);
     }
-    let bytes = image.access.tokens.values().filter(|other| other.owner == new.owner).chain([new]).map(token).sum();
+    let bytes = image.access.tokens.summary().of_owner(&new.owner) + token(new);
     if bytes > limit { Err(OverLimit::TokensOfOwner { bytes, limit }) } else { Ok(()) }
 }
 
@@ -201,34 +195,4 @@ fn replaced_access_bytes(image: &Image, change: &AccessChange) -> (EntryType, us
             (EntryType::Token, access.tokens.get(id).map_or(0, token), new.as_ref().map_or(0, token))
         }
     }
-}
-
-fn principal(principal: &Principal) -> usize {
-    112 + principal.kind.len() + principal.name.len()
-}
-
-fn acl(acl: &Acl) -> usize {
-    160 + acl.resource.len() + acl.host.len() + principal(&acl.principal)
-}
-
-fn credential(user: &str, credential: &ScramCredential) -> usize {
-    2 * MAP_BYTES + user.len() + credential.salt.len() + credential.stored_key.len() + credential.server_key.len()
-}
-
-/// The keys of `limits` are a few fixed names.
-fn quota(entity: &QuotaEntity, limits: &BTreeMap<String, Limit>) -> usize {
-    if limits.is_empty() { 0 } else { 2 * MAP_BYTES + entity.values().flatten().map(String::len).sum::<usize>() }
-}
-
-fn token(token: &DelegationToken) -> usize {
-    256 + [&token.owner, &token.requester].into_iter().chain(&token.renewers).map(principal).sum::<usize>()
-}
-
-fn configs(configs: &Configs) -> usize {
-    configs.iter().map(|(key, value)| 32 + key.len() + value.len()).sum()
-}
-
-/// A resource that exists only while it has configs.
-fn resource(name: &str, all: &Configs) -> usize {
-    if all.is_empty() { 0 } else { MAP_BYTES + name.len() + configs(all) }
 }

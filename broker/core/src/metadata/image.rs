@@ -1,25 +1,36 @@
 //! What the metadata records add up to at one moment. Immutable once published: readers hold an `Arc<Image>` and see
-//! one consistent state, writers publish the next one.
+//! one consistent state, writers publish the next one. Whatever clients can grow is in persistent maps, so a clone costs a few
+//! pointers, and a change of the clone costs what it changes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use imbl::ordmap::DiffItem;
+use imbl::{OrdMap, OrdSet};
 use uuid::Uuid;
 
 use super::access::Access;
+use super::footprint::{self, Footprint};
+use super::persistent_map::PersistentMap;
 use super::record::{PartitionState, Registration};
 
 /// Overrides by Kafka's names.
 pub type Configs = BTreeMap<String, String>;
+/// The configs of resources by name.
+pub type NamedConfigs = PersistentMap<String, Configs, Footprint>;
 
 /// All metadata at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Image {
     /// Number of records applied; grows with every change. Kafka's clients see it as the epoch of finalized features.
     pub version: u64,
-    pub(super) by_name: BTreeMap<Arc<str>, Arc<TopicImage>>,
-    pub(super) by_id: HashMap<Uuid, Arc<TopicImage>>,
+    pub(super) by_name: OrdMap<Arc<str>, Arc<TopicImage>>,
+    pub(super) by_id: OrdMap<Uuid, Arc<TopicImage>>,
     pub(super) partitions: usize,
+    /// The estimated memory of the configs of all topics.
+    pub(super) topic_config_bytes: usize,
+    /// The topics that override `max.message.bytes`, by its value.
+    pub(super) by_max_message_bytes: OrdSet<(u64, Arc<str>)>,
     /// The registered brokers.
     pub brokers: Arc<BTreeMap<i32, BrokerImage>>,
     /// Dynamic configs of all brokers.
@@ -27,9 +38,9 @@ pub struct Image {
     /// Dynamic configs of single brokers.
     pub broker_configs: Arc<BTreeMap<i32, Configs>>,
     /// Dynamic configs of groups.
-    pub group_configs: Arc<BTreeMap<String, Configs>>,
+    pub group_configs: Arc<NamedConfigs>,
     /// Subscriptions to client metrics.
-    pub client_metrics: Arc<BTreeMap<String, Configs>>,
+    pub client_metrics: Arc<NamedConfigs>,
     /// Finalized features.
     pub features: Arc<BTreeMap<String, i16>>,
     /// Log directories of brokers: ids with the paths they had.
@@ -93,6 +104,13 @@ pub struct BrokerImage {
     pub in_controlled_shutdown: bool,
     /// `cordoned.log.dirs` names all that it has: it gets no new partition.
     pub cordoned: bool,
+}
+
+impl TopicImage {
+    /// Its entry in [`Image::by_max_message_bytes`].
+    fn max_message_bytes(&self) -> Option<(u64, Arc<str>)> {
+        Some((self.configs.get("max.message.bytes")?.trim().parse().ok()?, self.name.clone()))
+    }
 }
 
 impl BrokerImage {
@@ -198,7 +216,21 @@ impl Image {
 
     /// The topics whose name is not below `from`, sorted by name.
     pub fn topics_from(&self, from: &str) -> impl Iterator<Item = &Arc<TopicImage>> {
-        self.by_name.range::<str, _>((std::ops::Bound::Included(from), std::ops::Bound::Unbounded)).map(|(_, t)| t)
+        self.by_name.range::<_, str>((std::ops::Bound::Included(from), std::ops::Bound::Unbounded)).map(|(_, t)| t)
+    }
+
+    /// The topics of `before` that this image does not have. For an earlier version of this image, the cost is that of the
+    /// changes since.
+    pub fn topics_removed_since<'a>(&'a self, before: &'a Image) -> impl Iterator<Item = &'a Arc<TopicImage>> {
+        before.by_id.diff(&self.by_id).filter_map(|change| match change {
+            DiffItem::Remove(_, topic) => Some(topic),
+            DiffItem::Add(..) | DiffItem::Update { .. } => None,
+        })
+    }
+
+    /// The name of the topic with the largest `max.message.bytes` of its own, and that value.
+    pub(crate) fn largest_max_message_bytes(&self) -> Option<(&str, u64)> {
+        self.by_max_message_bytes.get_max().map(|(bytes, name)| (&**name, *bytes))
     }
 
     /// The broker, if it is registered with this epoch.
@@ -225,17 +257,30 @@ impl Image {
 
     pub(super) fn put(&mut self, topic: impl Into<Arc<TopicImage>>) {
         let topic = topic.into();
-        self.partitions += topic.partitions.len();
         if let Some(old) = self.by_id.insert(topic.id, topic.clone()) {
-            self.partitions -= old.partitions.len();
+            self.subtract(&old);
+        }
+        self.partitions += topic.partitions.len();
+        self.topic_config_bytes += footprint::configs(&topic.configs);
+        if let Some(entry) = topic.max_message_bytes() {
+            self.by_max_message_bytes.insert(entry);
         }
         self.by_name.insert(topic.name.clone(), topic);
     }
 
     pub(super) fn remove(&mut self, id: Uuid) -> Option<Arc<TopicImage>> {
         let topic = self.by_id.remove(&id)?;
-        self.partitions -= topic.partitions.len();
+        self.subtract(&topic);
         self.by_name.remove(&topic.name);
         Some(topic)
+    }
+
+    /// Removes a topic from what is derived from all topics.
+    fn subtract(&mut self, topic: &TopicImage) {
+        self.partitions -= topic.partitions.len();
+        self.topic_config_bytes -= footprint::configs(&topic.configs);
+        if let Some(entry) = topic.max_message_bytes() {
+            self.by_max_message_bytes.remove(&entry);
+        }
     }
 }

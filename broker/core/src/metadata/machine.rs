@@ -89,7 +89,7 @@ impl MetadataMachine {
         MetadataMachine { catalog: Arc::default(), news, stuck: None }
     }
 
-    /// The state. A caller that keeps it makes the next change copy all of it.
+    /// The state. Later changes do not affect it, and share its memory.
     pub fn catalog(&self) -> Arc<Catalog> {
         self.catalog.clone()
     }
@@ -110,7 +110,7 @@ impl MetadataMachine {
                 return CommandResult::Refused(reason);
             }
         };
-        // Of several records, one that does not fit must not leave those before it behind.
+        // A command is atomic: if a record fails, those before it are rolled back. The clone copies only pointers.
         let before = (records.len() > 1).then(|| Catalog::clone(&self.catalog));
         let catalog = Arc::make_mut(&mut self.catalog);
         let mut touched = Touched::default();

@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use uuid::Uuid;
 
 use super::access::Access;
-use super::image::{BrokerImage, Configs, Image, PartitionImage, RarePartition, TopicImage};
+use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, RarePartition, TopicImage};
 use super::record::{Registration, uuid_text};
 use super::record_versions;
 
@@ -28,9 +28,9 @@ struct Stored<Topics> {
     brokers: BTreeMap<i32, StoredBroker>,
     cluster_configs: Configs,
     broker_configs: BTreeMap<i32, Configs>,
-    group_configs: BTreeMap<String, Configs>,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    client_metrics: BTreeMap<String, Configs>,
+    group_configs: NamedConfigs,
+    #[serde(default, skip_serializing_if = "NamedConfigs::is_empty")]
+    client_metrics: NamedConfigs,
     features: BTreeMap<String, i16>,
     log_dirs: BTreeMap<i32, BTreeMap<String, String>>,
     next_producer_id: i64,
@@ -97,6 +97,8 @@ pub fn encode(image: &Image) -> Vec<u8> {
         by_name,
         by_id: _,
         partitions: _,
+        topic_config_bytes: _,
+        by_max_message_bytes: _,
         brokers,
         cluster_configs,
         broker_configs,
@@ -115,8 +117,8 @@ pub fn encode(image: &Image) -> Vec<u8> {
         brokers: brokers.iter().map(|(id, broker)| (*id, store_broker(broker))).collect(),
         cluster_configs: Configs::clone(cluster_configs),
         broker_configs: BTreeMap::clone(broker_configs),
-        group_configs: BTreeMap::clone(group_configs),
-        client_metrics: BTreeMap::clone(client_metrics),
+        group_configs: NamedConfigs::clone(group_configs),
+        client_metrics: NamedConfigs::clone(client_metrics),
         features: BTreeMap::clone(features),
         log_dirs: BTreeMap::clone(log_dirs),
         next_producer_id: *next_producer_id,

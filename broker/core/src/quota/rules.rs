@@ -1,7 +1,10 @@
 //! Which quota holds for whom, in Kafka's order: the closest to one user and one client id wins.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
+
+use imbl::{HashMap, OrdMap};
 
 use crate::metadata::access::{QuotaEntity, Quotas};
 
@@ -51,7 +54,7 @@ pub struct Who<'a> {
 struct Level {
     /// For all client ids together.
     whole: Option<f64>,
-    client_ids: HashMap<String, f64>,
+    client_ids: HashMap<Arc<str>, f64>,
     other_client_ids: Option<f64>,
 }
 
@@ -62,63 +65,93 @@ impl Level {
         if client_id.is_empty() { None } else { own() }
     }
 
-    fn set(&mut self, client_id: Option<&Option<String>>, limit: f64) {
-        match client_id {
-            None => self.whole = Some(limit),
-            Some(None) => self.other_client_ids = Some(limit),
-            Some(Some(id)) => {
-                self.client_ids.insert(id.clone(), limit);
+    fn set(&mut self, client_id: Option<&Option<String>>, limit: Option<f64>) {
+        match (client_id, limit) {
+            (None, _) => self.whole = limit,
+            (Some(None), _) => self.other_client_ids = limit,
+            (Some(Some(id)), Some(limit)) => {
+                self.client_ids.insert(id.as_str().into(), limit);
+            }
+            (Some(Some(id)), None) => {
+                self.client_ids.remove(id.as_str());
             }
         }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.whole.is_none() && self.other_client_ids.is_none() && self.client_ids.is_empty()
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Levels {
-    users: HashMap<String, Level>,
+    users: HashMap<Arc<str>, Arc<Level>>,
     other_users: Level,
     anybody: Level,
 }
 
-/// All quotas, ready to be looked up.
+/// All quotas, arranged for lookups. Clones share their memory.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rules {
     kinds: [Levels; Kind::ALL.len()],
-    addresses: HashMap<IpAddr, f64>,
-    hosts: Vec<(String, f64)>,
+    /// Entities can spell one address in several ways. The last spelling applies.
+    addresses: HashMap<IpAddr, Arc<BTreeMap<String, f64>>>,
+    hosts: OrdMap<Arc<str>, f64>,
     other_addresses: Option<f64>,
 }
 
 impl Rules {
     pub fn new(quotas: &Quotas) -> Rules {
-        let mut rules = Rules::default();
-        for (entity, limits) in &quotas.0 {
+        Rules::default().updated(&Quotas::default(), quotas)
+    }
+
+    /// The rules of `after`, given that these are the rules of `before`. Only the entities that differ are visited.
+    pub(super) fn updated(&self, before: &Quotas, after: &Quotas) -> Rules {
+        let mut rules = self.clone();
+        for (entity, old, new) in after.0.changes_since(&before.0) {
+            // The new value of a quota that the entity has or had.
+            let changed = |key: &str| {
+                let [old, new] = [old, new].map(|limits| Some(limits?.get(key)?.0));
+                old.or(new).map(|_| new)
+            };
             for kind in Kind::ALL {
-                if let Some(limit) = limits.get(kind.key()) {
-                    rules.kinds[kind as usize].set(entity, limit.0);
+                if let Some(limit) = changed(kind.key()) {
+                    rules.kinds[kind as usize].set(entity, limit);
                 }
             }
-            if let Some((host, limit)) = entity.get(IP).zip(limits.get(CONNECTION_RATE)) {
-                rules.set_rate(host.as_deref(), limit.0);
+            if let Some((host, limit)) = entity.get(IP).zip(changed(CONNECTION_RATE)) {
+                rules.set_rate(host.as_deref(), limit);
             }
         }
         rules
     }
 
-    fn set_rate(&mut self, host: Option<&str>, limit: f64) {
-        match host.map(|host| (host, host.parse::<IpAddr>())) {
-            None => self.other_addresses = Some(limit),
-            Some((_, Ok(address))) => {
-                self.addresses.insert(address.to_canonical(), limit);
-            }
-            Some((name, Err(_))) => self.hosts.push((name.to_owned(), limit)),
+    fn set_rate(&mut self, host: Option<&str>, limit: Option<f64>) {
+        let Some(host) = host else {
+            self.other_addresses = limit;
+            return;
+        };
+        let Ok(address) = host.parse::<IpAddr>().map(|address| address.to_canonical()) else {
+            match limit {
+                Some(limit) => self.hosts.insert(host.into(), limit),
+                None => self.hosts.remove(host),
+            };
+            return;
+        };
+        let mut spellings = self.addresses.remove(&address).unwrap_or_default();
+        match limit {
+            Some(limit) => Arc::make_mut(&mut spellings).insert(host.to_owned(), limit),
+            None => Arc::make_mut(&mut spellings).remove(host),
+        };
+        if !spellings.is_empty() {
+            self.addresses.insert(address, spellings);
         }
     }
 
     /// The quota that holds for a request, and whose use counts against it.
     pub fn find<'a>(&self, kind: Kind, who: Who<'a>) -> Option<(Who<'a>, f64)> {
         let levels = &self.kinds[kind as usize];
-        for level in levels.users.get(who.user).into_iter().chain([&levels.other_users]) {
+        for level in levels.users.get(who.user).map(|own| &**own).into_iter().chain([&levels.other_users]) {
             if let Some(limit) = level.of_client(who.client_id) {
                 return Some((who, limit));
             }
@@ -132,18 +165,25 @@ impl Rules {
     /// The connections a second that may come from an address. `is_at` knows the addresses of names.
     pub fn connections(&self, address: IpAddr, is_at: impl Fn(&str, IpAddr) -> bool) -> Option<f64> {
         let named = || self.hosts.iter().find(|(host, _)| is_at(host, address)).map(|(_, limit)| *limit);
-        self.addresses.get(&address).copied().or_else(named).or(self.other_addresses)
+        let own = self.addresses.get(&address).and_then(|spellings| spellings.values().next_back());
+        own.copied().or_else(named).or(self.other_addresses)
     }
 }
 
 impl Levels {
-    fn set(&mut self, entity: &QuotaEntity, limit: f64) {
-        let level = match entity.get(USER) {
-            None => &mut self.anybody,
-            Some(None) => &mut self.other_users,
-            Some(Some(user)) => self.users.entry(user.clone()).or_default(),
-        };
-        level.set(entity.get(CLIENT_ID), limit);
+    fn set(&mut self, entity: &QuotaEntity, limit: Option<f64>) {
+        let client_id = entity.get(CLIENT_ID);
+        match entity.get(USER) {
+            None => self.anybody.set(client_id, limit),
+            Some(None) => self.other_users.set(client_id, limit),
+            Some(Some(user)) => {
+                let mut level = self.users.remove(user.as_str()).unwrap_or_default();
+                Arc::make_mut(&mut level).set(client_id, limit);
+                if !level.is_empty() {
+                    self.users.insert(user.as_str().into(), level);
+                }
+            }
+        }
     }
 }
 

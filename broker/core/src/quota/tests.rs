@@ -17,7 +17,7 @@ fn quotas_with(config: &Config, limits: &[(&str, f64)]) -> Quotas {
     let quotas = Quotas::new(config);
     let limits = limits.iter().map(|(key, limit)| ((*key).to_owned(), Limit(*limit))).collect();
     let entity = BTreeMap::from([(rules::USER.to_owned(), Some("alice".to_owned()))]);
-    quotas.follow(&Arc::new(access::Quotas(BTreeMap::from([(entity, limits)]))));
+    quotas.follow(&Arc::new(access::Quotas(BTreeMap::from([(entity, limits)]).into())));
     quotas
 }
 
@@ -96,7 +96,7 @@ fn a_change_of_quotas_holds_at_once_for_what_was_used_before() {
     assert_eq!(quotas.produced(ALICE, 20_000, 0), 10_000);
     let entity = BTreeMap::from([(rules::USER.to_owned(), Some("alice".to_owned()))]);
     let more = BTreeMap::from([("producer_byte_rate".to_owned(), Limit(4_000.0))]);
-    quotas.follow(&Arc::new(access::Quotas(BTreeMap::from([(entity, more)]))));
+    quotas.follow(&Arc::new(access::Quotas(BTreeMap::from([(entity, more)]).into())));
     assert_eq!(quotas.produced(ALICE, 0, 0), 0);
     quotas.follow(&Arc::default());
     assert!(!quotas.is_on());

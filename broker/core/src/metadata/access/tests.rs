@@ -73,6 +73,24 @@ fn what_is_taken_back_leaves_nothing_behind() {
 }
 
 #[test]
+fn running_totals_count_a_replaced_entry_once_and_a_removed_one_not_at_all() {
+    let totals = |access: &Access| {
+        let Access { acls, scram, quotas, tokens } = access;
+        acls.summary().bytes + scram.summary().0 + quotas.0.summary().0 + tokens.summary().bytes
+    };
+    let mut access = Access::default();
+    for (change, back) in changes() {
+        access.apply(&change);
+        let once = totals(&access);
+        access.apply(&change);
+        assert!(once > 0 && totals(&access) == once, "{change:?}");
+        assert!(access.tokens.values().all(|token| access.tokens.summary().of_owner(&token.owner) == once));
+        access.apply(&back);
+        assert_eq!(totals(&access), 0, "{back:?}");
+    }
+}
+
+#[test]
 fn a_credential_is_not_told_by_a_log_line() {
     let (change, _) = changes().swap_remove(1);
     assert!(!format!("{change:?}").contains("salt"));

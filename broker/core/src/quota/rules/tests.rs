@@ -1,4 +1,5 @@
-use std::collections::BTreeMap;
+use proptest::prelude::*;
+use proptest::sample::select;
 
 use super::*;
 use crate::metadata::access::Limit;
@@ -10,8 +11,9 @@ fn rules(entries: &[(Names<'_>, &str, f64)]) -> Rules {
     for (names, key, limit) in entries {
         let entity: QuotaEntity =
             names.iter().map(|(kind, name)| ((*kind).to_owned(), name.map(str::to_owned))).collect();
-        let limits: &mut BTreeMap<_, _> = quotas.0.entry(entity).or_default();
+        let mut limits = quotas.0.get(&entity).cloned().unwrap_or_default();
         limits.insert((*key).to_owned(), Limit(*limit));
+        quotas.0.insert(entity, limits);
     }
     Rules::new(&quotas)
 }
@@ -65,4 +67,38 @@ fn an_address_has_its_own_rate_or_that_of_its_name_or_that_of_all() {
     };
     assert_eq!(["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(rate), [Some(1.0), Some(2.0), Some(3.0)]);
     assert_eq!(rules(&[]).connections(IpAddr::from([10, 0, 0, 1]), |_, _| true), None);
+}
+
+/// An entity with its new quotas; none removes it.
+fn change() -> impl Strategy<Value = (QuotaEntity, BTreeMap<String, Limit>)> {
+    let part = |kind: &'static str, names: &'static str| {
+        proptest::option::of(names).prop_map(move |name| (kind.to_owned(), name))
+    };
+    let limits = |keys: Vec<&'static str>| {
+        let limit = (1..4u8).prop_map(|limit| Limit(limit.into()));
+        proptest::collection::btree_map(select(keys).prop_map(str::to_owned), limit, 0..2)
+    };
+    let client = (part(USER, "[ab]"), part(CLIENT_ID, "[xy]"), 0..3usize).prop_map(|(user, client_id, shape)| {
+        let parts = [vec![user.clone()], vec![client_id.clone()], vec![user, client_id]];
+        QuotaEntity::from_iter(parts[shape].clone())
+    });
+    let address = part(IP, "::1|0::1|localhost").prop_map(|part| QuotaEntity::from([part]));
+    prop_oneof![(client, limits(Kind::ALL.map(Kind::key).to_vec())), (address, limits(vec![CONNECTION_RATE]))]
+}
+
+proptest! {
+    #[test]
+    fn rules_that_follow_changes_equal_rules_built_from_scratch(changes in proptest::collection::vec(change(), 0..40)) {
+        let (mut quotas, mut rules) = (Quotas::default(), Rules::default());
+        for (entity, limits) in changes {
+            let before = quotas.clone();
+            if limits.is_empty() {
+                quotas.0.remove(&entity);
+            } else {
+                quotas.0.insert(entity, limits);
+            }
+            rules = rules.updated(&before, &quotas);
+            prop_assert_eq!(&rules, &Rules::new(&quotas));
+        }
+    }
 }
