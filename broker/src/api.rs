@@ -305,7 +305,7 @@ pub static TABLE: &[Row] = &[
     PRODUCE,
     row::<FetchRequest>("Fetch").asks(&[(Read, Topic), (ClusterAction, Cluster)]),
     row::<ListOffsetsRequest>("ListOffsets").asks(&[(Describe, Topic)]),
-    row::<MetadataRequest>("Metadata").exclusive().asks(&[
+    row::<MetadataRequest>("Metadata").served_by(metadata::serve).exclusive().asks(&[
         (Describe, Topic),
         (Create, Topic),
         (Create, Cluster),
@@ -424,6 +424,11 @@ pub fn is_flexible(key: i16, version: i16) -> Option<bool> {
 impl Row {
     const fn served_on(self, scope: Scope) -> Row {
         Row { scope, ..self }
+    }
+
+    /// For an API that encodes its responses itself.
+    const fn served_by(self, serve: Serve) -> Row {
+        Row { work: Work::Each(serve), ..self }
     }
 
     const fn exclusive(self) -> Row {

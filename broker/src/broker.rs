@@ -19,6 +19,7 @@ use crate::authorizer::Authorizer;
 use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
+use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
@@ -78,6 +79,7 @@ pub struct Broker {
     pub(crate) config: Arc<ArcSwap<Config>>,
     pub(crate) flushers: Vec<Arc<Flusher>>,
     pub(crate) cluster_id: String,
+    pub(crate) metadata_cache: MetadataCache,
     pub(crate) ports: ArcSwap<Vec<(Arc<str>, u16)>>,
 }
 

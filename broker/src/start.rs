@@ -22,6 +22,7 @@ use crate::broker::{Broker, Running, Serving};
 use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
+use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::control_plane::{join, lifecycle, members};
@@ -223,6 +224,7 @@ impl Broker {
             authorizer: Authorizer::of(&config.load()),
             tls,
             metrics: Metrics::default(),
+            metadata_cache: MetadataCache::default(),
             cleaner: Arc::new(
                 Cleaner::new(config.clone(), clock.clone(), flushers.clone()).with_topics(topics.clone()),
             ),

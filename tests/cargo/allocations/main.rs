@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 mod metadata_changes;
+mod metadata_responses;
 
 /// The number of allocations of some work, and their bytes.
 #[derive(Clone, Copy, Debug)]

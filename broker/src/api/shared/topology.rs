@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::record::{Endpoint, Registration};
 use jackdaw_protocol::messages::{BrokerId, ResponseError, StrBytes, TopicName};
 
 use crate::api::{ConnectionInfo, Context};
@@ -82,12 +83,35 @@ impl Brokers {
         if self.is_alive(id) { self.endpoint(id).ok_or(Absent::NoListener) } else { Err(Absent::Dead) }
     }
 
+    /// Like [`Brokers::node`], without building the node.
+    fn reach(&self, id: i32) -> Result<(), Absent> {
+        if !self.is_alive(id) {
+            return Err(Absent::Dead);
+        }
+        if id == self.this.id || self.registered(id).is_some() { Ok(()) } else { Err(Absent::NoListener) }
+    }
+
+    /// The ids of the live brokers, and of those among them that lack the client's listener. [`view`] depends on nothing else
+    /// about brokers.
+    pub(crate) fn liveness(&self) -> (Vec<i32>, Vec<i32>) {
+        let unregistered = self.image.brokers.is_empty().then_some(self.this.id);
+        let alive: Vec<i32> =
+            self.image.brokers.keys().copied().filter(|id| self.is_alive(*id)).chain(unregistered).collect();
+        let unreachable = alive.iter().copied().filter(|id| self.reach(*id).is_err()).collect();
+        (alive, unreachable)
+    }
+
+    /// A broker's registration, and its endpoint on the client's listener.
+    fn registered(&self, id: i32) -> Option<(&Registration, &Endpoint)> {
+        let known = &self.image.brokers.get(&id)?.registration;
+        Some((known, known.listeners.iter().find(|endpoint| *endpoint.name == *self.listener)?))
+    }
+
     fn endpoint(&self, id: i32) -> Option<Node> {
         if id == self.this.id {
             return Some(self.this.clone());
         }
-        let known = &self.image.brokers.get(&id)?.registration;
-        let endpoint = known.listeners.iter().find(|endpoint| *endpoint.name == *self.listener)?;
+        let (known, endpoint) = self.registered(id)?;
         Some(Node {
             id,
             host: StrBytes::from_string(endpoint.host.clone()),
@@ -113,7 +137,7 @@ impl Brokers {
     /// Where a client should send what the controller decides: to the active controller, if it is a broker that the client
     /// can reach, else here, from where it is passed on.
     pub(crate) fn controller(&self, active: Option<i32>) -> BrokerId {
-        let reachable = active.filter(|id| self.node(*id).is_ok());
+        let reachable = active.filter(|id| self.reach(*id).is_ok());
         let here = || self.is_alive(self.this.id).then_some(self.this.id);
         BrokerId(reachable.or_else(here).unwrap_or(NO_LEADER))
     }
@@ -146,15 +170,15 @@ pub(crate) fn view(
     let offline = matches!(hosted, Some(Err(FindError::Offline))) || failed && takes_writes;
     let leader = match partition.leader {
         leader if leader == this && offline => Err(ResponseError::LeaderNotAvailable),
-        leader => brokers.node(leader).map_err(|absent| match absent {
+        leader => brokers.reach(leader).map(|()| leader).map_err(|absent| match absent {
             Absent::Dead => ResponseError::LeaderNotAvailable,
             Absent::NoListener => ResponseError::ListenerNotFound,
         }),
     };
-    let is_offline = |id: &i32| *id == this && (offline || failed) || brokers.node(*id).is_err();
+    let is_offline = |id: &i32| *id == this && (offline || failed) || brokers.reach(*id).is_err();
     PartitionView {
         error: leader.as_ref().err().copied(),
-        leader: BrokerId(leader.map_or(NO_LEADER, |node| node.id)),
+        leader: BrokerId(leader.unwrap_or(NO_LEADER)),
         leader_epoch: partition.leader_epoch,
         replicas: ids(&partition.replicas),
         isr: ids(&partition.isr),
