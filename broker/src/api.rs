@@ -304,7 +304,7 @@ const QUORUM: Row = Row {
 pub static TABLE: &[Row] = &[
     PRODUCE,
     row::<FetchRequest>("Fetch").asks(&[(Read, Topic), (ClusterAction, Cluster)]),
-    row::<ListOffsetsRequest>("ListOffsets").asks(&[(Describe, Topic)]),
+    row::<ListOffsetsRequest>("ListOffsets").exclusive().asks(&[(Describe, Topic)]),
     row::<MetadataRequest>("Metadata").served_by(metadata::serve).exclusive().asks(&[
         (Describe, Topic),
         (Create, Topic),
@@ -330,7 +330,7 @@ pub static TABLE: &[Row] = &[
         (DescribeConfigs, Topic),
     ]),
     forwarded_row::<DeleteTopicsRequest>("DeleteTopics").asks(&[(Delete, Topic), (Delete, Cluster)]),
-    row::<DeleteRecordsRequest>("DeleteRecords").asks(&[(Delete, Topic)]),
+    row::<DeleteRecordsRequest>("DeleteRecords").exclusive().asks(&[(Delete, Topic)]),
     row::<InitProducerIdRequest>("InitProducerId").exclusive().asks(&[
         (Write, TransactionalId),
         (IdempotentWrite, Cluster),

@@ -5,6 +5,7 @@
 //! - `validation`: checks of produced batches.
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
+//! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
 //! - `view`: the cluster state that partitions read, and the queues for the work that they request.
 //!
@@ -13,6 +14,8 @@
 //! since its last sync, so all appends of a cycle share one sync.
 
 mod ack_waiters;
+mod blocking;
+mod disk_queue;
 mod fetch_waiters;
 mod flush_scheduler;
 mod flusher;
@@ -21,9 +24,11 @@ pub mod leader;
 mod location;
 mod removal;
 mod role;
+mod stall;
 pub mod throttle;
 pub(crate) mod validation;
 mod view;
+mod workers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -35,6 +40,9 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use ack_waiters::Waits;
+pub(crate) use blocking::Records;
+use blocking::tend;
+use disk_queue::Appending;
 use fetch_waiters::FetchWaiters;
 pub use fetch_waiters::{FetchWaiter, Reader, Watch};
 pub use flusher::Flusher;
@@ -45,8 +53,11 @@ pub use location::LogRef;
 pub(crate) use removal::RemovalLimits;
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
+pub(crate) use stall::AppendMutex;
 pub(crate) use view::Followed;
 pub use view::{BrokerView, Brokers, IsrRequest, View};
+pub(crate) use workers::Workers;
+use workers::off_worker;
 
 #[doc(hidden)]
 pub use crate::compat::partition::*;
@@ -120,21 +131,6 @@ fn asks_for_flushes(config: &TopicConfig) -> bool {
     config.flush_messages < i64::MAX || config.flush_ms < i64::MAX
 }
 
-/// Lets a thread of its own do what the next appends would otherwise wait for: a few times for each segment.
-fn tend(log: &Arc<Log>) {
-    let log = log.clone();
-    let work = move || {
-        if let Err(error) = log.tend() {
-            let (topic, partition) = (log.topic(), log.partition());
-            tracing::debug!(topic, partition, %error, "background segment maintenance failed; deferring it to the next roll or flush");
-        }
-    };
-    match tokio::runtime::Handle::try_current() {
-        Ok(runtime) => drop(runtime.spawn_blocking(work)),
-        Err(_) => work(),
-    }
-}
-
 impl Partition {
     /// A partition over its log, as the only replica: all records of the log are committed.
     pub fn new(
@@ -198,7 +194,7 @@ impl Partition {
 
     /// What a batch of a transaction needs to be appended: see [`Log::ticket`].
     pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
-        self.on_log(|log| log.ticket(batch, is_first_of_epoch, fresh))
+        self.read_locked(|| self.on_log(|log| log.ticket(batch, is_first_of_epoch, fresh)))
     }
 
     /// The sync threads of the directory that the log is in.
@@ -222,14 +218,14 @@ impl Partition {
     pub fn epoch_end_offset(&self, requested: i32) -> Option<(i32, i64)> {
         let log = self.log();
         let (current, end) = (self.leader_epoch(), log.log_end_offset());
-        match log.latest_epoch() {
+        self.read_locked(|| match log.latest_epoch() {
             Some(latest) if latest >= current => log.epoch_end_offset(requested),
             _ if requested < 0 || requested > current => None,
             _ if requested == current => Some((current, end)),
             Some(latest) if requested >= latest => Some((latest, end)),
             Some(_) => log.epoch_end_offset(requested),
             None => Some((requested, end)),
-        }
+        })
     }
 
     /// The same for clients. To a consumer, "none" means that what it has read was lost: it starts again. A client that asks
@@ -243,7 +239,8 @@ impl Partition {
 
     /// Whether the log of a fetcher whose last record, just below `offset`, is of `last_epoch` has parted from this one.
     pub fn divergence(&self, last_epoch: i32, offset: i64) -> Option<Divergence> {
-        if last_epoch < 0 {
+        // The usual case needs no append lock, which a slow write may hold: the current epoch ends at the log end offset.
+        if last_epoch < 0 || (last_epoch == self.leader_epoch() && offset <= self.log().log_end_offset()) {
             return None;
         }
         let (epoch, end_offset) = self.epoch_end_offset(last_epoch)?;
@@ -280,7 +277,9 @@ impl Partition {
         self.append_checked(batches, origin, TxnCheck::None, now_ms, results)
     }
 
-    /// [`Partition::append`] of batches whose transactions are looked at too.
+    /// [`Partition::append`] that also checks the transactions of the batches.
+    ///
+    /// On a slow disk, both occupy a thread of the blocking pool, so the number of concurrent callers must be bounded.
     pub fn append_checked(
         self: &Arc<Self>,
         batches: &[Batch],
@@ -289,29 +288,36 @@ impl Partition {
         now_ms: i64,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) -> i32 {
-        let first = results.len();
-        let (mut location, mut role) = (self.location.load(), self.role.load());
-        loop {
-            if !role.leads() {
-                let refused = AppendError::Fenced { epoch: role.epoch, current: role.epoch };
-                results.resize(first + batches.len(), Err(refused));
-                return role.epoch;
-            }
-            self.append_to(&location, role.epoch, batches, (origin, check), now_ms, results);
-            // Moved, or of another epoch, between the look at it and the append: nothing of it was appended.
-            let has_changed = matches!(
-                results.get(first),
-                Some(Err(AppendError::Storage(StorageError::Moved { .. }) | AppendError::Fenced { .. }))
-            );
-            if !has_changed {
-                break;
-            }
-            let (location_now, role_now) = (self.location.load(), self.role.load());
-            if Arc::ptr_eq(&location_now, &location) && Arc::ptr_eq(&role_now, &role) {
-                break;
-            }
-            (location, role) = (location_now, role_now);
+        let records = Records { batches, origin, check };
+        self.try_append(records, now_ms, results)
+            .unwrap_or_else(|| off_worker(|| self.append_blocking(records, now_ms, results)))
+    }
+
+    /// Appends on this thread. `appending` ends with the write.
+    fn append_at(
+        self: &Arc<Self>,
+        location: &Arc<LogLocation>,
+        appending: Appending<'_>,
+        Records { batches, origin, check }: Records<'_>,
+        now_ms: i64,
+        results: &mut Vec<Result<Appended, AppendError>>,
+    ) -> i32 {
+        let (first, role) = (results.len(), self.role.load());
+        if !role.leads() {
+            let refused = AppendError::Fenced { epoch: role.epoch, current: role.epoch };
+            results.resize(first + batches.len(), Err(refused));
+            return role.epoch;
+        }
+        self.append_to(location, role.epoch, batches, (origin, check), now_ms, results);
+        drop(appending);
+        // If the log was moved or the epoch changed since they were loaded, nothing was appended.
+        let has_changed = matches!(
+            results.get(first),
+            Some(Err(AppendError::Storage(StorageError::Moved { .. }) | AppendError::Fenced { .. }))
+        );
+        if has_changed && !(Arc::ptr_eq(&self.location.load(), location) && Arc::ptr_eq(&self.role.load(), &role)) {
             results.truncate(first);
+            return self.append_checked(batches, origin, check, now_ms, results);
         }
         let appended = results[first..].iter().zip(batches).filter_map(|(result, batch)| match result {
             Ok(appended) if !appended.duplicate => Some((appended.last_offset, batch.bytes().len())),
@@ -327,13 +333,13 @@ impl Partition {
                 self.ask_for_sync();
             }
             if self.flushes.load(Ordering::Acquire)
-                && let Err(error) = self.flush_as_set(&location, origin == Origin::Client)
+                && let Err(error) = self.flush_as_set(location, origin == Origin::Client)
             {
                 results.truncate(first);
                 results.resize(first + batches.len(), Err(error.into()));
                 return role.epoch;
             }
-            if role.leading().is_none() && self.raise_alone(&location, end) {
+            if role.leading().is_none() && self.raise_alone(location, end) {
                 match origin {
                     Origin::Client => self.fetchers.appended(bytes),
                     // A marker makes readable what was appended before it.
@@ -360,16 +366,14 @@ impl Partition {
         now_ms: i64,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) {
-        location.flusher.append(|| {
-            if let [batch] = batches {
-                location.log.append_checked(&[Append { batch, leader_epoch, origin }], check, now_ms, results);
-            } else {
-                let appends: Vec<_> = batches.iter().map(|batch| Append { batch, leader_epoch, origin }).collect();
-                location.log.append_checked(&appends, check, now_ms, results);
-            }
-        });
+        if let [batch] = batches {
+            location.log.append_checked(&[Append { batch, leader_epoch, origin }], check, now_ms, results);
+        } else {
+            let appends: Vec<_> = batches.iter().map(|batch| Append { batch, leader_epoch, origin }).collect();
+            location.log.append_checked(&appends, check, now_ms, results);
+        }
         if location.log.needs_tending() {
-            tend(&location.log);
+            tend(location);
         }
     }
 

@@ -398,6 +398,11 @@ impl Log {
         }
     }
 
+    /// Whether the append lock is free, or becomes free within `timeout`. Appends hold it while they write.
+    pub fn is_unlocked_within(&self, timeout: std::time::Duration) -> bool {
+        !self.writer.is_locked() || self.writer.try_lock_for(timeout).is_some()
+    }
+
     /// The newest leader epoch.
     pub fn latest_epoch(&self) -> Option<i32> {
         self.writer.lock().epochs.latest()

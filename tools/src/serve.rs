@@ -12,7 +12,9 @@ use clap::Args;
 use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
 use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::limits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::human;
@@ -47,6 +49,9 @@ pub(crate) struct ServeArgs {
 /// Open files that a broker of some hundred partitions and clients does with.
 const FEW_OPEN_FILES: u64 = 10_000;
 
+/// The blocking pool without the shares of the log directories: tokio's default.
+const BLOCKING_THREADS: usize = 512;
+
 /// Runs a broker until SIGTERM, SIGINT or SIGHUP.
 pub(crate) fn run(args: ServeArgs) -> ExitCode {
     let sources = ConfigSources {
@@ -70,11 +75,23 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
         tracing::warn!("{warning}");
     }
     raise_open_files();
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().thread_name("worker").build() {
+    let runtime = match request_runtime(&loaded.config) {
         Ok(runtime) => runtime,
         Err(error) => return fail(&error),
     };
     runtime.block_on(serve(loaded.config))
+}
+
+fn request_runtime(config: &Config) -> std::io::Result<Runtime> {
+    let mut builder = Builder::new_multi_thread();
+    // One worker always stays out of appends, in case a write hangs. A small machine needs an extra one for that, or it could
+    // not append on all of its cores.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    if cores <= 2 && std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(cores + 1);
+    }
+    builder.max_blocking_threads(BLOCKING_THREADS + limits::THREADS_PER_DIRECTORY * config.log_dirs.len());
+    builder.enable_all().thread_name("worker").build()
 }
 
 fn fail(error: &dyn std::fmt::Display) -> ExitCode {

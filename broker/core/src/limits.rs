@@ -184,8 +184,21 @@ pub const DIAL_DEADLINE: Duration = Duration::from_secs(2);
 /// which a thread that was merely preempted is away.
 pub const SLOW_APPEND: Duration = Duration::from_millis(20);
 
-/// How many appends to a directory are expected to wait after one that did.
+/// After a slow append, this many appends to its directory must finish quickly before they run on the request workers again.
 pub const SLOW_DIRECTORY_APPENDS: u32 = 256;
+
+/// Threads of one log directory for queued appends. With `flush.messages`, this many producers can share a sync.
+pub const QUEUED_APPEND_THREADS: usize = 32;
+
+/// Threads of one log directory for lookups by time, DeleteRecords and segment maintenance.
+pub const DISK_JOB_THREADS: usize = 8;
+
+/// Threads of one log directory for coordinator requests and markers that wait for a slow append. Further ones are rejected
+/// with a retriable error.
+pub const DISK_WAITER_THREADS: usize = 32;
+
+/// The threads of the blocking pool that one slow log directory can occupy.
+pub const THREADS_PER_DIRECTORY: usize = QUEUED_APPEND_THREADS + DISK_JOB_THREADS + DISK_WAITER_THREADS;
 
 /// Threads that sync the logs of one directory, each one log at a time. The file system commits what they ask for at
 /// the same time together, so several syncs at once take little longer than one.

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::names;
-use jackdaw_protocol::messages::delete_records_request::DeleteRecordsPartition;
 use jackdaw_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use jackdaw_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, ResponseError};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -23,11 +22,12 @@ const NO_WATERMARK: i64 = -1;
 /// A replica that is gone, or a new leader, is noticed so soon.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// Records that are deleted here, and not on all replicas in sync yet.
+/// A partition whose log start offset is to move, or has moved here and not on the whole ISR yet.
 struct Pending {
-    /// Where the answer has the partition: topic and partition.
+    /// Its place in the response: topic and partition.
     at: (usize, usize),
     partition: Arc<Partition>,
+    /// The requested offset; after the deletion, the log start offset.
     start: i64,
 }
 
@@ -35,51 +35,66 @@ impl Handler for DeleteRecordsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DeleteRecordsResponse> {
         let within = Duration::from_millis(u64::try_from(self.timeout_ms).unwrap_or(0));
         let mut pending = Vec::new();
-        let topics = ctx.broker.blocking(|| {
-            let topics = self.topics.into_iter().enumerate().map(|(topic_at, topic)| {
-                let allowed = ctx.check(Operation::Delete, ResourceType::Topic, &topic.name);
-                let allowed = allowed.map_err(|denied| denied.error);
-                let partitions = topic.partitions.iter().enumerate().map(|(at, asked)| {
-                    let result = DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
-                    match allowed.and_then(|()| delete(&topic.name, asked, ctx)) {
-                        Ok((partition, start)) => {
-                            pending.push(Pending { at: (topic_at, at), partition, start });
-                            result.with_low_watermark(start)
+        let topics = self.topics.into_iter().enumerate().map(|(topic_at, topic)| {
+            let allowed = ctx.check(Operation::Delete, ResourceType::Topic, &topic.name);
+            let allowed = allowed.map_err(|denied| denied.error);
+            let partitions = topic.partitions.iter().enumerate().map(|(at, asked)| {
+                let index = asked.partition_index;
+                let error =
+                    match allowed.and_then(|()| ctx.broker.topics.find(&topic.name, index).map_err(errors::find)) {
+                        Ok(partition) => {
+                            pending.push(Pending { at: (topic_at, at), partition, start: asked.offset });
+                            // Replaced by the result of the deletion.
+                            ResponseError::UnknownServerError
                         }
-                        Err(error) => result.with_low_watermark(NO_WATERMARK).with_error_code(error.code()),
-                    }
-                });
-                let partitions = partitions.collect();
-                DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions)
+                        Err(error) => error,
+                    };
+                let result = DeleteRecordsPartitionResult::default().with_partition_index(index);
+                result.with_low_watermark(NO_WATERMARK).with_error_code(error.code())
             });
-            topics.collect()
+            let partitions = partitions.collect();
+            DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions)
         });
-        let mut response = DeleteRecordsResponse::default().with_topics(topics);
-        pending.retain(|pending| !settle(pending, &mut response));
+        let response = DeleteRecordsResponse::default().with_topics(topics.collect());
         if pending.is_empty() {
             return Reply::Now(response);
         }
-        let view = ctx.broker.topics.view().clone();
-        Reply::later(async move {
-            if tokio::time::timeout(within, settle_all(&view, &mut pending, &mut response)).await.is_err() {
-                for pending in &pending {
-                    result_of(pending, &mut response).error_code = ResponseError::RequestTimedOut.code();
-                }
-            }
-            response
-        })
+        let deleting = tokio::spawn(delete_all(ctx.broker.topics.view().clone(), pending, response.clone(), within));
+        Reply::later(async move { deleting.await.unwrap_or(response) })
     }
 }
 
-/// Deletes them on this broker; the log start offset afterwards.
-fn delete(
-    topic: &str,
-    asked: &DeleteRecordsPartition,
-    ctx: &Context<'_>,
-) -> Result<(Arc<Partition>, i64), ResponseError> {
-    let partition = ctx.broker.topics.find(topic, asked.partition_index).map_err(errors::find)?;
+/// Deletes the records on this broker, and then waits at most `within` for the ISR.
+async fn delete_all(
+    view: Arc<View>,
+    requested: Vec<Pending>,
+    mut response: DeleteRecordsResponse,
+    within: Duration,
+) -> DeleteRecordsResponse {
+    let mut pending = Vec::with_capacity(requested.len());
+    for one in requested {
+        let deleted = one.partition.on_disk_thread(|| delete(&one.partition, one.start)).await;
+        let result = result_of(&one, &mut response);
+        match deleted {
+            Ok(start) => {
+                (result.low_watermark, result.error_code) = (start, 0);
+                pending.push(Pending { start, ..one });
+            }
+            Err(error) => result.error_code = error.code(),
+        }
+    }
+    if tokio::time::timeout(within, settle_all(&view, &mut pending, &mut response)).await.is_err() {
+        for pending in &pending {
+            result_of(pending, &mut response).error_code = ResponseError::RequestTimedOut.code();
+        }
+    }
+    response
+}
+
+/// Deletes the records below `offset` on this broker, and returns the new log start offset.
+fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
     partition.check_leader(-1).map_err(|error| errors::not_served(&error))?;
-    if names::is_internal(topic) {
+    if names::is_internal(partition.topic()) {
         return Err(ResponseError::InvalidTopicException);
     }
     if partition.with_config(|config| config.compact && !config.delete) {
@@ -87,7 +102,7 @@ fn delete(
         return Err(ResponseError::PolicyViolation);
     }
     let log = partition.log();
-    let offset = if asked.offset == HIGH_WATERMARK { log.high_watermark() } else { asked.offset };
+    let offset = if offset == HIGH_WATERMARK { log.high_watermark() } else { offset };
     if !(0..=log.high_watermark()).contains(&offset) {
         return Err(ResponseError::OffsetOutOfRange);
     }
@@ -95,7 +110,7 @@ fn delete(
     drop(log);
     // A reader below the new start must learn that it is out of range, and followers that they have to delete too.
     partition.wake_fetches();
-    Ok((partition, start))
+    Ok(start)
 }
 
 /// Returns once nothing is pending any more.

@@ -45,8 +45,12 @@ impl Handler for DescribeLogDirsRequest {
         };
         let topics = &ctx.broker.topics;
         let opened = 0..topics.dirs().len();
-        let describe = |dir| describe(dir, &wanted, &mut facts, ctx);
-        let mut results = match ctx.broker.blocking(|| ResponseLimit::new(ctx).collect(opened.map(describe))) {
+        let describe = |dir: usize| {
+            let flusher = &topics.dirs()[dir];
+            let timed_out = || result(flusher.dir().path()).with_error_code(ResponseError::RequestTimedOut.code());
+            flusher.queue().try_wait(|| describe(dir, &wanted, &mut facts, ctx)).unwrap_or_else(timed_out)
+        };
+        let mut results = match ResponseLimit::new(ctx).collect(opened.map(describe)) {
             Ok(results) => results,
             Err(too_large) => return Reply::Now(rejected(too_large.error(), ctx)),
         };

@@ -63,5 +63,6 @@ fn producers(
             .with_current_txn_start_offset(state.txn_start_offset.unwrap_or(-1))
     };
     limit.take(0)?;
-    Ok(limit.collect(partition.log().producers().into_iter().map(describe))?)
+    let producers = partition.read_locked(|| partition.log().producers());
+    Ok(limit.collect(producers.into_iter().map(describe))?)
 }

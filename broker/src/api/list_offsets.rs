@@ -6,6 +6,7 @@
 //! An offset that is looked for and not found is -1 with timestamp -1 and no error.
 
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
@@ -39,6 +40,16 @@ enum Visible {
     LogEnd,
 }
 
+/// A lookup that may wait for the disk.
+struct Search {
+    topic: TopicName,
+    partition: Arc<Partition>,
+    request: ListOffsetsPartition,
+}
+
+/// The responses by topic and partition.
+type Responses = BTreeMap<TopicName, BTreeMap<i32, ListOffsetsPartitionResponse>>;
+
 impl Handler for ListOffsetsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ListOffsetsResponse> {
         let visible = match (self.replica_id.0, self.isolation_level) {
@@ -46,19 +57,40 @@ impl Handler for ListOffsetsRequest {
             (CONSUMER, _) => Visible::HighWatermark,
             _ => Visible::LogEnd,
         };
-        let searches = |topic: &ListOffsetsTopic| {
-            topic.partitions.iter().any(|partition| partition.timestamp >= 0 || partition.timestamp == MAX_TIMESTAMP)
-        };
-        let topics = if self.topics.iter().any(searches) {
-            ctx.broker.blocking(|| answer_all(self.topics, visible, ctx))
-        } else {
-            answer_all(self.topics, visible, ctx)
-        };
-        Reply::Now(ListOffsetsResponse::default().with_topics(topics))
+        let (version, mut searches) = (ctx.api_version, Vec::new());
+        let mut responses = respond_from_memory(self.topics, visible, ctx, &mut searches);
+        if searches.is_empty() {
+            return Reply::Now(assemble(responses));
+        }
+        let searching = tokio::spawn(async move {
+            let mut found = Vec::with_capacity(searches.len());
+            for Search { topic, partition, request } in searches {
+                // The leader may have changed while the lookup was queued.
+                let search = || {
+                    check(&partition, &request, visible, version)
+                        .and_then(|()| offset(&partition, request.timestamp, visible))
+                };
+                let result = partition.on_disk_thread(search).await;
+                found.push((topic, response(&request, result, version)));
+            }
+            found
+        });
+        Reply::later(async move {
+            for (topic, found) in searching.await.unwrap_or_default() {
+                responses.entry(topic).or_default().insert(found.partition_index, found);
+            }
+            assemble(responses)
+        })
     }
 }
 
-fn answer_all(topics: Vec<ListOffsetsTopic>, visible: Visible, ctx: &Context<'_>) -> Vec<ListOffsetsTopicResponse> {
+/// Responds for all partitions that need no disk. The others are added to `searches`, and have an error until they are done.
+fn respond_from_memory(
+    topics: Vec<ListOffsetsTopic>,
+    visible: Visible,
+    ctx: &Context<'_>,
+    searches: &mut Vec<Search>,
+) -> Responses {
     let (mut seen, mut twice) = (HashSet::new(), HashSet::new());
     for topic in &topics {
         for partition in &topic.partitions {
@@ -68,7 +100,7 @@ fn answer_all(topics: Vec<ListOffsetsTopic>, visible: Visible, ctx: &Context<'_>
             }
         }
     }
-    let mut answers: BTreeMap<TopicName, BTreeMap<i32, ListOffsetsPartitionResponse>> = BTreeMap::new();
+    let mut answers = Responses::new();
     for topic in topics {
         let answers = answers.entry(topic.name.clone()).or_default();
         let allowed = ctx.check(Operation::Describe, ResourceType::Topic, &topic.name).map_err(|denied| denied.error);
@@ -78,41 +110,65 @@ fn answer_all(topics: Vec<ListOffsetsTopic>, visible: Visible, ctx: &Context<'_>
             } else if twice.contains(&(topic.name.clone(), asked.partition_index)) {
                 Err(ResponseError::InvalidRequest)
             } else {
-                answer(&topic.name, &asked, visible, ctx)
+                find(&topic.name, &asked, ctx).and_then(|partition| {
+                    check(&partition, &asked, visible, ctx.api_version)?;
+                    if !needs_disk(&partition, asked.timestamp) {
+                        return offset(&partition, asked.timestamp, visible);
+                    }
+                    searches.push(Search { topic: topic.name.clone(), partition, request: asked.clone() });
+                    Err(ResponseError::UnknownServerError)
+                })
             };
             let response = response(&asked, result, ctx.api_version);
             answers.insert(asked.partition_index, response);
         }
     }
+    answers
+}
+
+fn assemble(responses: Responses) -> ListOffsetsResponse {
     let topic = |(name, partitions): (_, BTreeMap<_, _>)| {
         ListOffsetsTopicResponse::default().with_name(name).with_partitions(partitions.into_values().collect())
     };
-    answers.into_iter().map(topic).collect()
+    ListOffsetsResponse::default().with_topics(responses.into_iter().map(topic).collect())
 }
 
-fn answer(
-    topic: &str,
-    asked: &ListOffsetsPartition,
-    visible: Visible,
-    ctx: &Context<'_>,
-) -> Result<Option<TimestampOffset>, ResponseError> {
+fn needs_disk(partition: &Partition, timestamp: i64) -> bool {
+    match timestamp {
+        0.. | MAX_TIMESTAMP => true,
+        // Their leader epoch is read under the append lock.
+        EARLIEST | EARLIEST_LOCAL => partition.is_stalled(),
+        _ => false,
+    }
+}
+
+fn find(topic: &str, asked: &ListOffsetsPartition, ctx: &Context<'_>) -> Result<Arc<Partition>, ResponseError> {
     if !is_known(asked.timestamp, ctx.api_version) {
         return Err(ResponseError::UnsupportedVersion);
     }
-    let partition = ctx.broker.topics.find(topic, asked.partition_index).map_err(errors::find)?;
+    ctx.broker.topics.find(topic, asked.partition_index).map_err(errors::find)
+}
+
+/// Checks that this broker is the leader, and knows the offsets that the request needs.
+fn check(
+    partition: &Partition,
+    asked: &ListOffsetsPartition,
+    visible: Visible,
+    version: i16,
+) -> Result<(), ResponseError> {
     let not_served = |error| errors::not_served(&error);
     partition.check_leader(asked.current_leader_epoch).map_err(not_served)?;
     let is_early = matches!(asked.timestamp, EARLIEST | EARLIEST_LOCAL | LATEST_TIERED);
     if !is_early && !matches!(visible, Visible::LogEnd) {
         partition.check_high_watermark().map_err(|error| match not_served(error) {
             // Clients of before do not know the code.
-            ResponseError::OffsetNotAvailable if ctx.api_version < OFFSET_NOT_AVAILABLE_SINCE => {
+            ResponseError::OffsetNotAvailable if version < OFFSET_NOT_AVAILABLE_SINCE => {
                 ResponseError::LeaderNotAvailable
             }
             code => code,
         })?;
     }
-    offset(&partition, asked.timestamp, visible)
+    Ok(())
 }
 
 fn offset(partition: &Partition, timestamp: i64, visible: Visible) -> Result<Option<TimestampOffset>, ResponseError> {

@@ -30,11 +30,13 @@ use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::net::response_queue::Answers;
-use crate::partition::{NotDurable, Partition, validation};
+use crate::partition::{NotDurable, Partition, Records, validation};
 
+mod deferred;
 mod transactions;
 
-use transactions::{ADDS_SINCE, InTransaction, Unfinished};
+use deferred::Unfinished;
+use transactions::{ADDS_SINCE, InTransaction};
 
 /// API key.
 pub const KEY: i16 = ProduceRequest::KEY;
@@ -75,6 +77,10 @@ struct Item {
 /// The address of a partition, and which item of a run is for it: sorted, they stand as they are appended.
 type Turn = (usize, usize);
 
+fn same_partition(a: &Turn, b: &Turn) -> bool {
+    a.0 == b.0
+}
+
 /// Produce requests of one connection that are appended together.
 #[derive(Default)]
 pub struct ProduceRun {
@@ -100,7 +106,9 @@ pub struct ProduceRun {
     transactions: Vec<InTransaction>,
     /// Those of them whose transaction is not open in their partition.
     unopened: Vec<usize>,
-    /// The run before, while it waits for a coordinator.
+    /// Items that could not be appended without waiting for the disk, sorted as `order` is.
+    queued: Vec<Turn>,
+    /// The previous run, while it waits for a disk or a coordinator.
     before: Option<Unfinished>,
 }
 
@@ -198,7 +206,7 @@ impl ProduceRun {
             let now_ms = self.now_ms.take().filter(|_| self.items.len() < 2);
             self.append(now_ms.unwrap_or_else(|| broker.clock.now_ms()));
         }
-        if before.is_some() || !self.unopened.is_empty() {
+        if before.is_some() || !self.unopened.is_empty() || !self.queued.is_empty() {
             self.finish_later(before, broker, connection, answers);
             return Ok(());
         }
@@ -277,33 +285,53 @@ impl ProduceRun {
         Ok(())
     }
 
-    /// Appends everything but batches of transactions that are not open in their partition, and notes what became of it.
+    fn txn_check(&self) -> TxnCheck {
+        if self.transactions.is_empty() { TxnCheck::None } else { TxnCheck::Open(Ticket::NONE) }
+    }
+
+    /// Appends the items and records their results. Those that must wait for a disk are left in `queued`, and those whose
+    /// transaction is not open in their partition in `unopened`.
     fn append(&mut self, now_ms: i64) {
-        let check = if self.transactions.is_empty() { TxnCheck::None } else { TxnCheck::Open(Ticket::NONE) };
+        let check = self.txn_check();
         self.last_offsets.resize(self.items.len(), -1);
         self.epochs.resize(self.items.len(), -1);
         let mut order = std::mem::take(&mut self.order);
         order.extend(self.items.iter().enumerate().map(|(at, item)| (Arc::as_ptr(&item.partition).addr(), at)));
         // Requests of one connection to one partition take effect in their order.
         order.sort_unstable();
-        for group in order.chunk_by(|a, b| a.0 == b.0) {
+        for group in order.chunk_by(same_partition) {
             self.append_together(group, check, now_ms);
         }
-        self.unopened.sort_unstable();
         order.clear();
         self.order = order;
     }
 
     /// Appends the items of one partition.
     fn append_together(&mut self, group: &[Turn], check: TxnCheck, now_ms: i64) {
-        let (&[(_, first), ..], &[.., (_, last)]) = (group, group) else { return };
-        let batches = match &self.batches[first..=last] {
+        let Some(&(_, first)) = group.first() else { return };
+        let mut results = std::mem::take(&mut self.results);
+        let batches = self.batches_of(group);
+        let records = Records { batches: &batches, origin: Origin::Client, check };
+        let epoch = self.items[first].partition.try_append(records, now_ms, &mut results);
+        drop(batches);
+        match epoch {
+            Some(epoch) => self.settle_together(group, epoch, &mut results),
+            None => self.queued.extend_from_slice(group),
+        }
+        self.results = results;
+    }
+
+    /// The batches of one partition's items.
+    fn batches_of(&self, group: &[Turn]) -> Cow<'_, [Batch]> {
+        let (&[(_, first), ..], &[.., (_, last)]) = (group, group) else { return Cow::Borrowed(&[]) };
+        match &self.batches[first..=last] {
             in_a_row if in_a_row.len() == group.len() => Cow::Borrowed(in_a_row),
             _ => group.iter().map(|&(_, item)| self.batches[item].clone()).collect(),
-        };
-        let mut results = std::mem::take(&mut self.results);
-        let epoch = self.items[first].partition.append_checked(&batches, Origin::Client, check, now_ms, &mut results);
-        drop(batches);
+        }
+    }
+
+    /// Records the results of one partition's append, and empties `results`.
+    fn settle_together(&mut self, group: &[Turn], epoch: i32, results: &mut Vec<Result<Appended, AppendError>>) {
         debug_assert_eq!(results.len(), group.len());
         for (&(_, item), result) in group.iter().zip(results.drain(..)) {
             if matches!(result, Err(AppendError::NotInTransaction { .. })) {
@@ -312,7 +340,6 @@ impl ProduceRun {
             self.epochs[item] = epoch;
             self.settle(item, result.map_err(|error| errors::append(&error)));
         }
-        self.results = results;
     }
 
     /// Notes what became of an item.

@@ -22,7 +22,7 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Origin, TxnCheck};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::MutexGuard;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
@@ -31,7 +31,7 @@ use super::machine::{Machine, Place, Unserved};
 use super::outcome::Outcome;
 use super::placement::partition_for;
 use super::timers::Timers;
-use crate::partition::Partition;
+use crate::partition::{AppendMutex, Partition};
 
 /// Keys whose expiry is looked at under one hold of the lock.
 const EXPIRE_AT_ONCE: usize = 256;
@@ -61,7 +61,7 @@ struct Cells<M: Machine> {
 /// One partition with its machine.
 pub(crate) struct Cell<M: Machine> {
     pub(crate) partition: Arc<Partition>,
-    inner: Mutex<Inner<M>>,
+    inner: AppendMutex<Inner<M>>,
     /// The next deadline, on the monotonic clock in milliseconds; [`NEVER`] if there is none.
     due_ms: AtomicU64,
     /// That of the last append.
@@ -130,7 +130,7 @@ impl<M: Machine> Shards<M> {
     /// Shows `look` every machine that is served, one after the other; an error if one is not loaded yet.
     pub(crate) fn each(&self, mut look: impl FnMut(&M)) -> Result<(), Unserved> {
         for cell in self.all() {
-            let inner = cell.inner.lock();
+            let inner = cell.lock_for_request()?;
             match inner.status {
                 Status::Loading => return Err(Unserved::Loading),
                 Status::Ready => look(&inner.machine),
@@ -346,7 +346,7 @@ impl<M: Machine> Cell<M> {
         let leader_epoch = AtomicI32::new(partition.leader_epoch());
         Cell {
             partition,
-            inner: Mutex::new(inner),
+            inner: AppendMutex::new(inner),
             due_ms: AtomicU64::new(NEVER),
             leader_epoch,
             led_in: AtomicI32::new(led_in),
@@ -355,9 +355,16 @@ impl<M: Machine> Cell<M> {
         }
     }
 
+    /// Locks the machine. While a slow append holds the lock, a bounded number of requests wait off the workers. The others
+    /// get the error of a coordinator that is loading, after which clients retry on the same broker.
+    pub(crate) fn lock_for_request(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
+        let wait = || self.partition.flusher().queue().try_wait(|| self.inner.lock());
+        self.inner.lock_unless_stalled().or_else(wait).ok_or(Unserved::Loading)
+    }
+
     /// The machine, if it is served.
     pub(crate) fn ready(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
-        let inner = self.inner.lock();
+        let inner = self.lock_for_request()?;
         match inner.status {
             Status::Ready => Ok(inner),
             Status::Loading => Err(Unserved::Loading),

@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 
 use super::location::LogLocation;
 use super::role::{Kind, Leading, Role};
+use super::workers::off_worker;
 use super::{NotDurable, Partition, RoleTask, View};
 
 /// So many may have given up before somebody looks for them.
@@ -238,7 +239,7 @@ impl Partition {
                 self.ask_for_sync();
                 return Ok(());
             }
-            match tokio::task::block_in_place(|| location.log.flush()) {
+            match off_worker(|| location.log.flush()) {
                 Ok(flushed) => self.synced(Ok(flushed)),
                 // To another directory, where all of it is on the disk.
                 Err(StorageError::Moved { .. }) => {}

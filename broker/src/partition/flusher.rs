@@ -5,18 +5,19 @@
 //! everything that was appended meanwhile; there is no timer but that of `flush.ms`. Which thread does what, `turns` decides.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::limits;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Condvar, Mutex};
 
+use super::disk_queue::DiskQueue;
 use super::flush_scheduler::{Turn, Turns};
 use super::location::LogLocation;
+use super::workers::Workers;
 use super::{NotDurable, Partition};
 
 /// Where a partition stands with its directory's sync threads.
@@ -44,12 +45,11 @@ struct Asked {
     stopping: bool,
 }
 
-/// The sync threads of one log directory, and what is known of the directory's pace.
+/// The sync threads of one log directory, and the queue of its other blocking work.
 pub struct Flusher {
     dir: Arc<LogDir>,
     clock: Arc<Clock>,
-    /// How many of the next appends are expected to block.
-    slow_appends: AtomicU32,
+    queue: DiskQueue,
     asked: Mutex<Asked>,
     wake: Condvar,
 }
@@ -57,10 +57,19 @@ pub struct Flusher {
 impl Flusher {
     /// Starts the first thread; others are started when syncs have to wait for one.
     pub fn start(dir: Arc<LogDir>, clock: Arc<Clock>) -> std::io::Result<Arc<Flusher>> {
+        Flusher::start_for(dir, clock, Workers::unlimited())
+    }
+
+    /// [`Flusher::start`] for a directory that request workers append to.
+    pub(crate) fn start_for(
+        dir: Arc<LogDir>,
+        clock: Arc<Clock>,
+        workers: Arc<Workers>,
+    ) -> std::io::Result<Arc<Flusher>> {
         let flusher = Arc::new(Flusher {
             dir,
+            queue: DiskQueue::new(clock.clone(), workers),
             clock,
-            slow_appends: AtomicU32::new(0),
             asked: Mutex::default(),
             wake: Condvar::new(),
         });
@@ -79,23 +88,8 @@ impl Flusher {
         &self.dir
     }
 
-    /// Runs an append. Into the page cache it takes microseconds, and runs right here; a directory that made one wait
-    /// (dirty-page throttling, a slow disk) gets the next ones where they hold up no other connection of this worker
-    /// thread. Handing the worker's other tasks to another thread costs more than the append itself, and an append
-    /// also takes long when the thread was merely preempted: so this lasts for some appends only, not for a time.
-    pub(super) fn append(&self, append: impl FnOnce()) {
-        let stopwatch = self.clock.stopwatch();
-        // Several workers may count down at once: then it ends a few appends sooner or later, which is no matter.
-        let slow_left = self.slow_appends.load(Ordering::Relaxed);
-        if slow_left > 0 {
-            self.slow_appends.store(slow_left - 1, Ordering::Relaxed);
-            tokio::task::block_in_place(append);
-        } else {
-            append();
-        }
-        if stopwatch.elapsed() > limits::SLOW_APPEND {
-            self.slow_appends.store(limits::SLOW_DIRECTORY_APPENDS, Ordering::Relaxed);
-        }
+    pub(crate) fn queue(&self) -> &DiskQueue {
+        &self.queue
     }
 
     /// Asks for a sync of this partition's log, which is in this directory; its waits end when it is done.

@@ -8,16 +8,31 @@ use jackdaw_storage::Log;
 
 use super::Flusher;
 use super::flusher::SyncState;
+use super::stall::Stall;
 
 pub(super) struct LogLocation {
     pub(super) log: Arc<Log>,
     pub(super) flusher: Arc<Flusher>,
     pub(super) sync: SyncState,
+    /// Held by the queued append that runs next; the others await it in the order of their arrival.
+    pub(super) queued: tokio::sync::Mutex<()>,
+    stall: Stall,
 }
 
 impl LogLocation {
     pub(super) fn new(log: Arc<Log>, flusher: Arc<Flusher>) -> LogLocation {
-        LogLocation { log, flusher, sync: SyncState::default() }
+        LogLocation {
+            log,
+            flusher,
+            sync: SyncState::default(),
+            queued: tokio::sync::Mutex::default(),
+            stall: Stall::default(),
+        }
+    }
+
+    /// Whether the log's append lock is held for longer than an append to the page cache takes.
+    pub(super) fn is_stalled(&self) -> bool {
+        self.stall.attempt(|timeout| self.log.is_unlocked_within(timeout).then_some(())).is_none()
     }
 }
 

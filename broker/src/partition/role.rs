@@ -522,7 +522,7 @@ impl Partition {
         let end = appended?;
         self.flush_as_set(&location, false)?;
         if location.log.needs_tending() {
-            super::tend(&location.log);
+            super::tend(&location);
         }
         Ok(end)
     }

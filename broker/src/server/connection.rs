@@ -78,6 +78,8 @@ struct Connection {
     /// Frames are left in `input` because there was no room to work on them.
     held_back: bool,
     run: ProduceRun,
+    /// The request after a run that waits for a disk. It is handled once that run is appended.
+    postponed: Option<Box<(&'static api::Row, Frame)>>,
     answers: Answers,
     /// On a listener that speaks SASL, until somebody has logged in.
     entry: Option<Entry>,
@@ -110,6 +112,7 @@ pub(crate) async fn run(
         share: Share::default(),
         held_back: false,
         run: ProduceRun::default(),
+        postponed: None,
         answers: Answers::default(),
         entry,
         pause: None,
@@ -203,7 +206,7 @@ impl Connection {
         let outcome = self.work_on_frames();
         self.finish_run()?;
         // A large frame is read to its own end only: the rest would be the frame itself.
-        if self.input.is_empty() && !self.share.is_empty() {
+        if self.input.is_empty() && !self.share.is_empty() && !self.run.waits_for_disk() {
             self.share = Share::default();
             self.vitals.holds_memory.store(false, Ordering::Relaxed);
         }
@@ -214,6 +217,11 @@ impl Connection {
         self.frame_bytes = 0;
         self.held_back = true;
         while self.has_room() {
+            if let Some(postponed) = self.postponed.take() {
+                let (row, frame) = *postponed;
+                self.handle(row, frame)?;
+                continue;
+            }
             match self.splitter.next(&mut self.input).map_err(|error| self.misframed(error))? {
                 Next::Frame(bytes) => self.take_frame(bytes)?,
                 Next::NeedMore { at_least } => {
@@ -230,6 +238,7 @@ impl Connection {
         let most = if self.entry.is_some() { limits::LOGIN_ANSWER_BYTES } else { limits::OUTGOING_BYTES };
         self.pause.is_none()
             && !self.answers.blocks_requests()
+            && !self.run.waits_for_disk()
             && self.answers.waiting() + self.run.len() < limits::IN_FLIGHT_PER_CONNECTION
             && self.answers.bytes() < most
     }
@@ -256,10 +265,20 @@ impl Connection {
         if !(row.min..=row.max).contains(&frame.api_version) {
             return self.refuse_version(row, &frame);
         }
+        self.handle(row, frame)
+    }
+
+    /// Handles a request of a supported version.
+    #[inline]
+    fn handle(&mut self, row: &'static api::Row, frame: Frame) -> Result<(), Closing> {
         let Some(serve) = row.each() else {
             return self.take_produce(frame);
         };
         self.finish_run()?;
+        if self.run.waits_for_disk() {
+            self.postponed = Some(Box::new((row, frame)));
+            return Ok(());
+        }
         let ctx = Context {
             broker: &self.broker,
             connection: &self.info,
@@ -384,6 +403,9 @@ impl Connection {
             // Only from now on can anything come of it.
             self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
             self.vitals.is_paused.store(false, Ordering::Relaxed);
+        }
+        if self.run.waits_for_disk() && self.run.poll_disk(cx).is_ready() {
+            return Poll::Ready(Ok(()));
         }
         match self.has_room() {
             true if self.held_back => Poll::Ready(Ok(())),

@@ -16,6 +16,7 @@ use crate::broker::Broker;
 use crate::coordinator::groups::TransactionalError;
 use crate::coordinator::outcome::Outcome;
 use crate::errors;
+use crate::partition::Records;
 
 /// From this `transaction.version` on, the producer's epoch rises with every end.
 const EPOCH_RISES_SINCE: i8 = 2;
@@ -142,7 +143,12 @@ fn write_one(
     let now_ms = broker.clock.now_ms();
     let batch = Batch::check(marker.to_batch(now_ms)).map_err(|error| errors::batch(&error).error)?;
     let mut results = Vec::with_capacity(1);
-    let epoch = partition.append_checked(&[batch], Origin::Coordinator, check, now_ms, &mut results);
+    let records = Records { batches: std::slice::from_ref(&batch), origin: Origin::Coordinator, check };
+    // A marker is never queued: its retry could overtake it, and it would then end the producer's next transaction.
+    let epoch = partition
+        .try_append(records, now_ms, &mut results)
+        .or_else(|| partition.flusher().queue().try_wait(|| partition.append_blocking(records, now_ms, &mut results)))
+        .ok_or(ResponseError::RequestTimedOut)?;
     let appended = results.pop().ok_or(ResponseError::UnknownServerError)?;
     let end = appended.map_err(|error| errors::append(&error).error)?.last_offset + 1;
     let durable = partition.durable(end, epoch);

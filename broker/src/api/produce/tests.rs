@@ -20,7 +20,7 @@ fn request_to(index: i32, size: usize) -> Bytes {
     body.freeze()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn batches_of_a_run_come_to_their_partitions_in_their_order_however_they_are_mixed() {
     let test = TestBroker::start(&[]).await;
     test.create("t", 3, &[]);
@@ -40,7 +40,7 @@ async fn batches_of_a_run_come_to_their_partitions_in_their_order_however_they_a
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_took_long_to_compress_has_no_earlier_time_than_what_was_appended_meanwhile() {
     let test = TestBroker::start(&[]).await;
     test.create("t", 1, &[("message.timestamp.type", "LogAppendTime"), ("compression.type", "gzip")]);
@@ -59,7 +59,7 @@ async fn what_took_long_to_compress_has_no_earlier_time_than_what_was_appended_m
     assert!(times.len() == 2 && times.is_sorted(), "{times:?}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_request_is_not_kept_in_memory_while_its_answer_waits() {
     let test = TestBroker::start(&[]).await;
     test.create("t", 1, &[]);

@@ -1,7 +1,6 @@
 //! Batches that begin a transaction in a partition: its coordinator is asked before they are appended.
 //!
-//! The run that they came in is finished on a task of its own, and what the connection sends behind it is appended after it, as
-//! if it had waited. Connections of others go on.
+//! The run that they came in is finished on its own task: see `deferred`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,15 +9,12 @@ use futures_util::future::join_all;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_storage::{Origin, Ticket, TxnCheck};
-use tokio::sync::oneshot;
 
-use super::{Asker, ProduceRun, errors};
-use crate::api::ConnectionInfo;
+use super::{ProduceRun, errors};
 use crate::broker::Broker;
 use crate::coordinator::verification_state::Question;
 use crate::errors::Failure;
-use crate::net::Outgoing;
-use crate::net::response_queue::Answers;
+use crate::partition::Records;
 use crate::transactions::verification;
 
 /// From it on, the producer's epoch rises with every transaction, and a write adds its partition (KIP-890).
@@ -44,57 +40,18 @@ impl InTransaction {
 /// Who asks for a transaction: transactional id, producer id, its epoch, and whether partitions are added.
 type Producer = (Arc<str>, i64, i16, bool);
 
-/// A run whose records are not all appended yet: it ends with its task.
-pub(super) struct Unfinished(oneshot::Receiver<()>);
-
-impl Unfinished {
-    pub(super) fn is_over(&mut self) -> bool {
-        !matches!(self.0.try_recv(), Err(oneshot::error::TryRecvError::Empty))
-    }
-}
-
 impl ProduceRun {
-    /// Finishes the run once the one before it has, and once the coordinators of its transactions have answered.
-    pub(super) fn finish_later(
-        &mut self,
-        before: Option<Unfinished>,
-        broker: &Arc<Broker>,
-        connection: &Arc<ConnectionInfo>,
-        answers: &mut Answers,
-    ) {
-        let (appended, is_appended) = oneshot::channel::<()>();
-        let mut run = std::mem::take(self);
-        self.before = Some(Unfinished(is_appended));
-        let (bytes, broker, connection) = (run.bytes, broker.clone(), connection.clone());
-        let task = tokio::spawn(async move {
-            if let Some(Unfinished(before)) = before {
-                // It ends by being dropped.
-                let _ = before.await;
-                run.append(broker.clock.now_ms());
-            }
-            run.begin_transactions(&broker).await;
-            drop(appended);
-            // The answer may wait for long, and does not need them.
-            run.batches.clear();
-            let mut answers = Answers::default();
-            let answered = run.answer(&Asker { broker: &broker, connection: &connection }, &mut answers);
-            match answered {
-                Ok(()) => answers.into_one().await,
-                Err(reason) => Outgoing::broken(reason),
-            }
-        });
-        let answer = async move { task.await.unwrap_or_else(|error| Outgoing::broken(error.to_string())) };
-        answers.later_to(Box::pin(answer), bytes);
-    }
-
     /// Asks for the transactions that are not open where the run writes to, and appends what is confirmed.
-    async fn begin_transactions(&mut self, broker: &Arc<Broker>) {
-        let unopened = std::mem::take(&mut self.unopened);
+    pub(super) async fn begin_transactions(&mut self, broker: &Arc<Broker>) {
+        let mut unopened = std::mem::take(&mut self.unopened);
+        unopened.sort_unstable();
         let mut asked: BTreeMap<Producer, BTreeMap<TopicPartition, Result<(), ResponseError>>> = BTreeMap::new();
         let mut tickets = Vec::with_capacity(unopened.len());
         for begun in unopened.iter().map(|at| &self.transactions[*at]) {
             let batch = &self.batches[begun.item];
-            let ticket = self.items[begun.item].partition.ticket(batch, begun.adds(), broker.verification.ticket());
+            let partition = &self.items[begun.item].partition;
+            let ticket = || partition.ticket(batch, begun.adds(), broker.verification.ticket());
+            let ticket = if partition.is_stalled() { partition.on_disk_thread(ticket).await } else { ticket() };
             if ticket.is_some() {
                 let (producer, place) = self.names(begun);
                 asked.entry(producer).or_default().insert(place, Err(ResponseError::NetworkException));
@@ -102,7 +59,6 @@ impl ProduceRun {
             tickets.push(ticket);
         }
         join_all(asked.iter_mut().map(|(producer, partitions)| ask(broker, producer, partitions))).await;
-        let now_ms = broker.clock.now_ms();
         for (at, ticket) in unopened.into_iter().zip(tickets) {
             let begun = &self.transactions[at];
             let (producer, place) = self.names(begun);
@@ -110,7 +66,7 @@ impl ProduceRun {
             let verdict = ticket.and_then(|_| asked.get(&producer)?.get(&place).copied()).unwrap_or(Ok(()));
             let (item, version) = (begun.item, begun.version);
             match verdict {
-                Ok(()) => self.append_one(item, TxnCheck::Open(ticket.unwrap_or(Ticket::NONE)), now_ms),
+                Ok(()) => self.append_one(item, TxnCheck::Open(ticket.unwrap_or(Ticket::NONE))).await,
                 Err(error) => self.settle(item, Err(refusal(error, version))),
             }
         }
@@ -124,10 +80,10 @@ impl ProduceRun {
         (producer, TopicPartition::new(partition.topic().clone(), partition.index()))
     }
 
-    fn append_one(&mut self, item: usize, check: TxnCheck, now_ms: i64) {
-        let (partition, batch) = (&self.items[item].partition, &self.batches[item..=item]);
+    async fn append_one(&mut self, item: usize, check: TxnCheck) {
+        let records = Records { batches: &self.batches[item..=item], origin: Origin::Client, check };
         let mut results = Vec::with_capacity(1);
-        self.epochs[item] = partition.append_checked(batch, Origin::Client, check, now_ms, &mut results);
+        self.epochs[item] = self.items[item].partition.append_queued(records, &mut results).await;
         if let Some(result) = results.pop() {
             self.settle(item, result.map_err(|error| errors::append(&error)));
         }

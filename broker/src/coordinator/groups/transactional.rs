@@ -81,6 +81,8 @@ impl Groups {
             };
             (ticket, question)
         };
+        // Appends hold this lock too, and its waiters are bounded.
+        let _no_append = cell.lock_for_request()?;
         Ok(cell.partition.ticket(&probe, producer.adds, fresh).map(question))
     }
 

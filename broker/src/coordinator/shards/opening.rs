@@ -80,7 +80,9 @@ impl<M: Machine> Shards<M> {
     /// Whether this broker can coordinate the key now.
     pub(in crate::coordinator) fn coordinates(&self, key: &str) -> Result<(), Unserved> {
         let serves = self.cell(key).is_ok_and(|cell| {
-            let is_there = matches!(cell.inner.lock().status, Status::Ready | Status::Loading);
+            // A machine that is locked for long is appending.
+            let status = cell.inner.lock_unless_stalled().map_or(Status::Ready, |inner| inner.status);
+            let is_there = matches!(status, Status::Ready | Status::Loading);
             is_there && cell.partition.flusher().dir().is_online()
         });
         if serves {

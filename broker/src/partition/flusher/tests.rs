@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use jackdaw_broker_core::config::{Config, ConfigSources, TopicConfig};
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, LogDirOptions, Origin};
 use uuid::Uuid;

@@ -1,0 +1,100 @@
+//! The operations of a partition that may wait for its disk: each runs on the request worker only if no wait is expected.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use jackdaw_protocol::records::Batch;
+use jackdaw_storage::{AppendError, Appended, Log, Origin, TxnCheck};
+
+use super::Partition;
+use super::location::LogLocation;
+use super::workers::off_worker;
+
+/// The batches of one append.
+#[derive(Clone, Copy)]
+pub(crate) struct Records<'a> {
+    pub(crate) batches: &'a [Batch],
+    pub(crate) origin: Origin,
+    pub(crate) check: TxnCheck,
+}
+
+/// One result for each batch.
+type Results = Vec<Result<Appended, AppendError>>;
+
+impl Partition {
+    /// Appends on the calling worker, as [`Partition::append`] does. Returns `None`, and appends nothing, if that may have to
+    /// wait for the disk.
+    pub(crate) fn try_append(
+        self: &Arc<Self>,
+        records: Records<'_>,
+        now_ms: i64,
+        results: &mut Results,
+    ) -> Option<i32> {
+        let location = self.location.load();
+        let queue = location.flusher.queue();
+        if queue.is_slow() || self.will_flush(&location, records) || location.is_stalled() {
+            return None;
+        }
+        let appending = queue.begin_inline()?;
+        Some(self.append_at(&location, appending, records, now_ms, results))
+    }
+
+    /// Appends on a thread that may block.
+    pub(crate) fn append_blocking(self: &Arc<Self>, records: Records<'_>, now_ms: i64, results: &mut Results) -> i32 {
+        let location = self.location.load_full();
+        self.append_at(&location, location.flusher.queue().begin_blocking(), records, now_ms, results)
+    }
+
+    /// Appends at once if that needs no wait, and otherwise through the queue of the log's directory. Must run on its own task.
+    pub(crate) async fn append_queued(self: &Arc<Self>, records: Records<'_>, results: &mut Results) -> i32 {
+        let location = self.location.load_full();
+        let queue = location.flusher.queue();
+        if let Some(epoch) = self.try_append(records, queue.clock().now_ms(), results) {
+            return epoch;
+        }
+        // One hung file takes only one of the directory's threads. Appends that sync run concurrently, to share their syncs.
+        let _first = if self.will_flush(&location, records) { None } else { Some(location.queued.lock().await) };
+        queue.append(|| self.append_blocking(records, queue.clock().now_ms(), results)).await
+    }
+
+    /// Whether `flush.messages` makes this append wait for a sync.
+    fn will_flush(&self, location: &LogLocation, records: Records<'_>) -> bool {
+        if !self.flushes.load(Ordering::Acquire) || records.origin != Origin::Client {
+            return false;
+        }
+        let added: i64 = records.batches.iter().map(|batch| i64::from(batch.header().record_count())).sum();
+        let unsynced = location.log.log_end_offset() - location.log.durable_offset();
+        unsynced + added >= self.with_config(|config| config.flush_messages)
+    }
+
+    /// Whether the log's append lock is held for long, as by a write that hangs.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.location.load().is_stalled()
+    }
+
+    /// Runs `read`, which takes the log's append lock; off the workers if that lock is stalled.
+    pub(crate) fn read_locked<T>(&self, read: impl FnOnce() -> T) -> T {
+        if self.is_stalled() { off_worker(read) } else { read() }
+    }
+
+    /// Runs `job` off the workers, in the queue of the log's directory. Must run on its own task.
+    pub(crate) async fn on_disk_thread<T>(&self, job: impl FnOnce() -> T) -> T {
+        self.flusher().queue().run(job).await
+    }
+}
+
+/// Does in the background what the next appends would otherwise wait for. This is needed a few times for each segment.
+pub(super) fn tend(location: &LogLocation) {
+    let (log, flusher) = (location.log.clone(), location.flusher.clone());
+    match tokio::runtime::Handle::try_current() {
+        Ok(runtime) => drop(runtime.spawn(async move { flusher.queue().run(|| tend_now(&log)).await })),
+        Err(_) => tend_now(&log),
+    }
+}
+
+fn tend_now(log: &Log) {
+    if let Err(error) = log.tend() {
+        let (topic, partition) = (log.topic(), log.partition());
+        tracing::debug!(topic, partition, %error, "background segment maintenance failed; deferring it to the next roll or flush");
+    }
+}

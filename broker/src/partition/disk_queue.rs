@@ -1,0 +1,136 @@
+//! Decides where the blocking work of one log directory runs, and bounds the threads that it occupies.
+//!
+//! While the directory is fast, appends run on the request workers. All other work awaits a permit of the directory and then
+//! runs off the workers. So the requests that wait for a slow disk hold no thread.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
+
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::limits;
+use tokio::sync::Semaphore;
+
+use super::workers::{Workers, off_worker};
+
+const SLOW_APPEND_NS: u64 = limits::SLOW_APPEND.as_nanos() as u64;
+
+/// The blocking work of one log directory.
+///
+/// Its async methods must run on a task that is always polled, not in a response future. A connection stops polling those
+/// while its client does not read, and would keep a permit that was assigned to it.
+pub(crate) struct DiskQueue {
+    clock: Arc<Clock>,
+    workers: Arc<Workers>,
+    /// The most appends that may run on workers at once. A race can exceed it, but never the limit of `workers`.
+    inline_limit: usize,
+    /// The appends that are running on workers.
+    inline: AtomicUsize,
+    /// When the latest of those began, in nanoseconds of the monotonic clock.
+    inline_began_ns: AtomicU64,
+    /// How many appends must still finish quickly before appends return to the workers; 0 while the directory is fast. It is
+    /// a count and not a time, so a disk that hangs stays slow.
+    slow_appends: AtomicU32,
+    appends: Semaphore,
+    /// Separate from `appends`, so that long lookups cannot delay producers.
+    jobs: Semaphore,
+    waiters: Semaphore,
+}
+
+/// An append in progress. Dropping it records how long it took.
+pub(super) struct Appending<'a> {
+    queue: &'a DiskQueue,
+    began_ns: u64,
+    is_inline: bool,
+}
+
+impl DiskQueue {
+    pub(super) fn new(clock: Arc<Clock>, workers: Arc<Workers>) -> DiskQueue {
+        DiskQueue {
+            clock,
+            inline_limit: workers.limit_per_directory(),
+            workers,
+            inline: AtomicUsize::new(0),
+            inline_began_ns: AtomicU64::new(0),
+            slow_appends: AtomicU32::new(0),
+            appends: Semaphore::new(limits::QUEUED_APPEND_THREADS),
+            jobs: Semaphore::new(limits::DISK_JOB_THREADS),
+            waiters: Semaphore::new(limits::DISK_WAITER_THREADS),
+        }
+    }
+
+    pub(super) fn clock(&self) -> &Clock {
+        &self.clock
+    }
+
+    fn now_ns(&self) -> u64 {
+        self.clock.monotonic().as_nanos() as u64
+    }
+
+    pub(super) fn is_slow(&self) -> bool {
+        self.slow_appends.load(Ordering::Relaxed) > 0
+    }
+
+    fn mark_slow(&self) {
+        self.slow_appends.store(limits::SLOW_DIRECTORY_APPENDS, Ordering::Relaxed);
+    }
+
+    /// Begins an append on the calling worker. Returns `None` if earlier ones seem to hang, or if too many workers are appending.
+    pub(super) fn begin_inline(&self) -> Option<Appending<'_>> {
+        let began_ns = self.now_ns();
+        // The time is stored before the count rises, so an append that has only just begun is never taken for a hung one.
+        if self.inline.load(Ordering::Acquire) > 0
+            && began_ns.saturating_sub(self.inline_began_ns.load(Ordering::Relaxed)) > SLOW_APPEND_NS
+        {
+            self.mark_slow();
+            return None;
+        }
+        if self.inline.load(Ordering::Relaxed) >= self.inline_limit || !self.workers.enter() {
+            return None;
+        }
+        self.inline_began_ns.store(began_ns, Ordering::Relaxed);
+        self.inline.fetch_add(1, Ordering::Release);
+        Some(Appending { queue: self, began_ns, is_inline: true })
+    }
+
+    /// Begins an append on a thread that may block.
+    pub(super) fn begin_blocking(&self) -> Appending<'_> {
+        Appending { queue: self, began_ns: self.now_ns(), is_inline: false }
+    }
+
+    /// Runs an append off the workers, once the directory has a thread for it.
+    pub(super) async fn append<T>(&self, append: impl FnOnce() -> T) -> T {
+        let _permit = self.appends.acquire().await;
+        off_worker(append)
+    }
+
+    /// Runs other work that waits for the disk, such as a lookup, once the directory has a thread for it.
+    pub(crate) async fn run<T>(&self, job: impl FnOnce() -> T) -> T {
+        let _permit = self.jobs.acquire().await;
+        off_worker(job)
+    }
+
+    /// Runs `wait` off the workers at once, for a caller that cannot await. Returns `None` without running it if too many
+    /// callers are waiting already; the request must then be rejected with a retriable error.
+    pub(crate) fn try_wait<T>(&self, wait: impl FnOnce() -> T) -> Option<T> {
+        let _permit = self.waiters.try_acquire().ok()?;
+        Some(off_worker(wait))
+    }
+}
+
+impl Drop for Appending<'_> {
+    fn drop(&mut self) {
+        let queue = self.queue;
+        if queue.now_ns().saturating_sub(self.began_ns) > SLOW_APPEND_NS {
+            queue.mark_slow();
+        } else if !self.is_inline {
+            let _ = queue.slow_appends.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+        }
+        if self.is_inline {
+            queue.inline.fetch_sub(1, Ordering::Relaxed);
+            queue.workers.leave();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,117 @@
+//! Keeps the runtime serving when an append hangs on one of its workers.
+//!
+//! An append to the page cache takes microseconds, so it runs on the worker that read the request. Nothing shows in advance
+//! that a write will hang. Therefore one worker always stays out of appends, and a watchdog wakes it: the hung worker may
+//! have been the one that polls the sockets, and tokio leaves the others asleep until a task arrives.
+
+use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::thread::Thread;
+use std::time::Duration;
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+/// The watchdog's interval while records are appended: the longest time for which a hung write can stop all sockets.
+const WATCHDOG_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The watchdog is parked until the next append.
+const PARKED: u8 = 0;
+/// No append has begun since the watchdog's last check.
+const QUIET: u8 = 1;
+/// An append has begun since that check.
+const ACTIVE: u8 = 2;
+
+/// Counts the workers of a runtime that are in an append. All log directories share it.
+pub(crate) struct Workers {
+    /// The most workers that may be in an append at once.
+    limit: usize,
+    appending: AtomicUsize,
+    activity: AtomicU8,
+    watchdog: OnceLock<Thread>,
+}
+
+impl Workers {
+    /// For the current runtime, with its watchdog. Outside a runtime, this is [`Workers::unlimited`].
+    pub(crate) fn start() -> std::io::Result<Arc<Workers>> {
+        let Ok(runtime) = Handle::try_current() else { return Ok(Workers::unlimited()) };
+        let workers = Workers::with_limit(runtime.metrics().num_workers() - 1);
+        let watched = Arc::downgrade(&workers);
+        let watchdog = std::thread::Builder::new().name("watchdog".into()).spawn(move || watch(&watched, &runtime))?;
+        workers.watchdog.get_or_init(|| watchdog.thread().clone());
+        Ok(workers)
+    }
+
+    /// For callers that append on their own threads.
+    pub(crate) fn unlimited() -> Arc<Workers> {
+        Workers::with_limit(usize::MAX)
+    }
+
+    pub(super) fn with_limit(limit: usize) -> Arc<Workers> {
+        let (appending, activity) = (AtomicUsize::new(0), AtomicU8::new(PARKED));
+        Arc::new(Workers { limit, appending, activity, watchdog: OnceLock::new() })
+    }
+
+    /// The most workers that may append to one directory: about half, so that a hung disk leaves the rest to the others.
+    pub(super) fn limit_per_directory(&self) -> usize {
+        self.limit.div_ceil(2).max(3)
+    }
+
+    /// Whether the calling worker may append. If so, it must call [`Workers::leave`] afterwards.
+    pub(super) fn enter(&self) -> bool {
+        // SeqCst: either the watchdog sees this append, or this append sees that the watchdog is about to park.
+        if self.appending.fetch_add(1, Ordering::SeqCst) >= self.limit {
+            self.leave();
+            return false;
+        }
+        if self.activity.load(Ordering::SeqCst) != ACTIVE && self.activity.swap(ACTIVE, Ordering::SeqCst) == PARKED {
+            self.unpark_watchdog();
+        }
+        true
+    }
+
+    pub(super) fn leave(&self) {
+        self.appending.fetch_sub(1, Ordering::SeqCst);
+    }
+
+    fn unpark_watchdog(&self) {
+        if let Some(watchdog) = self.watchdog.get() {
+            watchdog.unpark();
+        }
+    }
+
+    /// One check of the watchdog. Returns whether it can park until the next append.
+    fn check(&self, runtime: &Handle) -> bool {
+        let activity = self.activity.load(Ordering::SeqCst);
+        if self.appending.load(Ordering::SeqCst) > 0 {
+            // The worker that wakes for this task also takes the hung worker's run queue, and then polls the sockets.
+            drop(runtime.spawn(async {}));
+            return false;
+        }
+        let next = if activity == ACTIVE { QUIET } else { PARKED };
+        self.activity.compare_exchange(activity, next, Ordering::SeqCst, Ordering::SeqCst).is_ok() && next == PARKED
+    }
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        self.unpark_watchdog();
+    }
+}
+
+fn watch(workers: &Weak<Workers>, runtime: &Handle) {
+    while let Some(is_idle) = workers.upgrade().map(|workers| workers.check(runtime)) {
+        if is_idle {
+            std::thread::park();
+        }
+        std::thread::sleep(WATCHDOG_INTERVAL);
+    }
+}
+
+/// Runs `work` on this thread, after another thread has taken over the worker's tasks. Each call occupies a thread of the
+/// blocking pool, so the number of concurrent callers must be bounded.
+pub(super) fn off_worker<T>(work: impl FnOnce() -> T) -> T {
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+        _ => work(),
+    }
+}
