@@ -8,3 +8,6 @@ pub(crate) mod connection;
 pub(crate) mod listener;
 pub(crate) mod pre_auth;
 pub(crate) mod startup_listener;
+
+#[cfg(test)]
+mod tests;

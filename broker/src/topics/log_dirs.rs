@@ -14,7 +14,7 @@ use jackdaw_storage::{
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
-use crate::partition::Flusher;
+use crate::partition::{Flusher, Workers};
 
 /// A log directory that could not be opened. The others serve without it.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ pub(crate) struct Opened {
     pub(crate) cluster_id: String,
 }
 
-/// Opens all that can be opened. A fresh directory becomes one of the cluster that the others are of.
+/// Opens the directories in parallel. A fresh directory joins the cluster of the others.
 ///
 /// # Errors
 /// A mistake rather than a failure: a directory named twice, in use by another broker, of another cluster or node. Or no
@@ -55,19 +55,18 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
         return Err(DirsError::Same { first, second });
     }
     let mut cluster_id = config.cluster_id.clone().or_else(|| known_cluster(&config.log_dirs));
-    let (mut flushers, mut failed) = (Vec::with_capacity(config.log_dirs.len()), Vec::new());
-    for path in &config.log_dirs {
-        match open_one(path, cluster_id.clone(), config, clock) {
-            Ok(dir) => {
-                cluster_id.get_or_insert_with(|| dir.cluster_id().to_owned());
-                flushers.push(Flusher::start(Arc::new(dir), clock.clone())?);
-            }
-            Err(error) if is_mistake(&error) => {
-                close(&flushers); // as cleanly as they were found
-                return Err(error.into());
-            }
+    let workers = Workers::start()?;
+    let (mut flushers, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
+    for (path, opened) in open_all(config, clock, &mut cluster_id) {
+        match opened {
+            Ok(dir) => flushers.push(Flusher::start_for(Arc::new(dir), clock.clone(), workers.clone())?),
+            Err(error) if is_mistake(&error) => mistake = mistake.or(Some(error)),
             Err(error) => failed.push((path, error)),
         }
+    }
+    if let Some(error) = mistake {
+        close(&flushers); // as cleanly as they were found
+        return Err(error.into());
     }
     if flushers.is_empty()
         && let Some((_, error)) = failed.pop()
@@ -83,10 +82,59 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
     Ok(Opened { flushers, failed, has_kafkas, cluster_id: cluster_id.unwrap_or_default() })
 }
 
+/// Returns the results in the order of `log.dirs`. Fresh directories are opened last, and not at all after a mistake, because
+/// opening one writes the node id and the cluster id into it.
+fn open_all<'a>(
+    config: &'a Config,
+    clock: &Arc<Clock>,
+    cluster_id: &mut Option<String>,
+) -> Vec<(&'a PathBuf, Result<LogDir, OpenError>)> {
+    let is_fresh = |path: &&PathBuf| matches!(cluster_id_of(path), Ok(None));
+    let (mut fresh, mut next): (Vec<_>, Vec<_>) = config.log_dirs.iter().partition(is_fresh);
+    let mut results = Vec::with_capacity(config.log_dirs.len());
+    loop {
+        results.extend(in_parallel(&next, |path| (*path, open_one(path, cluster_id.clone(), config, clock))));
+        if cluster_id.is_none() {
+            *cluster_id = results.iter().find_map(|(_, dir)| Some(dir.as_ref().ok()?.cluster_id().to_owned()));
+        }
+        if fresh.is_empty() || results.iter().any(|(_, dir)| dir.as_ref().is_err_and(is_mistake)) {
+            break;
+        }
+        // The first directory of a new cluster generates its id.
+        let count = if cluster_id.is_some() { fresh.len() } else { 1 };
+        next = fresh.drain(..count).collect();
+    }
+    results.sort_by_key(|(path, _)| config.log_dirs.iter().position(|listed| listed == *path));
+    results
+}
+
+/// Runs `work` for each directory on its own thread, and returns the results in the same order.
+fn in_parallel<D: Sync, T: Send>(dirs: &[D], work: impl Fn(&D) -> T + Sync) -> Vec<T> {
+    let Some((first, others)) = dirs.split_first() else { return Vec::new() };
+    std::thread::scope(|scope| {
+        let work = &work;
+        let spawn =
+            |dir| (dir, std::thread::Builder::new().name("log-dir".into()).spawn_scoped(scope, move || work(dir)));
+        let threads: Vec<_> = others.iter().map(spawn).collect();
+        let mut results = vec![work(first)];
+        for (dir, thread) in threads {
+            results.push(match thread {
+                Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+                // Without a thread it only takes longer.
+                Err(_) => work(dir),
+            });
+        }
+        results
+    })
+}
+
 fn open_one(path: &Path, cluster_id: Option<String>, config: &Config, clock: &Arc<Clock>) -> Result<LogDir, OpenError> {
     let defaults = config.topic_defaults.log();
     let report = RecoveryReport::new(clock);
-    LogDir::open(path, options(cluster_id, config), &|_| defaults.clone(), &|progress| report.note(&progress))
+    let options = options(cluster_id, config);
+    #[cfg(test)]
+    let options = tests::with_injected_faults(path, options);
+    LogDir::open(path, options, &|_| defaults.clone(), &|progress| report.note(path, &progress))
 }
 
 /// How each directory is opened.
@@ -106,14 +154,14 @@ fn open_files_max() -> usize {
     limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
 }
 
-/// Stops the syncs of log directories, and leaves them as a clean stop does.
+/// Stops the sync threads and closes the log directories cleanly, in parallel.
 pub(crate) fn close(flushers: &[Arc<Flusher>]) {
-    for flusher in flushers {
+    in_parallel(flushers, |flusher| {
         flusher.stop();
         if let Err(error) = flusher.dir().close() {
             tracing::error!(dir = %flusher.dir().path().display(), %error, "cannot close the log directory cleanly; it will be recovered at the next startup");
         }
-    }
+    });
 }
 
 /// Of the first directory that has one. A directory that cannot be read is reported when it is opened.
@@ -167,7 +215,7 @@ impl<'a> RecoveryReport<'a> {
         RecoveryReport { clock, started: now, told: Mutex::new(now) }
     }
 
-    pub(crate) fn note(&self, progress: &RecoveryProgress) {
+    pub(crate) fn note(&self, dir: &Path, progress: &RecoveryProgress) {
         let RecoveryProgress { loaded, total, bytes_done, bytes_total, log } = progress;
         if let Some(LoadedLog { topic, partition, checked_bytes, cut_bytes }) = log {
             if *cut_bytes > 0 {
@@ -187,6 +235,7 @@ impl<'a> RecoveryReport<'a> {
         let mib = |bytes: u64| bytes >> 20;
         let seconds_left = seconds_left(now - self.started, *bytes_done, *bytes_total);
         tracing::info!(
+            dir = %dir.display(),
             partitions = format!("{loaded} of {total}"),
             mib_checked = format!("{} of {}", mib(*bytes_done), mib(*bytes_total)),
             percent = share(*bytes_done, *bytes_total),
@@ -207,4 +256,4 @@ fn seconds_left(elapsed: Duration, done: u64, total: u64) -> u64 {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -1,7 +1,69 @@
 use jackdaw_broker_core::config::testing::config;
-use jackdaw_storage::LogConfig;
+use jackdaw_storage::{FileSystem, LogConfig, Operation};
+use parking_lot::Condvar;
 
 use super::*;
+
+static INJECTED: Mutex<Vec<(PathBuf, Arc<dyn FileSystem>)>> = Mutex::new(Vec::new());
+
+/// Makes the log directories below `root` use `system` from their next opening on.
+pub(crate) fn inject(root: &Path, system: Arc<dyn FileSystem>) {
+    INJECTED.lock().push((root.to_owned(), system));
+}
+
+pub(super) fn with_injected_faults(path: &Path, mut options: LogDirOptions) -> LogDirOptions {
+    options.faults = INJECTED.lock().iter().rfind(|(root, _)| path.starts_with(root)).map(|(_, system)| system.clone());
+    options
+}
+
+/// Blocks each of three directories at its clean shutdown marker until all have reached it.
+#[derive(Default)]
+struct Rendezvous {
+    arrivals: Mutex<usize>,
+    arrived: Condvar,
+}
+
+impl FileSystem for Rendezvous {
+    fn before(&self, operation: Operation, path: &Path) -> std::io::Result<()> {
+        // Startup removes the marker, and shutdown renames it into place.
+        if matches!(operation, Operation::Remove | Operation::Rename)
+            && path.to_str().unwrap().contains("cleanshutdown")
+        {
+            let mut arrivals = self.arrivals.lock();
+            *arrivals += 1;
+            let all = arrivals.next_multiple_of(3);
+            self.arrived.notify_all();
+            let waited = self.arrived.wait_while_for(&mut arrivals, |now| *now < all, Duration::from_secs(20));
+            assert!(!waited.timed_out(), "{operation:?} of {} ran alone", path.display());
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn log_directories_are_opened_and_closed_in_parallel() {
+    let (root, clock) = (tempfile::tempdir().unwrap(), Arc::new(Clock::new()));
+    let config = config(&[("log.dirs", format!("{0}/c,{0}/a,{0}/b", root.path().display()).as_str())]);
+    close(&open(&config, &clock).unwrap().flushers);
+    let rendezvous = Arc::new(Rendezvous::default());
+    inject(root.path(), rendezvous.clone());
+    let Opened { flushers, cluster_id, .. } = open(&config, &clock).unwrap();
+    assert_eq!(*rendezvous.arrivals.lock(), 3);
+    assert_eq!(flushers.iter().map(|flusher| flusher.dir().path()).collect::<Vec<_>>(), config.log_dirs);
+    assert!(flushers.iter().all(|flusher| flusher.dir().cluster_id() == cluster_id));
+    close(&flushers);
+    assert_eq!(*rendezvous.arrivals.lock(), 6);
+}
+
+#[test]
+fn a_wrong_node_id_is_not_written_into_a_fresh_directory() {
+    let root = tempfile::tempdir().unwrap();
+    let config = config(&[("log.dirs", format!("{0}/fresh,{0}/used", root.path().display()).as_str())]);
+    let other_node = LogDirOptions::new(config.node_id + 1);
+    drop(LogDir::open(&root.path().join("used"), other_node, &|_| LogConfig::default(), &|_| {}).unwrap());
+    assert!(matches!(open(&config, &Arc::new(Clock::new())), Err(DirsError::Open(OpenError::OtherNode { .. }))));
+    assert!(!root.path().join("fresh").exists());
+}
 
 #[test]
 fn so_many_logs_of_a_directory_are_opened_at_once_as_is_set() {
