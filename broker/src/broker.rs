@@ -19,6 +19,7 @@ use crate::authorizer::Authorizer;
 use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
+use crate::cluster::liveness_runtime::LivenessRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds};
 use crate::coordinator::verification_state::Verification;
@@ -101,6 +102,7 @@ pub struct Running {
     pub(crate) tasks: Vec<JoinHandle<()>>,
     /// They read the keys that sign tokens.
     pub(crate) readers: JoinSet<()>,
+    pub(crate) liveness: LivenessRuntime,
 }
 
 impl Broker {
@@ -184,7 +186,8 @@ impl Broker {
         (config.max_connections, per_address)
     }
 
-    /// Runs work that may wait for the disk without holding up the connections of this worker thread.
+    /// Runs blocking work after another thread has taken over this worker's tasks. Each call occupies a thread of the blocking
+    /// pool, so the number of concurrent callers must be bounded. Waits for a data disk belong in `partition::disk_queue`.
     pub fn blocking<T>(&self, work: impl FnOnce() -> T) -> T {
         tokio::task::block_in_place(work)
     }

@@ -22,6 +22,7 @@ use crate::broker::{Broker, Running, Serving};
 use crate::cleaner::Cleaner;
 use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
+use crate::cluster::liveness_runtime::LivenessRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
@@ -30,7 +31,7 @@ use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::server as metrics_listener;
 use crate::metrics::Metrics;
-use crate::net::bind::{Bound, ListenError, bind};
+use crate::net::bind::{Bound, ListenError, Reserved, bind, reserve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls};
 use crate::replication;
 use crate::server::listener::serve;
@@ -111,10 +112,12 @@ impl Broker {
         let tls = Arc::new(Tls::load_with(&config, |_| is_new)?);
         let early = EarlyParts { clock, authentication, tls };
         let threads = Threads::start()?;
-        // Bound before the data is touched: a port that is taken shall not cost a recovery.
+        let liveness = LivenessRuntime::start()?;
+        // Bound before the data is touched, so that a port in use does not cost a recovery. Clients are refused until the broker
+        // serves: they try another broker at once, instead of waiting for their timeout.
         let mut bound = Vec::with_capacity(config.listeners.len());
         for listener in &config.listeners {
-            bound.push(bind(&listener.name, &listener.host, listener.port).await?);
+            bound.push(reserve(&listener.name, &listener.host, listener.port).await?);
         }
         let mut controllers = Vec::with_capacity(config.controller_listeners.len());
         for Listener { name, host, port, .. } in config.controller_listeners.clone() {
@@ -130,7 +133,7 @@ impl Broker {
         let (broker, earlier) = tokio::task::block_in_place(|| Broker::open(config, early, threads))?;
         let listening: Vec<_> = bound.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         broker.ports.store(Arc::new(listening.iter().map(|(name, address)| (name.clone(), address.port())).collect()));
-        let mut running = Running { broker, listening, tasks: Vec::new(), readers };
+        let mut running = Running { broker, listening, tasks: Vec::new(), readers, liveness };
         match running.begin(controllers, bound, metrics, earlier).await {
             Ok(()) => Ok(running),
             Err(error) => {
@@ -298,7 +301,7 @@ impl Running {
     async fn begin(
         &mut self,
         controllers: Vec<Bound>,
-        bound: Vec<Bound>,
+        reserved: Vec<Reserved>,
         metrics: Option<Bound>,
         earlier: Option<Store>,
     ) -> Result<(), StartError> {
@@ -344,11 +347,20 @@ impl Running {
             tracing::info!(address = %bound.address, "serving Prometheus metrics at /metrics");
             tasks.push(tokio::spawn(metrics_listener::serve(bound, broker.clone())));
         }
-        tasks.push(tokio::spawn(members::run(broker.clone())));
+        tasks.push(self.liveness.spawn(members::run(broker.clone())));
         tasks.push(tokio::spawn(credential_upkeep::run(broker.clone())));
         if broker.cluster.roles().broker {
-            lifecycle::join(&broker).await?;
-            tasks.push(tokio::spawn(lifecycle::run(broker.clone())));
+            // This opens the connection for heartbeats, whose task stays on the runtime that opened it.
+            let joining = broker.clone();
+            self.liveness
+                .spawn(async move { lifecycle::join(&joining).await })
+                .await
+                .map_err(std::io::Error::other)??;
+        }
+        // Before the first heartbeat, which unfences the broker.
+        let bound = reserved.into_iter().map(Reserved::listen).collect::<Result<Vec<_>, _>>()?;
+        if broker.cluster.roles().broker {
+            tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
         }
         tasks.extend(bound.into_iter().map(|bound| tokio::spawn(serve(bound, broker.clone()))));
         Ok(())
@@ -357,7 +369,9 @@ impl Running {
     /// Hands over what it leads, takes no more requests, closes connections, and leaves the data directories clean.
     pub async fn stop(self) {
         if self.broker.cluster.roles().broker {
-            lifecycle::leave(&self.broker).await;
+            let broker = self.broker.clone();
+            // A panic has been reported by the panic hook.
+            let _ = self.liveness.spawn(async move { lifecycle::leave(&broker).await }).await;
         }
         self.broker.connections.stop();
         self.broker.groups.stop();
@@ -379,3 +393,6 @@ impl Running {
         });
     }
 }
+
+#[cfg(test)]
+mod tests;

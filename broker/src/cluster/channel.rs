@@ -12,7 +12,7 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::messages::DescribeClusterRequest;
+use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest, DescribeClusterRequest, Request};
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
@@ -61,6 +61,8 @@ enum Calls {
     Short,
     /// Ends of transactions, which are answered when the replicas have them.
     Markers,
+    /// Registration and heartbeats, which must not wait for other requests or for the runtime that serves them.
+    Heartbeats,
 }
 
 /// Connections to the controller and to other brokers.
@@ -142,9 +144,19 @@ impl Channel {
 
     /// The connection to a controller's listener that all short calls share. A caller that polls needs one of its own.
     pub fn controller(&self, host: &str, port: u16) -> Arc<Peer> {
+        self.to_controller(host, port, Calls::Short)
+    }
+
+    /// The connection to a controller's listener for requests of the API `key`.
+    pub(crate) fn controller_for(&self, key: i16, host: &str, port: u16) -> Arc<Peer> {
+        let is_heartbeat = matches!(key, BrokerHeartbeatRequest::KEY | BrokerRegistrationRequest::KEY);
+        self.to_controller(host, port, if is_heartbeat { Calls::Heartbeats } else { Calls::Short })
+    }
+
+    fn to_controller(&self, host: &str, port: u16, calls: Calls) -> Arc<Peer> {
         let login = self.config.load().sasl.to_controllers.clone();
         let config = || PeerConfig { login, tls: self.tls.to_controllers(), ..self.peer_config() };
-        self.shared(host, port, Calls::Short, config)
+        self.shared(host, port, calls, config)
     }
 
     /// The same to a broker's.
@@ -193,7 +205,7 @@ impl Channel {
     /// The connection to the active controller's listener, if another node is it.
     pub fn controller_peer(&self) -> Option<Arc<Peer>> {
         match self.active() {
-            Active::At(node) => Some(self.controller(&node.host, node.port)),
+            Active::At(node) => Some(self.to_controller(&node.host, node.port, Calls::Heartbeats)),
             Active::Here | Active::Unknown => None,
         }
     }

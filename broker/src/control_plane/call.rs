@@ -163,7 +163,7 @@ async fn attempt<R: ControllerRequest>(
         Active::Unknown => return Ok(Attempt::Again("the active controller is unknown".to_owned())),
         Active::Here => call_here(broker, request, version).await.map_err(ChannelError::Here)?,
         Active::At(node) => {
-            let peer = broker.channel.controller(&node.host, node.port);
+            let peer = broker.channel.controller_for(R::KEY, &node.host, node.port);
             let answer = broker.channel.or_elsewhere(controller, peer.call(request, version, left)).await;
             match answer {
                 None => return Ok(Attempt::Again("the controller changed".to_owned())),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::config::table::METRICS_LISTENER;
 use socket2::SockRef;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 
 /// A listener that is bound but not yet served.
 pub struct Bound {
@@ -64,49 +64,87 @@ fn other_port_advice(name: &str, host: &str) -> String {
 /// Connections that the system takes before they are accepted.
 const BACKLOG: u32 = 1024;
 
+/// A port that is bound, and refuses connections until [`Reserved::listen`].
+pub(crate) struct Reserved {
+    /// Its name in `listeners`.
+    pub(crate) name: Arc<str>,
+    /// Its address, with the real port where 0 was configured.
+    pub(crate) address: SocketAddr,
+    host: String,
+    socket: TcpSocket,
+}
+
+impl Reserved {
+    /// Starts to take connections.
+    pub(crate) fn listen(self) -> Result<Bound, ListenError> {
+        let Reserved { name, address, host, socket } = self;
+        // `listen` checks the port again, and the connections of the previous process may still exist.
+        let listening = socket.set_reuseaddr(true).and_then(|()| socket.listen(BACKLOG));
+        let listener = listening.map_err(|source| listen_error(&name, &host, address.port(), source))?;
+        Ok(Bound { name, address, listener })
+    }
+}
+
 /// Binds one listener; an empty host means every address.
 pub async fn bind(name: &str, host: &str, port: u16) -> Result<Bound, ListenError> {
-    let asked = match host {
+    reserve(name, host, port).await?.listen()
+}
+
+/// Binds the port of one listener without listening on it.
+pub(crate) async fn reserve(name: &str, host: &str, port: u16) -> Result<Reserved, ListenError> {
+    let socket = if host.is_empty() { bind_every_address(port) } else { bind_host(host, port).await };
+    let bound = socket.and_then(|socket| Ok((socket.local_addr()?, socket)));
+    let (address, socket) = bound.map_err(|source| listen_error(name, host, port, source))?;
+    Ok(Reserved { name: name.into(), address, host: host.to_owned(), socket })
+}
+
+fn listen_error(name: &str, host: &str, port: u16, source: io::Error) -> ListenError {
+    let host = match host {
         "" => "0.0.0.0".to_owned(),
         host if host.contains(':') => format!("[{host}]"), // as a setting has it
         host => host.to_owned(),
     };
-    let bound = if host.is_empty() { bind_every_address(port) } else { TcpListener::bind((host, port)).await };
-    let listener = bound.map_err(|source| {
-        let (name, host) = (name.to_owned(), asked.clone());
-        match source.kind() {
-            io::ErrorKind::AddrInUse => ListenError::InUse { name, host, port },
-            _ => ListenError::Other { name, host, port, source },
+    let name = name.to_owned();
+    match source.kind() {
+        io::ErrorKind::AddrInUse => ListenError::InUse { name, host, port },
+        _ => ListenError::Other { name, host, port, source },
+    }
+}
+
+/// Binds the first address of `host` that can be bound.
+async fn bind_host(host: &str, port: u16) -> io::Result<TcpSocket> {
+    let mut failure = io::Error::new(io::ErrorKind::InvalidInput, "the host has no address");
+    for address in lookup_host((host, port)).await? {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
+        match socket.and_then(|socket| bind_socket(socket, address)) {
+            Ok(socket) => return Ok(socket),
+            Err(error) => failure = error,
         }
-    })?;
-    let address = listener.local_addr().map_err(|source| ListenError::Other {
-        name: name.to_owned(),
-        host: asked,
-        port,
-        source,
-    })?;
-    Ok(Bound { name: name.into(), address, listener })
+    }
+    Err(failure)
 }
 
 /// Those of IPv6 and of IPv4; of IPv4 alone where the system has no other.
-fn bind_every_address(port: u16) -> io::Result<TcpListener> {
+fn bind_every_address(port: u16) -> io::Result<TcpSocket> {
     let both = TcpSocket::new_v6().and_then(|socket| {
         SockRef::from(&socket).set_only_v6(false)?;
-        listen(socket, (Ipv6Addr::UNSPECIFIED, port).into())
+        bind_socket(socket, (Ipv6Addr::UNSPECIFIED, port).into())
     });
     match both {
         Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
-            listen(TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, port).into())
+            bind_socket(TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, port).into())
         }
         both => both,
     }
 }
 
-fn listen(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
-    // A restart need not wait for the connections of the life before.
+fn bind_socket(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpSocket> {
+    // A restart need not wait for the connections of the previous process.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(BACKLOG)
+    // With the option set, another process could bind the same port until this socket listens.
+    socket.set_reuseaddr(false)?;
+    Ok(socket)
 }
 
 /// An IPv4 address as such, where it came in on a socket for both kinds.
