@@ -40,7 +40,7 @@ Not run in this tier:
   tests/run extended   lints, the other clients and their suites, clusters, security, disks, the comparison with Apache Kafka,
                        the commands in the manual, memory and instruction counts, packages, short chaos runs
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
-                       trial runs of the benchmarks, the other build profiles
+                       chaos with 1,000 partitions, trial runs of the benchmarks, the other build profiles
 TEXT
 }
 
@@ -100,4 +100,4 @@ soak_compute_lane() {
 }
 soak_cluster_lane() { within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; on_release benchmarks; }
 soak_exactly_once_lane() { succeeded test-sim; scenarios exactly-once; } # its clients' deadline needs free cores
-soak_chaos_lane() { on_release seeded_chaos; }
+soak_chaos_lane() { on_release large_chaos; on_release seeded_chaos; } # the large run ends before exactly-once begins
