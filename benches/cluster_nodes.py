@@ -1,5 +1,7 @@
 """A three-node cluster on loopback, Jackdaw or Apache Kafka, and the admin requests that the benchmarks send to it."""
 
+from __future__ import annotations
+
 import shutil
 import signal
 import socket
@@ -7,6 +9,7 @@ import struct
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 from launcher import RUNNING, Nodes, cpu_seconds, memory
@@ -90,12 +93,12 @@ def compact(text):
 class Cluster:
     """Three nodes, combined brokers and controllers, with the settings that `peers/kafka config` prints."""
 
-    def __init__(self, name, folder, binary=None, settings=()):
+    def __init__(self, name: str, folder: Path, binary: str | None = None, settings: Sequence[str] = ()) -> None:
         self.name, self.folder, self.binary, self.settings = name, Path(folder), binary, list(settings)
         self.processes, self.connections = {}, {}
         self.patience = PATIENCE_S[name]
 
-    def start(self):
+    def start(self) -> Cluster:
         self.nodes = Nodes(self.name, self.folder, self.binary, self.settings)
         self.port = self.nodes.port
         for node in IDS:
@@ -126,23 +129,30 @@ class Cluster:
             RUNNING.discard(process.pid)
         return time.monotonic()
 
-    def stop(self):
+    def kill(self) -> None:
         for node in list(self.processes):
             self.signal(node, signal.SIGKILL)
             self.reap(node)
+
+    def stop(self) -> None:
+        """Kills the nodes and deletes their data."""
+        self.kill()
         shutil.rmtree(self.folder, ignore_errors=True)
 
-    def bootstrap(self):
+    def bootstrap(self) -> str:
         return ",".join(f"127.0.0.1:{self.port + node - 1}" for node in IDS)
 
     def address(self, node):
         return f"127.0.0.1:{self.port + node - 1}"
 
-    def cpu(self):
+    def pids(self) -> list[int]:
+        return [process.pid for process in self.processes.values()]
+
+    def cpu(self) -> float:
         """CPU seconds of all nodes together."""
         return sum(cpu_seconds(process.pid) for process in self.processes.values())
 
-    def memory(self, field="RssAnon"):
+    def memory(self, field: str = "RssAnon") -> int:
         """Bytes of all nodes together; anonymous memory by default."""
         return sum(memory(process.pid, field) for process in self.processes.values())
 
@@ -187,28 +197,32 @@ class Cluster:
         return read_metadata(self.ask(node, METADATA, 7, body) if node else self.ask_any(METADATA, 7, body))
 
     def create(self, name, leaders, configs=()):
-        """A topic with three replicas of each partition, led at first by these nodes; waits until all is in sync."""
+        self.create_all([name], leaders, configs)
+
+    def create_all(self, names: Sequence[str], leaders: Sequence[int], configs: Sequence[tuple[str, str]] = ()) -> None:
+        """Creates topics whose partitions have three replicas and these preferred leaders, and waits for full ISRs."""
         assignments = b"".join(
             struct.pack(">iiiii", index, 3, *rotated(leader)) for index, leader in enumerate(leaders)
         )
         settings = b"".join(string(key) + string(value) for key, value in configs)
-        body = struct.pack(">i", 1) + string(name) + struct.pack(">ih", -1, -1)
-        body += struct.pack(">i", len(leaders)) + assignments + struct.pack(">i", len(configs)) + settings
+        layout = struct.pack(">ihi", -1, -1, len(leaders)) + assignments + struct.pack(">i", len(configs)) + settings
+        body = struct.pack(">i", len(names)) + b"".join(string(name) + layout for name in names)
         body += struct.pack(">ib", 60_000, 0)
 
-        def made():
+        def created():
             reply = self.ask_any(CREATE_TOPICS, 4, body)
             reply.take("i")
-            _, error, text = reply.array(lambda: (reply.string(), reply.take("h"), reply.string()))[0]
-            # 36: an earlier try made it. 7, 38, 41: not now.
-            if error not in (0, 7, 36, 38, 41):
-                raise RuntimeError(f"{self.name}: cannot create {name}: {error} {text}")
-            return error in (0, 36)
+            topics = reply.array(lambda: (reply.string(), reply.take("h"), reply.string()))
+            for name, error, text in topics:
+                # 36: an earlier attempt created it. 7, 38 and 41 are retried.
+                if error not in (0, 7, 36, 38, 41):
+                    raise RuntimeError(f"{self.name}: cannot create {name}: {error} {text}")
+            return all(error in (0, 36) for _, error, _ in topics)
 
         for connection in self.connections.values():
             connection.socket.settimeout(self.patience)
-        self.wait(f"{name} to be created", made)
-        self.wait_whole([name], len(leaders))
+        self.wait(f"{names[0]} to be created", created)
+        self.wait_whole(names, len(leaders))
 
     def delete(self, *names):
         body = struct.pack(">i", len(names)) + b"".join(map(string, names)) + struct.pack(">i", 60_000)

@@ -1,16 +1,18 @@
-"""The generated parts of docs/benchmarks.md: three tables, and the chart docs/benchmarks.svg."""
+"""The generated parts of docs/benchmarks.md: four tables, and the chart docs/benchmarks.svg."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from html import escape
 from statistics import median
 from typing import NamedTuple
 
 from parts import Results, hardware, origins
-from runner import QUICK, ROOT, number
+from runner import HERE, QUICK, ROOT, number
 
 PAGE, CHART = ROOT / "docs/benchmarks.md", ROOT / "docs/benchmarks.svg"
+BROKER_RESULTS, PRODUCTION_RESULTS = HERE / "one-broker/results.json", HERE / "production.json"
 
 
 class Row(NamedTuple):
@@ -33,6 +35,19 @@ def rows(workload: str, part: str, *metrics: tuple[str, str]) -> list[Row]:
     return [Row(workload, metric, part, key) for metric, key in metrics]
 
 
+PRODUCTION_METRICS = [
+    ("CPU, % of a core", "brokers_percent"),
+    ("end-to-end p50 ms", "p50_ms"),
+    ("end-to-end p99 ms", "p99_ms"),
+    ("records/s delivered", "delivered"),
+]
+PRODUCTION_TITLES = {
+    "load": "{:,} records/s",
+    "durable": "{:,} records/s, fsync",
+    "large": "{:,} records/s, 12,000 partitions",
+    "idle": "idle, no clients",
+}
+SYSTEM_NAMES = {"jackdaw": "Jackdaw", "kafka": "Kafka"}
 BROKER = [
     *rows("produce 100 B records, 1 connection", "small, alone", CPU_REQUEST),
     *rows("produce 100 B records, 16 connections", "small, 16 partitions", CPU_REQUEST, REQUESTS),
@@ -48,6 +63,8 @@ BROKER = [
 ]
 STORAGE = [
     *rows("recovery after `kill -9`", "recovery", ("s/GiB, cold cache", "cold_s_per_gib")),
+    *rows("restart after `kill -9`, 3 GiB unsynced", "restart", ("s/GiB, warm cache", "s_per_gib")),
+    *rows("produce 16 KiB batches, fsync", "synced rate", MIB, ("share of the rate of `dd`", "share_of_dd")),
     *rows("read 4 GiB from disk", "cold reader", ("s", "read_s"), ("concurrent produce, p50 µs", "beside_p50_us")),
     *rows("compact 1 GiB", "compaction, none", ("CPU s", "cpu_s"), MIB),
     *rows("compact 1 GiB, lz4", "compaction, lz4", ("CPU s", "cpu_s"), MIB),
@@ -111,11 +128,13 @@ def broker(results: Results) -> str:
     return "\n".join(lines) + "\n"
 
 
-def by_part(results: Results, wanted: Sequence[Row]) -> str:
+def part_samples(results: Results, wanted: Sequence[Row]) -> list[Measured]:
     found = results["found"]
-    measured = [
-        (row, [found.get(row.part, {}).get(name, {}).get(row.key, []) for name in row.systems]) for row in wanted
-    ]
+    return [(row, [found.get(row.part, {}).get(name, {}).get(row.key, []) for name in row.systems]) for row in wanted]
+
+
+def by_part(results: Results, wanted: Sequence[Row]) -> str:
+    found, measured = results["found"], part_samples(results, wanted)
     parts = dict.fromkeys(row.part for row in wanted if row.part in found)
     failures = [f"- Failed: {failure}" for failure in results.get("failed", [])]
     return "\n".join([*table(measured), *origins(results, parts, sampled=["failover"]), *failures]) + "\n"
@@ -131,9 +150,75 @@ def cluster(results: Results) -> str:
     return by_part(results, CLUSTER)
 
 
-def chart(results: Results) -> str:
-    """Every CPU row of the single-broker table, as a share of Kafka's. The colors suit light and dark backgrounds."""
-    shares = [
+def saved_production() -> Results:
+    if not PRODUCTION_RESULTS.exists():
+        return {"found": {}, "failed": []}
+    results: Results = json.loads(PRODUCTION_RESULTS.read_text())
+    return results
+
+
+def production_parts(results: Results) -> list[tuple[str, str]]:
+    """The key and the title of each measured part, in the order of the table. A key is a kind and its rate."""
+    parts = []
+    for part in results["found"]:
+        kind, _, rate = part.partition(" ")
+        order = list(PRODUCTION_TITLES).index(kind), int(rate or 0)
+        parts.append((order, part, PRODUCTION_TITLES[kind].format(int(rate or 0))))
+    return [(part, title) for _, part, title in sorted(parts)]
+
+
+def medians(samples: dict[str, list[float]]) -> dict[str, float]:
+    return {key: median(values) for key, values in samples.items()}
+
+
+def keeps_up(values: dict[str, float]) -> bool:
+    """Whether the consumers received the offered rate, and 99 % of the records within a second."""
+    return values["delivered"] >= 0.95 * values["offered"] and values.get("p99_ms", float("inf")) < 1000
+
+
+def overload(values: dict[str, float]) -> str:
+    """Describes what limited a measurement under load; empty if nothing did."""
+    remarks = []
+    if not keeps_up(values):
+        late = "" if "p99_ms" in values else ", and its backlog was too long to measure the latency"
+        remarks.append(f"it does not keep up{late}")
+    if values["producer_delay_ms"] > 100:
+        remarks.append(f"the producers themselves fell {number(values['producer_delay_ms'])} ms behind (p99)")
+    if values["idle_percent"] < 20:
+        users = {"brokers": "brokers_percent", "JIT compiler": "compiler_percent", "clients": "clients_percent"}
+        shares = ", ".join(f"{name} {values[key]:.0f} %" for name, key in users.items() if values[key] >= 1)
+        remarks.append(f"all cores are busy ({shares} of a core)")
+    return "; ".join(remarks)
+
+
+def production(results: Results) -> str:
+    """The table of `benches/production`, and a line for each measurement in which something did not keep up."""
+    failures = [f"- Failed: {failure}" for failure in results["failed"]]
+    if not (parts := production_parts(results)):
+        return "\n".join(failures or ["No results are saved."]) + "\n"
+    wanted = [row for part, title in parts for row in rows(title, part, *PRODUCTION_METRICS)]
+    duration = f"{results['rounds']} round{'s' * (results['rounds'] != 1)} of {results['seconds']:g} s"
+    lines = [*table(part_samples(results, wanted)), f"- {hardware(results['machine'])}; {duration}."]
+    for part, title in parts:
+        for system, samples in results["found"][part].items():
+            if "offered" in samples and (remark := overload(medians(samples))):
+                lines.append(f"- {SYSTEM_NAMES[system]} at {title}: {remark}.")
+    return "\n".join([*lines, *failures]) + "\n"
+
+
+def production_shares(results: Results) -> list[tuple[str, float]]:
+    """Jackdaw's share of Kafka's CPU at each rate that both kept up with: otherwise their work differs."""
+    shares = []
+    for part, title in production_parts(results):
+        both = [medians(results["found"][part].get(system, {})) for system in SYSTEM_NAMES]
+        if part.startswith("load") and all(values and keeps_up(values) for values in both):
+            shares.append((f"production shape, {title}", both[0]["brokers_percent"] / both[1]["brokers_percent"]))
+    return shares
+
+
+def chart(production_results: Results, results: Results) -> str:
+    """The CPU rows of the first two tables, as a share of Kafka's. The colors suit light and dark backgrounds."""
+    shares = production_shares(production_results) + [
         (row.workload, median(ours) / median(theirs))
         for row, (ours, theirs) in broker_samples(results)
         if (row.metric, row.key) in (CPU_REQUEST, CPU_GIB) and ours and theirs and median(theirs)
@@ -171,4 +256,10 @@ def write(program: str, section: str) -> None:
 def write_broker(results: Results) -> None:
     write("run", broker(results))
     if not QUICK:
-        CHART.write_text(chart(results))
+        CHART.write_text(chart(saved_production(), results))
+
+
+def write_production(results: Results) -> None:
+    write("production", production(results))
+    if not QUICK:
+        CHART.write_text(chart(results, json.loads(BROKER_RESULTS.read_text())))

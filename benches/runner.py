@@ -1,5 +1,7 @@
 """Shared by all benchmarks: options, the binary, the machine's description, progress messages and number formatting."""
 
+from __future__ import annotations
+
 import argparse
 import datetime
 import os
@@ -8,10 +10,15 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import Any, TypeVar
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
 PEER = str(HERE / "peers" / "kafka")
+CLIENTS = Path(os.environ.get("CLIENTS_HOME", Path.home() / ".cache" / "clients"))
+CONFLUENT = "confluent-kafka==2.16.1"
+
+T = TypeVar("T")
 
 # The files of a topic that was deleted are gone by then.
 DELETED_WITHIN_S = 0.3
@@ -24,7 +31,7 @@ LITTLE = {
 }
 
 
-def parser_for(about):
+def parser_for(about: str | None) -> argparse.ArgumentParser:
     """A parser of the options that every program has; `about` is what the program says of itself."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument(
@@ -39,7 +46,7 @@ def add_memory_option(parser):
     parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not pre-fault free memory before the run")
 
 
-def amount(full, quick):
+def amount(full: T, quick: T) -> T:
     """How much there is of something that costs time."""
     return quick if QUICK else full
 
@@ -50,7 +57,7 @@ def load(command):
     return [amount(word, LITTLE.get(option, word)) for option, word in zip([None, *words], words)]
 
 
-def rest(seconds):
+def rest(seconds: float) -> None:
     """Lets the disk end what it was asked for, so that the next load does not pay for the last one."""
     if not QUICK:
         time.sleep(DELETED_WITHIN_S)
@@ -58,11 +65,11 @@ def rest(seconds):
         time.sleep(seconds)
 
 
-def say(text):
+def say(text: str) -> None:
     print(f"{datetime.datetime.now():%H:%M:%S} {text}", file=sys.stderr, flush=True)
 
 
-def build():
+def build() -> str:
     say("building the release binary")
     subprocess.run(["cargo", "build", "--release", "--quiet"], cwd=ROOT, check=True)
     target = os.environ.get("CARGO_TARGET_DIR", ROOT / "target")
@@ -75,7 +82,18 @@ def kafka_client():
     return ":".join(str(jar) for name in ("kafka-clients", "slf4j-api") for jar in jars.glob(f"{name}-*.jar"))
 
 
-def machine():
+def librdkafka_python() -> str:
+    """A Python interpreter that has confluent-kafka, which is installed on first use."""
+    home = CLIENTS / "confluent-kafka"
+    if not (home / "installed").exists():
+        say(f"installing {CONFLUENT}")
+        subprocess.run([sys.executable, "-m", "venv", str(home)], check=True, timeout=300)
+        subprocess.run([str(home / "bin" / "pip"), "install", "--quiet", CONFLUENT], check=True, timeout=300)
+        (home / "installed").write_text(f"venv {CONFLUENT}\n")
+    return str(home / "bin" / "python")
+
+
+def machine() -> dict[str, Any]:
     model = next((l.split(":")[1].strip() for l in open("/proc/cpuinfo") if l.startswith("model name")), "?")
     memory = int(open("/proc/meminfo").readline().split()[1]) >> 20
     commit = subprocess.run(["git", "rev-parse", "--short", "HEAD"], cwd=ROOT, capture_output=True, text=True).stdout

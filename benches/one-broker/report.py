@@ -9,6 +9,8 @@ from runner import number
 OTHER = "against"
 # For these, more is better; for all others less.
 MORE_IS_BETTER = {"requests_per_second", "mib_per_second", "records_per_second"}
+# A binary may be this much worse than the one of `--against`.
+TOLERANCE = 0.05
 UNITS = {
     "broker.cpu_us_per_request": "CPU µs/request",
     "broker.cpu_seconds_per_gib": "CPU s/GiB",
@@ -72,7 +74,7 @@ def slim(results):
 
 
 def judged(aim, row, results, own="jackdaw"):
-    """(measured ratio or value by medians, by bests, whether the aim is met), or None."""
+    """(measured ratio or value by medians, by bests, whether the target is met or None without a limit), or None."""
     runs = results["runs"]
     ours = values(runs.get(row["name"], {}).get(own, []), aim["metric"])
     if not ours:
@@ -91,7 +93,7 @@ def judged(aim, row, results, own="jackdaw"):
         median, top = pairs[0][0] / pairs[1][0], pairs[0][1] / pairs[1][1]
     else:
         median, top = pairs[0]
-    met = median <= aim["most"] if "most" in aim else median >= aim["least"]
+    met = median <= aim["most"] if "most" in aim else median >= aim["least"] if "least" in aim else None
     return median, top, met
 
 
@@ -100,22 +102,23 @@ def verdict(found):
     if not found:
         return "- | -"
     median, top, met = found
-    return f"{number(median)}; {number(top)} | {'met' if met else 'MISSED'}"
+    return f"{number(median)}; {number(top)} | {'-' if met is None else 'met' if met else 'MISSED'}"
 
 
 def comparison(results):
-    """The other binary beside ours: each figure with its ratio, and each aim for both."""
-    figures = ["| workload | metric | --against | --binary | ratio (medians; best values) |", "|---|---|---|---|---|"]
+    """Compares the two binaries: each metric with its ratio, and each target for both."""
+    head = f"| workload | metric | --against | --binary | ratio (medians; best values) | at most {TOLERANCE:.0%} worse |"
+    figures = [head, "|---|---|---|---|---|---|"]
     aims = ["| workload | target | --against | | --binary | |", "|---|---|---|---|---|---|"]
     for row in ROWS:
         systems = results["runs"].get(row["name"], {})
         if OTHER not in systems:
             continue
         for metric in row["show"]:
-            found = judged({"metric": metric, "of": OTHER, "most": 1}, row, results)
-            ratio = f"{number(found[0])}; {number(found[1])}" if found else "-"
+            limit = {"least": 1 - TOLERANCE} if metric in MORE_IS_BETTER else {"most": 1 + TOLERANCE}
+            found = judged({"metric": metric, "of": OTHER} | limit, row, results)
             theirs, ours = (cell(systems.get(name, []), metric) for name in (OTHER, "jackdaw"))
-            figures.append(f"| {row['name']} | {unit(metric)} | {theirs} | {ours} | {ratio} |")
+            figures.append(f"| {row['name']} | {unit(metric)} | {theirs} | {ours} | {verdict(found)} |")
         for aim in row["aims"]:
             theirs, ours = (judged(aim, row, results, name) for name in (OTHER, "jackdaw"))
             if theirs or ours:

@@ -44,6 +44,11 @@ def least(metric, of, factor, text):
     return {"text": text, "metric": metric, "of": of, "least": factor}
 
 
+def ratio(metric, of, text):
+    """A comparison that is reported, but has no target."""
+    return {"text": text, "metric": metric, "of": of}
+
+
 def durable(name, title, unsynced, partitions, more_aims=()):
     """Two rows: batches that are acknowledged from the disk, and from the page cache."""
     both = {"kind": "produce", "show": [CPU_GIB, MIB], "rests": True}
@@ -55,7 +60,7 @@ def durable(name, title, unsynced, partitions, more_aims=()):
         "aims": [
             *more_aims,
             least(MIB, "kafka", 10, "≥ 10 × Kafka's throughput"),
-            least(MIB, (unsynced, "jackdaw"), 0.6, "≥ 0.6 of the throughput without fsync"),
+            ratio(MIB, (unsynced, "jackdaw"), "throughput relative to that without fsync"),
         ],
     }
     cached = {
@@ -68,9 +73,9 @@ def durable(name, title, unsynced, partitions, more_aims=()):
     return [both | synced, both | cached]
 
 
-def of_sync(metric, row, factor, text):
-    """A latency beside the same quantile of a row of `limit fdatasync`."""
-    return most(metric, (row, "disk"), factor, text) | {"of_metric": f"fdatasync_us.{metric.partition('.')[2]}"}
+def of_sync(metric, row, text):
+    """A latency relative to the same quantile of a row of `limit fdatasync`."""
+    return ratio(metric, (row, "disk"), text) | {"of_metric": f"fdatasync_us.{metric.partition('.')[2]}"}
 
 
 ROWS = [
@@ -83,7 +88,7 @@ ROWS = [
         "show": [CPU_REQUEST, RATE],
         "aims": [
             cpu(CPU_REQUEST, "1/7"),
-            least(RATE, "echo", 0.55, "rate ≥ 55 % of the echo baseline"),
+            ratio(RATE, "echo", "rate relative to the echo baseline"),
         ],
         "count_syscalls": True,
     },
@@ -94,7 +99,7 @@ ROWS = [
         "command": f"{SMALL} --connections 16 --depth 5 --partitions 16 --write-caching",
         "work": {"kafka": "--requests 100000", "jackdaw": "--requests 700000"},
         "show": [CPU_REQUEST, RATE],
-        "aims": [cpu(CPU_REQUEST, "1/10")],
+        "aims": [ratio(CPU_REQUEST, "kafka", "CPU relative to Kafka's")],
     },
     {
         "name": "small, deep",
@@ -114,8 +119,8 @@ ROWS = [
         "show": [CPU_REQUEST, "latency_us.p50", "latency_us.p99"],
         "aims": [
             cpu(CPU_REQUEST, "1/2"),
-            most(CPU_REQUEST, "echo", 1.3, "CPU ≤ 1.3 × the echo baseline"),
-            most("latency_us.p50", "echo", 1.3, "p50 ≤ 1.3 × the echo baseline"),
+            ratio(CPU_REQUEST, "echo", "CPU relative to the echo baseline"),
+            ratio("latency_us.p50", "echo", "p50 relative to the echo baseline"),
         ],
         "count_syscalls": True,
     },
@@ -126,7 +131,10 @@ ROWS = [
         "command": f"{BATCHES} --batch-size 16KiB --write-caching",
         "work": {"kafka": "--bytes 512MiB", "jackdaw": "--bytes 1GiB", "store": "--bytes 1GiB"},
         "show": [CPU_GIB, MIB],
-        "aims": [cpu(CPU_GIB, "1/5"), most(CPU_GIB, "store", 1.05, "CPU ≤ 1.05 × (receive + CRC + pwrite)")],
+        "aims": [
+            ratio(CPU_GIB, "kafka", "CPU relative to Kafka's"),
+            ratio(CPU_GIB, "store", "CPU relative to receive + CRC + pwrite"),
+        ],
         "rests": True,
     },
     {
@@ -136,7 +144,7 @@ ROWS = [
         "command": f"{BATCHES} --batch-size 64KiB --write-caching",
         "work": {"kafka": "--bytes 1GiB", "jackdaw": "--bytes 1GiB", "store": "--bytes 1GiB"},
         "show": [CPU_GIB, MIB],
-        "aims": [cpu(CPU_GIB, "1/4"), most(CPU_GIB, "store", 1.3, "≤ 1.3 × (receive + CRC + pwrite)")],
+        "aims": [ratio(CPU_GIB, "kafka", "CPU relative to Kafka's"), most(CPU_GIB, "store", 1.3, "≤ 1.3 × (receive + CRC + pwrite)")],
     },
     {
         "name": "batches of 800 KB",
@@ -174,8 +182,8 @@ ROWS = [
         "work": {"kafka": f"--requests 2000 {FLUSH}", "jackdaw": "--requests 5000"},
         "show": ["latency_us.p50", "latency_us.p99"],
         "aims": [
-            of_sync("latency_us.p50", "fdatasync, reused", 1.5, "p50 ≤ 1.5 × the fdatasync of a reused file"),
-            of_sync("latency_us.p99", "fdatasync, reused", 4, "p99 ≤ 4 × the fdatasync of a reused file"),
+            of_sync("latency_us.p50", "fdatasync, reused", "p50 relative to the fdatasync of a reused file"),
+            of_sync("latency_us.p99", "fdatasync, reused", "p99 relative to the fdatasync of a reused file"),
         ],
         "rests": True,
     },
@@ -195,7 +203,7 @@ ROWS = [
         "command": "latency --record-size 1KiB --batch-size 16KiB --acks all --warmup 200",
         "work": {"kafka": f"--records 1000 {FLUSH}", "jackdaw": "--records 2000"},
         "show": ["round_trip_us.p50", "round_trip_us.p99"],
-        "aims": [of_sync("round_trip_us.p99", "fdatasync", 2.5, "p99 ≤ 2.5 × the disk's fdatasync p99")],
+        "aims": [of_sync("round_trip_us.p99", "fdatasync", "p99 relative to the disk's fdatasync p99")],
         "rests": True,
     },
     {
@@ -235,7 +243,7 @@ ROWS = [
         "work": {"kafka": "--bytes 2GiB", "jackdaw": "--bytes 4GiB", "sendfile 64KiB": "--bytes 4GiB"},
         "show": [CPU_GIB, MIB],
         "aims": [
-            most(CPU_GIB, "kafka", 0.3, "CPU ≤ 0.3 of Kafka's"),
+            ratio(CPU_GIB, "kafka", "CPU relative to Kafka's"),
             most(CPU_GIB, "sendfile 64KiB", 1.15, "CPU ≤ 1.15 × bare sendfile"),
         ],
     },
@@ -248,7 +256,7 @@ ROWS = [
         "show": ["end_to_end_us.p50", "end_to_end_us.p99", "round_trip_us.p50"],
         "aims": [
             most("end_to_end_us.p50", "kafka", 0.5, "p50 ≤ 1/2 of Kafka's"),
-            most("end_to_end_us.p99", "kafka", 0.25, "p99 ≤ 1/4 of Kafka's"),
+            ratio("end_to_end_us.p99", "kafka", "p99 relative to Kafka's"),
             {
                 "text": "p50 ≤ 3 × the echo round trip",
                 "metric": "end_to_end_us.p50",

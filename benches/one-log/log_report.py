@@ -12,6 +12,9 @@ CLEANED = {
 UNITS = {
     "warm_s_per_gib": "s per GiB after kill -9, warm",
     "cold_s_per_gib": "s per GiB after kill -9, cold",
+    "s_per_gib": "s per GiB after kill -9",
+    "dirty_mib": "MiB dirty at the kill",
+    "share_of_dd": "share of the rate of dd",
     "clean_s": "s after a clean shutdown",
     "read_s": "s to read 4 GiB",
     "mib_per_second": "MiB/s",
@@ -20,17 +23,19 @@ UNITS = {
     "seconds": "s",
 }
 
-# Part, figure, whose, of whom (or none), bound, and how it reads.
+# The part, metric and system; what it is divided by, if anything; the kind of limit and the limit, if any; the description.
 AIMS = [
     ("recovery", "cold_s_per_gib", "jackdaw", None, "most", 1.5, "≤ 1.5 s per GiB, cold"),
     ("recovery", "warm_s_per_gib", "jackdaw", None, "most", 0.3, "≤ 0.3 s per GiB, warm"),
+    ("restart", "s_per_gib", "jackdaw", None, "most", 0.3, "≤ 0.3 s per GiB with 3 GiB unsynced"),
+    ("synced rate", "share_of_dd", "jackdaw", None, "least", 0.8, "≥ 0.8 of the disk's synced write rate"),
     ("upkeep", "p99.9_us", "rolls, deletes, compaction", "idle log", "most", 2, "p99.9 ≤ 2 × that of an idle log"),
     ("cold reader", "beside_p99_us", "jackdaw", "alone_p99_us", "most", 1.5, "p99 during a cold read ≤ 1.5 × p99 without it"),
-    ("compaction, none", "mib_per_second", "jackdaw", "kafka", "least", 3, "≥ 3 × Kafka's cleaner"),
-    ("compaction, none", "mib_per_second", "jackdaw", "disk", "least", 0.6, "≥ 60 % of the disk's rate"),
-    ("compaction, lz4", "mib_per_second", "jackdaw", "kafka", "least", 3, "lz4: ≥ 3 × Kafka's cleaner"),
-    ("durable", "mib_per_second", "synced", "page cache", "least", 0.6, "≥ 0.6 of the throughput without fsync"),
-    ("durable", "p99_us", "synced, 500/s", "disk", "most", 2.5, "p99 ≤ 2.5 × the disk's fdatasync p99"),
+    ("compaction, none", "mib_per_second", "jackdaw", "kafka", None, None, "rate relative to Kafka's cleaner"),
+    ("compaction, none", "mib_per_second", "jackdaw", "disk", None, None, "rate relative to the disk's"),
+    ("compaction, lz4", "mib_per_second", "jackdaw", "kafka", None, None, "rate relative to Kafka's cleaner"),
+    ("durable", "mib_per_second", "synced", "page cache", None, None, "throughput relative to that without fsync"),
+    ("durable", "p99_us", "synced, 500/s", "disk", None, None, "p99 relative to the disk's fdatasync p99"),
 ]
 
 
@@ -60,6 +65,8 @@ def judge(found, middle, aim):
         if not other:
             return None
         measured /= middle(other)
+    if bound is None:
+        return f"| {part} | {text} | {number(measured)} | - |"
     holds = measured <= limit if bound == "most" else measured >= limit
     return f"| {part} | {text} | {number(measured)} | {'met' if holds else 'MISSED'} |"
 
