@@ -145,7 +145,7 @@ impl Authorizer {
 /// Notes in the audit log that somebody changed the rules.
 pub fn tell_change(asker: Asker<'_>, what: &'static str, acl: &Acl) {
     let (principal, host) = (shown(&asker.principal.to_string()), asker.host);
-    tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} {what} rule {}", shown(&acl.to_string()));
+    tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} {what} ACL {}", shown(&acl.to_string()));
 }
 
 /// The same of a setting, a quota or a credential: what it is called, and never its value.

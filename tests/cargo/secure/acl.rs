@@ -144,10 +144,10 @@ fn the_audit_log_names_what_an_administrator_changed_and_no_secret() {
     quota(&broker, &["remove", "--user", "bob", "producer_byte_rate"]);
     assert!(user(&broker, &["add", "bob"], "streng geheim\n").status.success());
     assert!(user(&broker, &["remove", "bob"], "").status.success());
-    let rule = "rule ALLOW READ on TOPIC:LITERAL:orders for User:bob from host *";
+    let rule = "ACL ALLOW READ on TOPIC:LITERAL:orders for User:bob from host *";
     for change in [
         "set log.retention.ms of all brokers",
-        &format!("made {rule}"),
+        &format!("created {rule}"),
         &format!("removed {rule}"),
         "set producer_byte_rate of ClientQuotaEntity(entries={user=bob})",
         "removed producer_byte_rate of ClientQuotaEntity(entries={user=bob})",

@@ -305,8 +305,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::ListOf { words: &["broker", "controller"], may_be_empty: false },
         High,
         ReadOnly,
-        "The roles of this node: broker, controller or both. Jackdaw's controllers are brokers too. Jackdaw's \
-         default is both.",
+        "The roles of this node: broker, controller or both. Jackdaw's default is both.",
     ),
     row(
         "server.max.startup.time.ms",
