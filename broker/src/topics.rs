@@ -149,7 +149,7 @@ impl Topics {
     /// Ends this node's part in the metadata quorum, and the publication of changes. Waits for the logs that are being
     /// created or deleted, so the log directories may be closed afterwards.
     pub fn stop(&self) {
-        self.hosting.begin_shutdown();
+        self.hosting.published.close();
         self.store.quorum.stop();
         self.hosting.join();
     }

@@ -3,7 +3,7 @@
 //! The publisher thread (`publish`) applies settings and roles, and publishes the image. It leaves the creation and
 //! deletion of logs to one thread for each log directory (`log_worker`). Both change the registry through an `Update`.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -44,7 +44,6 @@ pub(super) struct Hosting {
     pub(super) queues: Mutex<LogQueues>,
     /// Whether logs are hosted yet: only after the node has caught up with the cluster's metadata.
     pub(super) hosts: AtomicBool,
-    stopping: AtomicBool,
     pub(super) published: Published,
     pub(super) listeners: Mutex<Vec<Arc<Listener>>>,
     publisher: Mutex<Option<JoinHandle<()>>>,
@@ -77,7 +76,6 @@ impl Hosting {
             quorum,
             queues: Mutex::new(LogQueues::new(senders)),
             hosts: AtomicBool::new(false),
-            stopping: AtomicBool::new(false),
             published: Published::default(),
             listeners: Mutex::default(),
             publisher: Mutex::default(),
@@ -95,18 +93,8 @@ impl Hosting {
         Ok(hosting)
     }
 
-    /// Releases the callers that wait for a publication, and starts no more creations: the next startup creates those logs.
-    pub(super) fn begin_shutdown(&self) {
-        self.stopping.store(true, Ordering::Release);
-        self.published.close();
-    }
-
-    pub(super) fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::Acquire)
-    }
-
-    /// Waits for the threads, after the quorum has stopped. They finish the queued deletions, because the next startup
-    /// would keep those logs as strays.
+    /// Waits for the threads, after the quorum has stopped. They finish their queues first: the next startup would keep
+    /// an undeleted log as a stray, and take an uncreated one for lost if a log directory is missing.
     pub(super) fn join(&self) {
         // The panic hook has reported any panic.
         let publisher = self.publisher.lock().take();

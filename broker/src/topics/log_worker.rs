@@ -61,9 +61,9 @@ impl Hosting {
         }
     }
 
-    /// Skips the log at shutdown, and if its topic was deleted or its replica reassigned meanwhile.
+    /// Skips the log if its topic was deleted or its replica reassigned meanwhile.
     fn create_log(&self, dir: usize, id: &LogId) -> Created {
-        let is_wanted = |topic: &&Arc<Topic>| topic.creating.contains(&id.index) && !self.is_stopping();
+        let is_wanted = |topic: &&Arc<Topic>| topic.creating.contains(&id.index);
         let config = self.registry.load().topic_by_id(id.topic_id).filter(is_wanted)?.config.clone();
         let (flusher, index) = (&self.dirs[dir], id.index as i32);
         let log = flusher.dir().create(&id.topic, id.topic_id, index, config.shared_log());

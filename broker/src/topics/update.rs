@@ -113,7 +113,7 @@ impl<'a> Update<'a> {
     }
 
     fn queue_creation(&mut self, log: LogId) {
-        if self.hosting.is_stopping() || !self.queues.reserve(&log) {
+        if !self.queues.reserve(&log) {
             return;
         }
         let wish = self.hosting.moves.take_wish(&log.topic, log.index as i32);

@@ -168,17 +168,19 @@ fn a_new_log_gets_the_role_and_settings_that_were_published_during_its_creation(
 }
 
 #[test]
-fn shutdown_finishes_deletions_and_skips_creations() {
+fn shutdown_finishes_the_queued_deletions_and_creations() {
     let mut node = Node::start();
     node.topics.change(|_| (vec![created("t", FIRST, vec![vec![1]; 2])], ())).unwrap();
     let client = node.create_slow(1);
     let slow = node.topics.topic("slow").unwrap().id();
-    node.commit(vec![Record::TopicRemoved { id: FIRST }, created("t", SECOND, vec![vec![1]])]);
-    node.topics.hosting.begin_shutdown();
+    node.commit(vec![Record::TopicRemoved { id: FIRST }, created("new", SECOND, vec![vec![1]; 4])]);
+    node.topics.hosting.published.close();
     client.join().unwrap().unwrap();
     node.resume = None;
     node.topics.stop();
-    assert_eq!(node.logs(), [slow]);
+    let mut logs = node.logs();
+    logs.sort_unstable();
+    assert_eq!(logs, [SECOND, SECOND, SECOND, SECOND, slow]);
 }
 
 #[test]
