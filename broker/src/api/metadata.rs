@@ -20,10 +20,12 @@ use jackdaw_broker_core::limits::{LARGE_RESPONSE_BYTES, UNSENT_RESPONSES};
 use jackdaw_protocol::messages::{MetadataRequest, MetadataResponse, StrBytes};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::shared::admission::admit;
 use super::shared::throttle;
 use super::{ConnectionInfo, Context, Handler, Reply, Served};
 use crate::broker::Broker;
 use crate::net::{Outgoing, unsent_below, unsent_bytes};
+use crate::topics::Caller;
 use listing::Listing;
 use response::Pieces;
 
@@ -36,6 +38,16 @@ const NO_MEMORY: &str =
 
 /// The response as a message. Connections use [`serve`], which also bounds memory and the time on a request worker.
 impl Handler for MetadataRequest {
+    fn auto_creates(&self, ctx: &Context<'_>) -> bool {
+        let broker = ctx.broker;
+        let names_missing_topic = || {
+            let registry = broker.topics.glance();
+            let mut names = self.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
+            names.any(|name| registry.topic(name).is_none())
+        };
+        self.allow_auto_topic_creation && names_missing_topic() && broker.config().auto_create_topics_enable
+    }
+
     fn handle(self, ctx: &Context<'_>) -> Reply<MetadataResponse> {
         Reply::Now(response::message(Listing::of(&self, ctx), ctx))
     }
@@ -43,14 +55,27 @@ impl Handler for MetadataRequest {
 
 /// Guards, decodes and handles one request body.
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Served {
-    try_serve(ctx, correlation_id, body, out).unwrap_or_else(Served::Close)
-}
-
-fn try_serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Result<Served, String> {
-    let version = ctx.api_version;
     // A waiting request stays in memory too.
     let may_wait = body.len() <= LARGE_RESPONSE_BYTES;
-    let request: MetadataRequest = super::decode(version, body)?;
+    let request: MetadataRequest = match super::decode(ctx.api_version, body) {
+        Ok(request) => request,
+        Err(reason) => return Served::Close(reason),
+    };
+    let auto_creates = request.auto_creates(ctx);
+    let serve = move |ctx: &Context<'_>, out: &mut Outgoing| {
+        try_serve(request, may_wait, ctx, correlation_id, out).unwrap_or_else(Served::Close)
+    };
+    if auto_creates { admit(Caller::AutoCreation, ctx, out, serve) } else { serve(ctx, out) }
+}
+
+fn try_serve(
+    request: MetadataRequest,
+    may_wait: bool,
+    ctx: &Context<'_>,
+    correlation_id: i32,
+    out: &mut Outgoing,
+) -> Result<Served, String> {
+    let version = ctx.api_version;
     let has_memory = has_memory(ctx.broker);
     if !has_memory && !may_wait {
         return Err(NO_MEMORY.to_owned());

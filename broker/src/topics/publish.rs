@@ -52,8 +52,7 @@ impl Hosting {
             // It is not known yet which of the logs on disk are still wanted.
             Vec::new()
         } else if at_startup || new_defaults || may_recreate_now {
-            let deleted = before.topics().filter(|topic| image.topic_by_id(topic.id).is_none());
-            image.topics().chain(deleted).map(|topic| topic.id).collect()
+            image.topics().chain(image.topics_removed_since(&before)).map(|topic| topic.id).collect()
         } else if touched.everything {
             different(&before, &image)
         } else {
@@ -70,7 +69,7 @@ impl Hosting {
             may_recreate: self.failed_dirs.is_empty() && !may_join_as_before,
         };
         topics.iter().filter_map(|id| image.topic_by_id(*id)).for_each(|topic| opener.settle_topic(topic));
-        update.registry.set_image(image);
+        update.registry.image = image;
         update.publish();
     }
 
@@ -206,7 +205,7 @@ impl Opener<'_, '_> {
 
 /// The topics that differ. Images share what is the same, so most cost a comparison of pointers.
 fn different(before: &Image, after: &Image) -> Vec<Uuid> {
-    let gone = before.topics().filter(|topic| after.topic_by_id(topic.id).is_none()).map(|topic| topic.id);
+    let gone = after.topics_removed_since(before).map(|topic| topic.id);
     let is_same = |known: &Arc<TopicImage>, topic: &Arc<TopicImage>| Arc::ptr_eq(known, topic) || known == topic;
     let is_other = |topic: &&Arc<TopicImage>| !before.topic_by_id(topic.id).is_some_and(|known| is_same(known, topic));
     gone.chain(after.topics().filter(is_other).map(|topic| topic.id)).collect()

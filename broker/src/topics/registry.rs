@@ -134,10 +134,6 @@ impl Registry {
         self.unmade.iter().copied()
     }
 
-    pub(super) fn set_image(&mut self, image: Arc<Image>) {
-        self.image = image;
-    }
-
     pub(super) fn put(&mut self, topic: Topic) {
         let topic = Arc::new(topic);
         if topic.failed.is_empty() {

@@ -32,3 +32,6 @@ pub(crate) fn admit(
         }
     }))
 }
+
+#[cfg(test)]
+mod tests;
