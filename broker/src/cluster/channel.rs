@@ -12,7 +12,10 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest, DescribeClusterRequest, Request};
+use jackdaw_protocol::messages::{
+    BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateTopicsRequest, DescribeClusterRequest, EnvelopeRequest,
+    Request,
+};
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
@@ -63,6 +66,8 @@ enum Calls {
     Markers,
     /// Registration and heartbeats, which must not wait for other requests or for the runtime that serves them.
     Heartbeats,
+    /// Requests of clients for the controller, which may wait for logs there. ISR changes must not wait behind them.
+    Forwarded,
 }
 
 /// Connections to the controller and to other brokers.
@@ -149,8 +154,12 @@ impl Channel {
 
     /// The connection to a controller's listener for requests of the API `key`.
     pub(crate) fn controller_for(&self, key: i16, host: &str, port: u16) -> Arc<Peer> {
-        let is_heartbeat = matches!(key, BrokerHeartbeatRequest::KEY | BrokerRegistrationRequest::KEY);
-        self.to_controller(host, port, if is_heartbeat { Calls::Heartbeats } else { Calls::Short })
+        let calls = match key {
+            BrokerHeartbeatRequest::KEY | BrokerRegistrationRequest::KEY => Calls::Heartbeats,
+            EnvelopeRequest::KEY | CreateTopicsRequest::KEY => Calls::Forwarded,
+            _ => Calls::Short,
+        };
+        self.to_controller(host, port, calls)
     }
 
     fn to_controller(&self, host: &str, port: u16, calls: Calls) -> Arc<Peer> {

@@ -84,6 +84,17 @@ fn create(running: &[Running], name: &str, replicas: i16) {
     tokio::task::block_in_place(|| topics.create(&[command], false)).remove(0).unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn isr_changes_do_not_share_a_connection_with_forwarded_requests() {
+    use jackdaw_protocol::messages::{AlterPartitionRequest, CreateTopicsRequest, EnvelopeRequest, Request};
+    let test = crate::testing::TestBroker::start(&[]).await;
+    // Nothing is sent, so no connection opens.
+    let peer = |key| test.broker().channel.controller_for(key, "127.0.0.1", u16::try_from(test.port()).unwrap());
+    for key in [EnvelopeRequest::KEY, CreateTopicsRequest::KEY] {
+        assert!(!std::sync::Arc::ptr_eq(&peer(key), &peer(AlterPartitionRequest::KEY)));
+    }
+}
+
 fn all_active(count: usize) -> impl Fn(&Image) -> bool {
     move |image| image.brokers.values().filter(|broker| broker.is_active()).count() == count
 }
