@@ -16,6 +16,8 @@ use jackdaw_security::acl::ResourceType;
 use jackdaw_storage::{AppendError, DeleteRecordsError, ReadError, StorageError};
 
 use crate::coordinator::NotAdded;
+use crate::partition::leader::FetchRefused;
+use crate::partition::read::ReadFailure;
 use crate::partition::validation::IntakeError;
 use crate::partition::{NotDurable, NotServed};
 use crate::topics::{ChangeError, DeleteTopicError, FindError, MoveError};
@@ -153,6 +155,26 @@ pub fn not_served(error: &NotServed) -> ResponseError {
         NotServed::UnknownEpoch { .. } => ResponseError::UnknownLeaderEpoch,
         NotServed::OffsetNotAvailable { .. } => ResponseError::OffsetNotAvailable,
     }
+}
+
+/// The error code of a partition that cannot be read.
+pub(crate) fn read_failure(failure: &ReadFailure) -> i16 {
+    let error = match failure {
+        ReadFailure::Rejected(code) => return *code,
+        ReadFailure::NotServed(error) => not_served(error),
+        ReadFailure::EpochAhead => ResponseError::UnknownLeaderEpoch,
+        ReadFailure::NotFollower(FetchRefused::StaleBroker { .. }) => ResponseError::StaleBrokerEpoch,
+        ReadFailure::NotFollower(FetchRefused::NotAReplica(_)) | ReadFailure::AheadOfReplica { is_leader: true } => {
+            ResponseError::NotLeaderOrFollower
+        }
+        ReadFailure::AheadOfReplica { is_leader: false } => ResponseError::OffsetNotAvailable,
+        ReadFailure::Deleted => ResponseError::UnknownTopicOrPartition,
+        ReadFailure::Quarantined => ResponseError::KafkaStorageError,
+        ReadFailure::OutOfRange { .. } => ResponseError::OffsetOutOfRange,
+        ReadFailure::Records(error) => read(&ReadError::Storage(error.clone())).error,
+        ReadFailure::TransactionIndex(error) => storage(error).error,
+    };
+    error.code()
 }
 
 /// Why a partition cannot be had.

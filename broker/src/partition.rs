@@ -2,7 +2,7 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log.
-//! - `validation`: checks of produced batches.
+//! - `validation`: checks of produced batches. `read`: reads for consumers and followers.
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
@@ -22,6 +22,7 @@ mod flusher;
 pub mod follower;
 pub mod leader;
 mod location;
+pub(crate) mod read;
 mod removal;
 mod role;
 mod stall;

@@ -16,6 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::{self, Params, ReadSummary, SessionError, TopicKey, Wanted};
 use jackdaw_broker_core::limits;
+use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
 use jackdaw_protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, PartitionData,
 };
@@ -24,7 +25,6 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_protocol::records::Header;
 use jackdaw_protocol::splice::Parts;
-use jackdaw_storage::{ReadError, Slice};
 use uuid::Uuid;
 
 use super::errors;
@@ -34,6 +34,7 @@ use super::shared::throttle::FetchQuota;
 use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::net::Outgoing;
+use crate::partition::read::{Cache, ConsumerRead, FollowerRead, Limit, ReadFailure, ReadFor};
 use crate::partition::{Divergence, FetchWaiter, Partition, Reader, Watch};
 
 const SESSIONS_SINCE: i16 = 7;
@@ -156,7 +157,9 @@ impl Fetch {
         }
         if let Some(replica) = replica {
             for (wanted, target) in session.wanted().iter().zip(&mut targets) {
-                let noted = target.as_ref().map(|partition| replica::note(replica, partition, &wanted.params));
+                let noted = target.as_ref().map(|partition| {
+                    partition.record_fetch(replica?, &wanted.params).map_err(|failure| error_of(&failure))
+                });
                 if let Ok(Err(error)) = noted {
                     *target = Err(error);
                 }
@@ -229,112 +232,53 @@ impl Fetch {
     }
 
     fn read_partition(&self, partition: &Arc<Partition>, wanted: &Wanted, left: usize, first: bool) -> PartitionData {
-        let params = &wanted.params;
-        if let Err(error) = self.check(partition, params) {
-            return failed(wanted.partition, error);
-        }
-        let log = partition.log();
-        if log.is_deleted() {
-            return failed(wanted.partition, ResponseError::UnknownTopicOrPartition);
-        }
-        // Read once: records, last stable offset and aborted transactions must fit together (KAFKA-9807). The start first: it
-        // only rises, and the last stable offset is never below it.
-        let log_start = log.log_start_offset();
-        let high_watermark = log.high_watermark();
-        let last_stable = log.last_stable_offset().min(high_watermark);
-        let bound = match self.reader {
-            Reader::Replica => log.log_end_offset(),
-            Reader::Consumer if self.read_committed => last_stable,
-            Reader::Consumer => high_watermark,
+        let rate = || self.broker.config().get("leader.replication.throttled.rate").and_then(|rate| rate.parse().ok());
+        let throttled_rate = || rate().unwrap_or(f64::MAX);
+        let is_electable =
+            |partition: &Partition| replica::is_electable(&self.broker, partition, self.replica.unwrap_or(-1));
+        let client = match self.replica {
+            Some(id) => ReadFor::Follower(FollowerRead {
+                id,
+                view: self.broker.topics.view(),
+                throttled_rate: &throttled_rate,
+                is_electable: &is_electable,
+            }),
+            None => ReadFor::Consumer(ConsumerRead {
+                read_committed: self.read_committed,
+                may_use_follower: self.version >= RACK_SINCE,
+                rack: self.rack.as_deref(),
+            }),
+        };
+        let limit = Limit { max_bytes: left, at_least_one: first, cache: Cache::Loaded };
+        let read = match partition.read(&client, &wanted.params, limit) {
+            Ok(read) => read,
+            Err(ReadFailure::OutOfRange { log_start_offset: Some(start) }) => {
+                return failed(wanted.partition, ResponseError::OffsetOutOfRange).with_log_start_offset(start);
+            }
+            Err(failure) => return failed(wanted.partition, self.code(error_of(&failure))),
+        };
+        let aborted = |txn: &jackdaw_storage::AbortedTxn| {
+            AbortedTransaction::default()
+                .with_producer_id(ProducerId(txn.producer_id))
+                .with_first_offset(txn.first_offset)
         };
         let mut data = PartitionData::default()
             .with_partition_index(wanted.partition)
-            .with_high_watermark(high_watermark)
-            .with_last_stable_offset(last_stable)
-            .with_log_start_offset(log_start)
-            .with_aborted_transactions(None)
-            .with_preferred_read_replica(BrokerId(-1))
-            .with_records(Some(Bytes::new()));
-        if let Some(Divergence { epoch, end_offset }) = self.divergence(partition, params) {
-            if self.reader == Reader::Replica && log.quarantine().is_some() {
-                // What is damaged here is not to be cut there: it may be the last copy.
-                return failed(wanted.partition, ResponseError::KafkaStorageError);
-            }
-            return data.with_diverging_epoch(EpochEndOffset::default().with_epoch(epoch).with_end_offset(end_offset));
+            .with_high_watermark(read.offsets.high_watermark)
+            .with_last_stable_offset(read.offsets.last_stable_offset)
+            .with_log_start_offset(read.offsets.log_start_offset)
+            .with_aborted_transactions(read.aborted.map(|txns| txns.iter().map(aborted).collect()))
+            .with_preferred_read_replica(BrokerId(read.preferred_replica.unwrap_or(-1)))
+            .with_records(Some(read.records));
+        if let Some(Divergence { epoch, end_offset }) = read.divergence {
+            data.diverging_epoch = EpochEndOffset::default().with_epoch(epoch).with_end_offset(end_offset);
         }
-        if let Some(near) = self.rack.as_ref().and_then(|rack| replica::preferred(partition, params, rack)) {
-            return data.with_preferred_read_replica(BrokerId(near));
-        }
-        if self.reader == Reader::Replica && self.is_held(partition) {
-            return data;
-        }
-        let limit = usize::try_from(params.max_bytes).unwrap_or(0).min(left);
-        let slice = match log.read(params.fetch_offset, limit, first, bound) {
-            Ok(slice) => slice,
-            Err(ReadError::OutOfRange { start, .. }) if self.reader == Reader::Replica => {
-                // So that it need not ask where to go on.
-                return failed(wanted.partition, ResponseError::OffsetOutOfRange).with_log_start_offset(start);
-            }
-            Err(ReadError::OutOfRange { offset, end, .. }) if offset > end && !partition.knows_end() => {
-                // A consumer that has read elsewhere is ahead of what this follower (KIP-392), or this former leader, has.
-                let follows = !partition.is_leader();
-                let error =
-                    if follows { ResponseError::OffsetNotAvailable } else { ResponseError::NotLeaderOrFollower };
-                return failed(wanted.partition, error);
-            }
-            Err(error) => return failed(wanted.partition, self.code(errors::read(&error).error)),
-        };
-        if self.read_committed {
-            match aborted(partition, &slice, params.fetch_offset) {
-                Ok(aborted) => data.aborted_transactions = Some(aborted),
-                Err(error) => return failed(wanted.partition, self.code(error)),
-            }
-        }
-        if let Some(replica) = self.replica.filter(|_| !slice.bytes.is_empty()) {
-            if let Err(error) = replica::add_compaction_tags(&self.broker, partition, replica, params, &mut data) {
-                return failed(wanted.partition, error);
-            }
-            partition.sent_to_follower(bound);
-            if self.is_throttled(partition) {
-                self.broker.topics.view().sent.spend(slice.bytes.len());
-            }
-        }
-        data.with_records(Some(slice.bytes))
-    }
-
-    /// Whether a replica that is not in sync gets nothing now: the bytes for it are bounded.
-    fn is_held(&self, partition: &Partition) -> bool {
-        if !self.is_throttled(partition) {
-            return false;
-        }
-        let rate = self.broker.config().get("leader.replication.throttled.rate").and_then(|rate| rate.parse().ok());
-        let now = self.broker.clock.monotonic();
-        !self.broker.topics.view().sent.is_open(rate.unwrap_or(f64::MAX), now)
-    }
-
-    fn is_throttled(&self, partition: &Partition) -> bool {
-        let Some(replica) = self.replica else { return false };
-        let index = partition.index();
-        partition
-            .with_config(|config| config.leader_replication_throttled_replicas.contains(index, self.broker.node_id()))
-            && partition.with_leader(|leader| !leader.isr().contains(&replica)) == Some(true)
-    }
-
-    fn check(&self, partition: &Partition, params: &Params) -> Result<(), ResponseError> {
-        // Consumers that know of racks know that replicas may be read.
-        let checked = if self.reader == Reader::Replica || self.version < RACK_SINCE {
-            partition.check_leader(params.current_leader_epoch)
-        } else {
-            partition.check_replica(params.current_leader_epoch)
-        };
-        checked.map_err(|error| errors::not_served(&error))
-    }
-
-    fn divergence(&self, partition: &Partition, params: &Params) -> Option<Divergence> {
-        match self.reader {
-            Reader::Consumer => partition.divergence(params.last_fetched_epoch, params.fetch_offset),
-            Reader::Replica => replica::divergence(partition, params),
-        }
+        let encode = |offset: i64| Bytes::copy_from_slice(&offset.to_be_bytes());
+        let tags = &mut data.unknown_tagged_fields;
+        tags.extend(read.compaction.replicated_offset.map(|offset| (REPLICATED_OFFSET_TAG, encode(offset))));
+        tags.extend(read.compaction.removal_offset.map(|offset| (REMOVAL_OFFSET_TAG, encode(offset))));
+        tags.extend(read.compaction.must_start_over.then(|| (START_OVER_TAG, Bytes::new())));
+        data
     }
 
     fn code(&self, error: ResponseError) -> ResponseError {
@@ -414,21 +358,10 @@ impl Fetch {
             let limit = usize::try_from(wanted.params.max_bytes).unwrap_or(0);
             Some((partition.clone(), wanted.params.fetch_offset, limit, self.bound(partition)))
         });
-        let (places, mut left, read_committed) = (places.collect::<Vec<_>>(), self.max_bytes, self.read_committed);
-        // Finding the records reads an index and the heads of batches: these are as cold as the records.
+        let (places, most, read_committed) = (places.collect::<Vec<_>>(), self.max_bytes, self.read_committed);
         let read_in = move || {
-            let mut is_first = true;
             for (partition, offset, limit, bound) in places {
-                if let Ok(slice) = partition.log().read(offset, limit.min(left), is_first, bound) {
-                    left = left.saturating_sub(slice.bytes.len());
-                    is_first &= slice.bytes.is_empty();
-                    slice.populate();
-                    if read_committed {
-                        // This caches the transaction indexes. The read for the response repeats any error.
-                        let _ = partition.log().load_aborted(offset);
-                        let _ = aborted(&partition, &slice, offset);
-                    }
-                }
+                partition.load_records(offset, limit.min(most), bound, read_committed);
             }
         };
         self.broker.cold_reads(read_in).await;
@@ -509,26 +442,8 @@ fn push(response: &mut FetchResponse, topic: TopicKey, data: PartitionData) {
     }
 }
 
-/// The aborted transactions that have records among those read from an offset on.
-fn aborted(partition: &Partition, slice: &Slice, from: i64) -> Result<Vec<AbortedTransaction>, ResponseError> {
-    if slice.bytes.is_empty() {
-        return Ok(Vec::new());
-    }
-    let (log, mut aborted) = (partition.log(), Vec::new());
-    // Only a look at every batch tells the end. Where nothing was aborted, it would map records that are sent from their file.
-    if log.may_have_aborted(from)
-        && let Some(end) = end_offset(&slice.bytes)
-    {
-        aborted = log.aborted_transactions(from, end).map_err(|error| errors::storage(&error).error)?;
-    }
-    if from < log.log_start_offset() {
-        // Retention may have taken their index since the records were read.
-        return Err(ResponseError::OffsetOutOfRange);
-    }
-    let tell = |txn: &jackdaw_storage::AbortedTxn| {
-        AbortedTransaction::default().with_producer_id(ProducerId(txn.producer_id)).with_first_offset(txn.first_offset)
-    };
-    Ok(aborted.iter().map(tell).collect())
+fn error_of(failure: &ReadFailure) -> ResponseError {
+    ResponseError::try_from_code(errors::read_failure(failure)).unwrap_or(ResponseError::UnknownServerError)
 }
 
 /// The offset behind the last of these batches.

@@ -1,18 +1,12 @@
-//! The replica-specific parts of Fetch: requests from followers, and consumer fetches that a nearby replica can serve.
+//! Identifies the follower that sends a Fetch request.
 
-use std::sync::Arc;
-
-use bytes::Bytes;
-use jackdaw_broker_core::fetch::session::{self, Params};
-use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
-use jackdaw_protocol::messages::fetch_response::PartitionData;
+use jackdaw_broker_core::fetch::session;
 use jackdaw_protocol::messages::{FetchRequest, ResponseError};
 use jackdaw_security::acl::Operation;
 
-use crate::api::{Context, errors};
+use crate::api::Context;
 use crate::broker::Broker;
-use crate::partition::leader::{FetchRefused, Leader};
-use crate::partition::{Divergence, Partition, ReplicaRefused};
+use crate::partition::Partition;
 
 const REPLICA_STATE_SINCE: i16 = 15;
 
@@ -61,77 +55,10 @@ fn is_between_brokers(id: i32, ctx: &Context<'_>) -> bool {
     its_own.is_some_and(|own| own.name == *listener)
 }
 
-/// Takes note of how far a replica has come, where its log agrees with this one.
-pub(crate) fn note(replica: Replica, partition: &Arc<Partition>, params: &Params) -> Result<(), ResponseError> {
-    let replica = replica?;
-    partition.check_leader(params.current_leader_epoch).map_err(|error| errors::not_served(&error))?;
-    if params.last_fetched_epoch > partition.leader_epoch() {
-        // No leader of this partition has written that.
-        return Err(ResponseError::UnknownLeaderEpoch);
-    }
-    let log = partition.log();
-    let has_offset = (log.log_start_offset()..=log.log_end_offset()).contains(&params.fetch_offset);
-    if !has_offset || log.quarantine().is_some() || divergence(partition, params).is_some() {
-        return Ok(()); // it will be told, and nothing of what it has counts
-    }
-    let (offset, log_start) = (params.fetch_offset, params.log_start_offset);
-    partition.replica_fetched(params.current_leader_epoch, replica, offset, log_start).map_err(|error| match error {
-        ReplicaRefused::NotServed(error) => errors::not_served(&error),
-        ReplicaRefused::Fetch(FetchRefused::NotAReplica(_)) => ResponseError::NotLeaderOrFollower,
-        ReplicaRefused::Fetch(FetchRefused::StaleBroker { .. }) => ResponseError::StaleBrokerEpoch,
-    })
-}
-
-/// Where a replica's log parts from this one. One that is empty and begins beyond the end of this log is told that end.
-pub(crate) fn divergence(partition: &Partition, params: &Params) -> Option<Divergence> {
-    let end_offset = partition.log().log_end_offset();
-    if params.last_fetched_epoch < 0 && params.fetch_offset > end_offset {
-        return Some(Divergence { epoch: partition.leader_epoch(), end_offset });
-    }
-    partition.divergence(params.last_fetched_epoch, params.fetch_offset)
-}
-
-/// Adds the tagged fields that coordinate compaction to a follower's response, after its records were read.
-pub(crate) fn add_compaction_tags(
-    broker: &Broker,
-    partition: &Partition,
-    replica: i32,
-    params: &Params,
-    data: &mut PartitionData,
-) -> Result<(), ResponseError> {
-    let encode = |offset: i64| Bytes::copy_from_slice(&offset.to_be_bytes());
-    let tags = &mut data.unknown_tagged_fields;
-    if partition.with_config(|config| config.compact)
-        && let Some(offset) = partition.with_leader(Leader::replicated_offset)
-    {
-        tags.insert(REPLICATED_OFFSET_TAG, encode(offset));
-    }
-    let behind = partition.behind_removal(replica, params.fetch_offset);
-    // That check is valid only with the state of the leader epoch that the follower fetches in.
-    partition.check_leader(params.current_leader_epoch).map_err(|error| errors::not_served(&error))?;
-    let Some(behind) = behind else { return Ok(()) };
-    tags.insert(REMOVAL_OFFSET_TAG, encode(behind.removal_offset));
-    let is_empty = params.log_start_offset >= params.fetch_offset;
-    if behind.must_start_over && !is_empty && !is_electable(broker, partition, replica) {
-        if partition.log().quarantine().is_some() {
-            // The follower may have the only intact copy of records that are corrupt here.
-            return Err(ResponseError::KafkaStorageError);
-        }
-        tags.insert(START_OVER_TAG, Bytes::new());
-    }
-    Ok(())
-}
-
 /// Whether the controller may elect this replica as one that has every acknowledged record. It must never discard its log.
-fn is_electable(broker: &Broker, partition: &Partition, replica: i32) -> bool {
+pub(super) fn is_electable(broker: &Broker, partition: &Partition, replica: i32) -> bool {
     let image = broker.topics.image();
     let topic = image.topic_by_id(partition.topic_id());
     let state = topic.and_then(|topic| topic.partitions.get(usize::try_from(partition.index()).ok()?));
     state.is_none_or(|state| state.isr.contains(&replica) || state.elr().contains(&replica))
-}
-
-/// The replica that a consumer in `rack` should rather read from (KIP-392), if it is not this one.
-pub(crate) fn preferred(partition: &Partition, params: &Params, rack: &str) -> Option<i32> {
-    let offset = params.fetch_offset;
-    partition.near(rack, |follower| follower.log_start <= offset && follower.end.is_some_and(|end| end >= offset))
 }

@@ -1,0 +1,365 @@
+//! Reads one partition for a consumer or a follower, and records a follower's position.
+//!
+//! Arguments and results are plain values, so that any API can use them. Records are slices of the segments' maps and
+//! are never copied here.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use jackdaw_broker_core::fetch::session::Params;
+use jackdaw_protocol::records::Header;
+use jackdaw_storage::{AbortedTxn, Log, ReadError, StorageError};
+
+use super::leader::{FetchRefused, Leader};
+use super::{Divergence, NotServed, Partition, ReplicaRefused, View};
+
+/// The client that a read is for.
+#[derive(Clone, Copy)]
+pub(crate) enum ReadFor<'a> {
+    Consumer(ConsumerRead<'a>),
+    Follower(FollowerRead<'a>),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct ConsumerRead<'a> {
+    pub(crate) read_committed: bool,
+    /// Whether the client can read from a follower (KIP-392).
+    pub(crate) may_use_follower: bool,
+    pub(crate) rack: Option<&'a str>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct FollowerRead<'a> {
+    /// The follower's broker id.
+    pub(crate) id: i32,
+    pub(crate) view: &'a View,
+    /// `leader.replication.throttled.rate`, in bytes a second.
+    pub(crate) throttled_rate: &'a dyn Fn() -> f64,
+    /// Whether the controller may elect the follower as a replica that has every acknowledged record.
+    pub(crate) is_electable: &'a dyn Fn(&Partition) -> bool,
+}
+
+/// How much one read may return.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limit {
+    /// What is left of the response's budget. The partition's own limit applies too.
+    pub(crate) max_bytes: usize,
+    /// Return the first batch even if it exceeds the limits (KIP-74).
+    pub(crate) at_least_one: bool,
+    pub(crate) cache: Cache,
+}
+
+/// What the caller knows about the page cache.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cache {
+    /// Probe it, and return no records that would have to come from the disk.
+    Unknown,
+    /// The records are being loaded: return none.
+    Loading,
+    /// The records were loaded.
+    Loaded,
+}
+
+/// The offsets of a partition, consistent with the records that were read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Offsets {
+    pub(crate) high_watermark: i64,
+    pub(crate) last_stable_offset: i64,
+    pub(crate) log_start_offset: i64,
+}
+
+/// What a follower needs to coordinate compaction with its leader: see `removal`.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Compaction {
+    pub(crate) replicated_offset: Option<i64>,
+    pub(crate) removal_offset: Option<i64>,
+    pub(crate) must_start_over: bool,
+}
+
+/// The result of a read.
+#[derive(Debug)]
+pub(crate) struct PartitionRead {
+    pub(crate) offsets: Offsets,
+    /// The client may read the records below this offset.
+    pub(crate) bound: i64,
+    pub(crate) records: Bytes,
+    /// The aborted transactions among the records; `None` unless the client reads committed records.
+    pub(crate) aborted: Option<Vec<AbortedTxn>>,
+    pub(crate) divergence: Option<Divergence>,
+    /// The replica that the consumer should read from instead.
+    pub(crate) preferred_replica: Option<i32>,
+    pub(crate) compaction: Compaction,
+    /// Records were left out because they are not in the page cache: see [`Partition::load_records`].
+    pub(crate) is_cold: bool,
+}
+
+impl PartitionRead {
+    /// Whether the client has to truncate its log or use another replica.
+    pub(crate) fn is_redirect(&self) -> bool {
+        self.divergence.is_some() || self.preferred_replica.is_some()
+    }
+
+    /// Whether records from `fetch_offset` on that the client may read were left out.
+    pub(crate) fn leaves_records(&self, fetch_offset: i64) -> bool {
+        end_offset(&self.records).unwrap_or(fetch_offset) < self.bound
+    }
+}
+
+/// Why a partition cannot be read.
+#[derive(Clone, Debug)]
+pub(crate) enum ReadFailure {
+    /// The caller could not find or authorize the partition, and chose this error code.
+    Rejected(i16),
+    NotServed(NotServed),
+    /// The follower's last record has a leader epoch that no leader has used yet.
+    EpochAhead,
+    NotFollower(FetchRefused),
+    Deleted,
+    /// This log is corrupt, and the follower may have the only intact copy.
+    Quarantined,
+    /// A follower gets the log start offset, at which it can resume.
+    OutOfRange {
+        log_start_offset: Option<i64>,
+    },
+    /// The consumer is ahead of this follower (KIP-392), or of this former leader.
+    AheadOfReplica {
+        is_leader: bool,
+    },
+    Records(StorageError),
+    TransactionIndex(StorageError),
+}
+
+impl From<NotServed> for ReadFailure {
+    fn from(error: NotServed) -> ReadFailure {
+        ReadFailure::NotServed(error)
+    }
+}
+
+impl Partition {
+    /// Reads whole batches from `params.fetch_offset` on.
+    pub(crate) fn read(
+        self: &Arc<Self>,
+        client: &ReadFor<'_>,
+        params: &Params,
+        limit: Limit,
+    ) -> Result<PartitionRead, ReadFailure> {
+        match client {
+            ReadFor::Consumer(consumer) if consumer.may_use_follower => self.check_replica(params.current_leader_epoch),
+            _ => self.check_leader(params.current_leader_epoch),
+        }?;
+        let log = self.log();
+        if log.is_deleted() {
+            return Err(ReadFailure::Deleted);
+        }
+        // Records, last stable offset and aborted transactions must be consistent (KAFKA-9807), so each offset is read
+        // once. The log start offset comes first: it only rises, and the last stable offset is never below it.
+        let log_start_offset = log.log_start_offset();
+        let high_watermark = log.high_watermark();
+        let last_stable_offset = log.last_stable_offset().min(high_watermark);
+        let mut read = PartitionRead {
+            offsets: Offsets { high_watermark, last_stable_offset, log_start_offset },
+            bound: match client {
+                ReadFor::Follower(_) => log.log_end_offset(),
+                ReadFor::Consumer(consumer) if consumer.read_committed => last_stable_offset,
+                ReadFor::Consumer(_) => high_watermark,
+            },
+            records: Bytes::new(),
+            aborted: None,
+            divergence: None,
+            preferred_replica: None,
+            compaction: Compaction::default(),
+            is_cold: false,
+        };
+        match client {
+            ReadFor::Consumer(consumer) => self.read_for_consumer(&log, consumer, params, limit, &mut read),
+            ReadFor::Follower(follower) => self.read_for_follower(&log, follower, params, limit, &mut read),
+        }?;
+        Ok(read)
+    }
+
+    fn read_for_consumer(
+        &self,
+        log: &Log,
+        consumer: &ConsumerRead<'_>,
+        params: &Params,
+        limit: Limit,
+        read: &mut PartitionRead,
+    ) -> Result<(), ReadFailure> {
+        let offset = params.fetch_offset;
+        read.divergence = self.divergence(params.last_fetched_epoch, offset);
+        if let Some(rack) = consumer.rack.filter(|_| read.divergence.is_none()) {
+            read.preferred_replica = self
+                .near(rack, |follower| follower.log_start <= offset && follower.end.is_some_and(|end| end >= offset));
+        }
+        if read.is_redirect() {
+            return Ok(());
+        }
+        read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
+            ReadError::OutOfRange { offset, end, .. } if offset > end && !self.knows_end() => {
+                ReadFailure::AheadOfReplica { is_leader: self.is_leader() }
+            }
+            ReadError::OutOfRange { .. } => ReadFailure::OutOfRange { log_start_offset: None },
+            ReadError::Storage(error) => ReadFailure::Records(error),
+        })?;
+        if consumer.read_committed {
+            read.aborted = Some(aborted(log, &read.records, offset)?);
+        }
+        Ok(())
+    }
+
+    fn read_for_follower(
+        self: &Arc<Self>,
+        log: &Log,
+        follower: &FollowerRead<'_>,
+        params: &Params,
+        limit: Limit,
+        read: &mut PartitionRead,
+    ) -> Result<(), ReadFailure> {
+        read.divergence = self.follower_divergence(params);
+        if read.divergence.is_some() {
+            return if log.quarantine().is_some() { Err(ReadFailure::Quarantined) } else { Ok(()) };
+        }
+        let (view, is_throttled) = (follower.view, self.is_throttled(follower));
+        if is_throttled && !view.sent.is_open((follower.throttled_rate)(), view.now()) {
+            return Ok(());
+        }
+        read_records(log, params, limit, false, read).map_err(|error| match error {
+            ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
+            ReadError::Storage(error) => ReadFailure::Records(error),
+        })?;
+        if !read.records.is_empty() {
+            read.compaction = self.compaction_for(follower, params)?;
+            self.sent_to_follower(read.bound);
+            if is_throttled {
+                view.sent.spend(read.records.len());
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the replication throttle applies. It never does to a follower in the ISR.
+    fn is_throttled(&self, follower: &FollowerRead<'_>) -> bool {
+        let node = follower.view.node();
+        self.with_config(|config| config.leader_replication_throttled_replicas.contains(self.index, node))
+            && self.with_leader(|leader| !leader.isr().contains(&follower.id)) == Some(true)
+    }
+
+    /// Must be called after the follower's records were read.
+    fn compaction_for(&self, follower: &FollowerRead<'_>, params: &Params) -> Result<Compaction, ReadFailure> {
+        let mut compaction = Compaction::default();
+        if self.with_config(|config| config.compact) {
+            compaction.replicated_offset = self.with_leader(Leader::replicated_offset);
+        }
+        let behind = self.behind_removal(follower.id, params.fetch_offset);
+        // That check is valid only with the state of the leader epoch that the follower fetches in.
+        self.check_leader(params.current_leader_epoch)?;
+        let Some(behind) = behind else { return Ok(compaction) };
+        compaction.removal_offset = Some(behind.removal_offset);
+        let is_empty = params.log_start_offset >= params.fetch_offset;
+        // An electable replica must never discard its log.
+        compaction.must_start_over = behind.must_start_over && !is_empty && !(follower.is_electable)(self);
+        if compaction.must_start_over && self.log().quarantine().is_some() {
+            return Err(ReadFailure::Quarantined);
+        }
+        Ok(compaction)
+    }
+
+    /// Where a follower's log diverges from this one. An empty log that starts beyond this log's end diverges at that end.
+    fn follower_divergence(&self, params: &Params) -> Option<Divergence> {
+        let end_offset = self.log().log_end_offset();
+        if params.last_fetched_epoch < 0 && params.fetch_offset > end_offset {
+            return Some(Divergence { epoch: self.leader_epoch(), end_offset });
+        }
+        self.divergence(params.last_fetched_epoch, params.fetch_offset)
+    }
+
+    /// Records a follower's fetch offset, and returns whether it counts: it does only where the two logs agree.
+    /// `replica` is as for [`Partition::replica_fetched`].
+    pub(crate) fn record_fetch(
+        self: &Arc<Self>,
+        replica: (i32, i64, Option<i32>),
+        params: &Params,
+    ) -> Result<bool, ReadFailure> {
+        self.check_leader(params.current_leader_epoch)?;
+        if params.last_fetched_epoch > self.leader_epoch() {
+            return Err(ReadFailure::EpochAhead);
+        }
+        let log = self.log();
+        let has_offset = (log.log_start_offset()..=log.log_end_offset()).contains(&params.fetch_offset);
+        if !has_offset || log.quarantine().is_some() || self.follower_divergence(params).is_some() {
+            return Ok(false);
+        }
+        match self.replica_fetched(params.current_leader_epoch, replica, params.fetch_offset, params.log_start_offset) {
+            Ok(()) => Ok(true),
+            Err(ReplicaRefused::NotServed(error)) => Err(error.into()),
+            Err(ReplicaRefused::Fetch(error)) => Err(ReadFailure::NotFollower(error)),
+        }
+    }
+
+    /// Loads what a read needs into the page cache: index, batch headers, records and transaction indexes. It blocks on the
+    /// disk. Errors are ignored, because the read for the response repeats them.
+    pub(crate) fn load_records(&self, offset: i64, max_bytes: usize, bound: i64, read_committed: bool) {
+        let log = Arc::clone(&self.log());
+        let Ok(slice) = log.read(offset, max_bytes, true, bound) else { return };
+        slice.populate();
+        if read_committed {
+            let _ = log.load_aborted(offset);
+            let _ = aborted(&log, &slice.bytes, offset);
+        }
+    }
+}
+
+/// Sets the records of `read`, or marks it as cold.
+fn read_records(
+    log: &Log,
+    params: &Params,
+    limit: Limit,
+    read_committed: bool,
+    read: &mut PartitionRead,
+) -> Result<(), ReadError> {
+    let offset = params.fetch_offset;
+    let max_bytes = usize::try_from(params.max_bytes).unwrap_or(0).min(limit.max_bytes);
+    let is_wanted = offset < read.bound && offset >= read.offsets.log_start_offset;
+    let is_wanted = is_wanted && (max_bytes > 0 || limit.at_least_one);
+    read.is_cold = is_wanted
+        && match limit.cache {
+            Cache::Unknown => {
+                log.probably_cold(offset, max_bytes) || (read_committed && log.aborted_probably_cold(offset))
+            }
+            Cache::Loading => true,
+            Cache::Loaded => false,
+        };
+    // A read up to its own offset checks that offset, and touches no segment.
+    let bound = if is_wanted && !read.is_cold { read.bound } else { offset };
+    read.records = log.read(offset, max_bytes, limit.at_least_one, bound)?.bytes;
+    Ok(())
+}
+
+/// The aborted transactions that have records among `records`, which were read from offset `from` on.
+fn aborted(log: &Log, records: &[u8], from: i64) -> Result<Vec<AbortedTxn>, ReadFailure> {
+    let mut aborted = Vec::new();
+    if records.is_empty() {
+        return Ok(aborted);
+    }
+    // Finding the end reads every batch header, which would map records that are otherwise sent from their file.
+    if log.may_have_aborted(from)
+        && let Some(end) = end_offset(records)
+    {
+        aborted = log.aborted_transactions(from, end).map_err(ReadFailure::TransactionIndex)?;
+    }
+    if from < log.log_start_offset() {
+        // Retention may have deleted the transaction index since the records were read.
+        return Err(ReadFailure::OutOfRange { log_start_offset: None });
+    }
+    Ok(aborted)
+}
+
+/// The offset after the last of these batches.
+fn end_offset(mut batches: &[u8]) -> Option<i64> {
+    let mut end = None;
+    while let Ok(batch) = Header::parse(batches) {
+        end = Some(batch.last_offset() + 1);
+        batches = batches.get(batch.size_in_bytes()..)?;
+    }
+    end
+}
