@@ -155,7 +155,7 @@ pub trait Handler: Request<Response: Send + Throttled> + Send + 'static {
     /// Does the work of one request of version `ctx.api_version`.
     fn handle(self, ctx: &Context<'_>) -> Reply<Self::Response>;
 
-    /// Writes an answer behind what `out` holds. Only Fetch, which must not copy records, has an encoding of its own.
+    /// Appends a response to `out`.
     fn encode(response: Self::Response, correlation_id: i32, version: i16, out: &mut Outgoing) -> Result<(), String> {
         let flexible = <Self::Response as HeaderVersion>::header_version(version) >= 1;
         out.frame(correlation_id, flexible, |tail| response.encode(&mut Appender(tail), version))
@@ -303,7 +303,7 @@ const QUORUM: Row = Row {
 /// Every API served, by key.
 pub static TABLE: &[Row] = &[
     PRODUCE,
-    row::<FetchRequest>("Fetch").asks(&[(Read, Topic), (ClusterAction, Cluster)]),
+    row::<FetchRequest>("Fetch").served_by(fetch::serve).asks(&[(Read, Topic), (ClusterAction, Cluster)]),
     row::<ListOffsetsRequest>("ListOffsets").exclusive().asks(&[(Describe, Topic)]),
     row::<MetadataRequest>("Metadata").served_by(metadata::serve).exclusive().asks(&[
         (Describe, Topic),

@@ -11,7 +11,6 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::fetch::session::Sessions;
 use jackdaw_broker_core::quota::Quotas;
-use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::authentication::Authentication;
@@ -26,7 +25,9 @@ use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::metrics::Metrics;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
-use crate::partition::Flusher;
+use crate::partition::cold_reads::ColdReads;
+use crate::partition::retained_sets::RetainedSets;
+use crate::partition::{Flusher, Reader};
 use crate::topics::Topics;
 
 /// The body of an answer that this node gives itself.
@@ -76,7 +77,8 @@ pub struct Broker {
     pub request_budget: RequestBudget,
     /// Handles a request of this node to itself: the API's key, a version and a body in, the answer's body out.
     pub(crate) ask_here: fn(Arc<Broker>, i16, i16, Bytes) -> AnswerHere,
-    pub(crate) cold_reads: Semaphore,
+    pub(crate) cold_reads: ColdReads,
+    pub(crate) retained_fetches: RetainedSets,
     pub(crate) config: Arc<ArcSwap<Config>>,
     pub(crate) flushers: Vec<Arc<Flusher>>,
     pub(crate) cluster_id: String,
@@ -194,8 +196,6 @@ impl Broker {
 
     /// Reads from the disk on one of a bounded number of threads.
     pub async fn cold_reads(&self, work: impl FnOnce() + Send + 'static) {
-        let Ok(_permit) = self.cold_reads.acquire().await else { return };
-        // A panic in there has been reported by the panic hook; the reader goes on without the warm-up.
-        let _ = tokio::task::spawn_blocking(work).await;
+        self.cold_reads.permits(None).run(Reader::Consumer, work).await;
     }
 }

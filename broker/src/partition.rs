@@ -2,7 +2,8 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log.
-//! - `validation`: checks of produced batches. `read`: reads for consumers and followers.
+//! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
+//! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
@@ -15,7 +16,10 @@
 
 mod ack_waiters;
 mod blocking;
+pub(crate) mod cold_reads;
 mod disk_queue;
+pub(crate) mod fetch_set;
+pub(crate) mod fetch_wait;
 mod fetch_waiters;
 mod flush_scheduler;
 mod flusher;
@@ -24,6 +28,7 @@ pub mod leader;
 mod location;
 pub(crate) mod read;
 mod removal;
+pub(crate) mod retained_sets;
 mod role;
 mod stall;
 pub mod throttle;
@@ -207,6 +212,7 @@ impl Partition {
     /// of which the new one holds all.
     pub fn move_to(self: &Arc<Self>, log: Arc<Log>, flusher: Arc<Flusher>) {
         self.location.store(Arc::new(LogLocation::new(log, flusher)));
+        self.wake_fetches();
     }
 
     /// Epoch of the present leadership, of this broker or another.
@@ -340,13 +346,12 @@ impl Partition {
                 results.resize(first + batches.len(), Err(error.into()));
                 return role.epoch;
             }
+            // A marker makes the records before it readable.
+            let readable = if origin == Origin::Client { bytes } else { fetch_waiters::UNKNOWN_BYTES };
             if role.leading().is_none() && self.raise_alone(location, end) {
-                match origin {
-                    Origin::Client => self.fetchers.appended(bytes),
-                    // A marker makes readable what was appended before it.
-                    _ => self.fetchers.advanced(),
-                }
+                self.fetchers.appended(readable);
             } else {
+                self.fetchers.appended_uncommitted(end, readable);
                 self.replica_fetchers.appended(bytes);
                 self.update_replicas();
             }
@@ -378,15 +383,23 @@ impl Partition {
         }
     }
 
-    /// Registers a waiting fetch, which is woken by records that this reader may read until the [`Watch`] is dropped.
+    /// Registers a waiting fetch. Records that this reader may read count towards its missing bytes, until those have
+    /// come or the [`Watch`] is dropped.
     pub fn watch(self: &Arc<Self>, waiter: &Arc<FetchWaiter>, reader: Reader) -> Watch {
-        Watch::new(self.clone(), waiter.clone(), reader)
+        Watch::new(self, waiter.clone(), reader, 0)
     }
 
-    /// Wakes every waiting fetch whatever it waits for: the partition is deleted or its log start moved.
+    /// Makes every registered fetch read this partition again. Sessions skip idle partitions, so this must follow each change
+    /// of the log start offset, the role or the log that is not an append.
     pub fn wake_fetches(&self) {
         self.fetchers.wake_all();
         self.replica_fetchers.wake_all();
+    }
+
+    /// The number of fetches that a change would notify.
+    #[cfg(test)]
+    pub(crate) fn armed_fetches(&self) -> usize {
+        self.fetchers.armed() + self.replica_fetchers.armed()
     }
 
     fn fetchers_of(&self, reader: Reader) -> &FetchWaiters {

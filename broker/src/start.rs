@@ -12,7 +12,6 @@ use jackdaw_broker_core::fetch::session::Sessions;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::quota::Quotas;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
-use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
 use crate::api::shared::local_dispatch;
@@ -33,6 +32,8 @@ use crate::http::server as metrics_listener;
 use crate::metrics::Metrics;
 use crate::net::bind::{Bound, ListenError, Reserved, bind, reserve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls};
+use crate::partition::cold_reads::ColdReads;
+use crate::partition::retained_sets::RetainedSets;
 use crate::replication;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
@@ -222,7 +223,8 @@ impl Broker {
             quotas: Arc::new(Quotas::new(&config.load())),
             request_budget: RequestBudget::new(budget),
             ask_here: local_dispatch::answer,
-            cold_reads: Semaphore::new(limits::COLD_READERS),
+            cold_reads: ColdReads::new(&flushers),
+            retained_fetches: RetainedSets::default(),
             connections: Registry::default(),
             authorizer: Authorizer::of(&config.load()),
             tls,

@@ -8,7 +8,7 @@
 //! 1. [`frame`]: splits a byte stream into frames and reads request headers.
 //! 2. [`guard`]: validates a body before it is decoded, so that no claimed count can exhaust memory.
 //! 3. [`messages`]: Kafka's messages, from the `kafka-protocol` crate. Decode guarded [`bytes::Bytes`] only.
-//! 4. [`produce`]: the only message that is decoded and encoded by hand.
+//! 4. [`produce`], [`fetch`]: the only messages that are decoded and encoded by hand.
 //! 5. [`splice`]: encodes a response around record bytes without copying them.
 //! 6. [`records`]: record batches: a validated view, patching, iteration, compression, building.
 //! 7. [`wire`]: the primitive types of headers and of the records of internal topics.
@@ -23,6 +23,7 @@
 mod compat;
 pub mod crc;
 pub mod extensions;
+pub mod fetch;
 pub mod frame;
 pub mod guard;
 pub mod log_facts;

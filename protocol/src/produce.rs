@@ -1,4 +1,4 @@
-//! Produce by hand: the one request whose encoding and decoding is a share of what it costs to serve.
+//! Produce by hand, because its encoding and decoding are a large share of what it costs to serve.
 //!
 //! A request of the ordinary shape is checked and read in one pass, without an allocation of its own; one that is not
 //! (tagged fields, a null where there could be none, damage) is left to [`crate::guard`] and the codec, which also find
@@ -109,14 +109,14 @@ impl Request {
 }
 
 /// Takes fields off a body; `None` where the body is not as usual.
-struct Reader<'a> {
-    body: &'a Bytes,
-    at: usize,
-    flexible: bool,
+pub(crate) struct Reader<'a> {
+    pub(crate) body: &'a Bytes,
+    pub(crate) at: usize,
+    pub(crate) flexible: bool,
 }
 
 impl Reader<'_> {
-    fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
+    pub(crate) fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
         let taken = self.body.get(self.at..)?.first_chunk::<N>()?;
         self.at += N;
         Some(*taken)
@@ -131,7 +131,7 @@ impl Reader<'_> {
 
     /// Length or count; null is not usual. A count is not trusted: each element read takes a byte at least, and nothing
     /// is reserved for those to come.
-    fn count(&mut self) -> Option<usize> {
+    pub(crate) fn count(&mut self) -> Option<usize> {
         if self.flexible {
             return self.varint()?.checked_sub(1);
         }
@@ -150,7 +150,7 @@ impl Reader<'_> {
         None // 256 MiB or more: not usual
     }
 
-    fn string(&mut self) -> Option<StrBytes> {
+    pub(crate) fn string(&mut self) -> Option<StrBytes> {
         let length =
             if self.flexible { self.varint()?.checked_sub(1)? } else { usize::from(u16::from_be_bytes(self.take()?)) };
         if length > i16::MAX as usize {
@@ -164,7 +164,7 @@ impl Reader<'_> {
         if self.flexible { Some(self.take()? == [0]) } else { Some(self.take()? == [0xff, 0xff]) }
     }
 
-    fn no_tags(&mut self) -> Option<()> {
+    pub(crate) fn no_tags(&mut self) -> Option<()> {
         if self.flexible && self.take()? != [0] { None } else { Some(()) }
     }
 }
@@ -266,7 +266,7 @@ fn put_leader(leader: i32, epoch: i32, out: &mut impl BufMut) {
 }
 
 /// One tagged field, number 0: a list.
-fn put_nodes(nodes: &[Node], out: &mut impl BufMut) {
+pub(crate) fn put_nodes(nodes: &[Node], out: &mut impl BufMut) {
     let mut list = BytesMut::new();
     put_count(nodes.len(), true, &mut list);
     for node in nodes {
@@ -325,7 +325,7 @@ fn put_outcome(version: i16, outcome: &PartitionResponse, out: &mut impl BufMut)
     }
 }
 
-fn put_count(count: usize, flexible: bool, out: &mut impl BufMut) {
+pub(crate) fn put_count(count: usize, flexible: bool, out: &mut impl BufMut) {
     if flexible {
         put_varint(count + 1, out);
     } else {
@@ -333,7 +333,7 @@ fn put_count(count: usize, flexible: bool, out: &mut impl BufMut) {
     }
 }
 
-fn put_string(text: &str, flexible: bool, out: &mut impl BufMut) {
+pub(crate) fn put_string(text: &str, flexible: bool, out: &mut impl BufMut) {
     if flexible {
         put_varint(text.len() + 1, out);
     } else {
@@ -342,7 +342,7 @@ fn put_string(text: &str, flexible: bool, out: &mut impl BufMut) {
     out.put_slice(text.as_bytes());
 }
 
-fn put_no_tags(flexible: bool, out: &mut impl BufMut) {
+pub(crate) fn put_no_tags(flexible: bool, out: &mut impl BufMut) {
     if flexible {
         out.put_u8(0);
     }

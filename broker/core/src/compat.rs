@@ -3,6 +3,7 @@
 //! Each `pub(crate)` module here is re-exported, hidden from the documentation, by the module that it is named after.
 
 mod pairs;
+mod whole_session;
 
 pub(crate) mod config_dynamic {
     use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ pub(crate) mod controller_registration {
 }
 
 pub(crate) mod fetch_session {
+    pub use super::whole_session::{Fetch, Finished, Request, Send};
     pub use crate::fetch::session::ReadSummary as Outcome;
 }
 

@@ -155,7 +155,7 @@ const _: () = assert!(PRODUCE_RUN_REQUESTS <= IN_FLIGHT_PER_CONNECTION);
 const _: () = assert!(8 * READ_BUFFER_BYTES <= POOLED_BUFFER_BYTES);
 const _: () = assert!(LAST_ANSWERS.as_millis() + LINGER.as_millis() < STOP_DEADLINE.as_millis());
 
-/// Threads that may read cold records from the disk at once.
+/// Threads that may read cold records from one log directory at once.
 pub const COLD_READERS: usize = 8;
 
 /// Budget for requests larger than a read buffer, over all connections, where `queued.max.request.bytes` is not set.

@@ -1,23 +1,41 @@
-//! Fetch requests that wait for records. Appends notify them; they do not poll.
+//! Notifies the fetches that are registered with a partition. Appends notify them; they do not poll.
+//!
+//! A notification puts the partition on the fetch's ready list and counts towards the bytes that it waits for. A fetch
+//! that waits for no more bytes is then removed from the partition until it [rearms](Watch::rearm) its watch, so an
+//! abandoned session costs appends nothing.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Partition;
 
-/// One waiting fetch, registered with each of its partitions.
+/// More bytes than any fetch waits for: for a change whose size is unknown.
+pub(super) const UNKNOWN_BYTES: usize = i32::MAX as usize;
+/// The number of uncommitted appends whose sizes a partition keeps apart. Further ones are added to the last.
+const UNCOMMITTED_APPENDS: usize = 64;
+/// The position of a registration that is not in its partition's list.
+const UNLISTED: usize = usize::MAX;
+
+/// One fetch or fetch session, registered with each of its partitions.
 pub struct FetchWaiter {
     missing: AtomicI64,
     notify: Notify,
+    /// The slots of the partitions that have changed.
+    ready: Mutex<Vec<usize>>,
 }
 
 impl FetchWaiter {
     /// A fetch that waits for `missing` bytes.
     pub fn new(missing: usize) -> Arc<FetchWaiter> {
-        Arc::new(FetchWaiter { missing: AtomicI64::new(missing as i64), notify: Notify::new() })
+        Arc::new(FetchWaiter {
+            missing: AtomicI64::new(missing as i64),
+            notify: Notify::new(),
+            ready: Mutex::default(),
+        })
     }
 
     /// Returns once the missing bytes were appended since the fetch was registered.
@@ -27,91 +45,190 @@ impl FetchWaiter {
 
     /// Counts bytes that the fetch found or that were appended.
     pub fn feed(&self, bytes: usize) {
+        self.needs_more_after(bytes);
+    }
+
+    fn needs_more_after(&self, bytes: usize) -> bool {
         let before = self.missing.fetch_sub(bytes as i64, Ordering::AcqRel);
         if before > 0 && before <= bytes as i64 {
             self.notify.notify_one();
         }
+        before > bytes as i64
     }
 
-    pub(super) fn wake(&self) {
-        self.missing.store(0, Ordering::Release);
+    /// Starts to wait for `missing` bytes; 0 stops waiting. Must precede [`FetchWaiter::take_ready`], so that each change is
+    /// either on the ready list or counted.
+    pub(super) fn wait_for(&self, missing: usize) {
+        self.missing.swap(missing.min(UNKNOWN_BYTES) as i64, Ordering::AcqRel);
+    }
+
+    /// Empties the ready list.
+    pub(super) fn take_ready(&self, each: impl FnMut(usize)) {
+        self.ready.lock().drain(..).for_each(each);
+    }
+
+    /// Wakes every task that waits here: a session has two if a request overtakes another.
+    pub(crate) fn wake(&self) {
+        self.notify.notify_waiters();
         self.notify.notify_one();
     }
 }
 
-/// Who fetches, which says up to where.
+/// The kind of client that fetches, which decides how far it may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
     /// Up to the high watermark, or the last stable offset.
     Consumer,
-    /// Another broker, which is to have everything.
+    /// A follower: up to the log end offset.
     Replica,
 }
 
-/// The fetches of one kind that wait at one partition.
-#[derive(Default)]
-pub(super) struct FetchWaiters {
-    /// Lets an append that nobody waits for skip the lock.
-    count: AtomicUsize,
-    waiting: Mutex<Vec<Arc<FetchWaiter>>>,
+/// One partition of one waiter. The atomics change only under the lock of the partition's list.
+struct Registration {
+    waiter: Arc<FetchWaiter>,
+    slot: usize,
+    position: AtomicUsize,
+    is_ready: AtomicBool,
 }
 
-impl FetchWaiters {
-    pub(super) fn appended(&self, bytes: usize) {
-        // SeqCst pairs with `add`: either the fetch's read that follows its registration sees the new records, or this
-        // load sees the fetch.
-        if self.count.load(Ordering::SeqCst) > 0 {
-            for waiter in self.waiting.lock().iter() {
-                waiter.feed(bytes);
+impl Registration {
+    fn new(waiter: Arc<FetchWaiter>, slot: usize) -> Arc<Registration> {
+        Arc::new(Registration { waiter, slot, position: AtomicUsize::new(UNLISTED), is_ready: AtomicBool::new(false) })
+    }
+}
+
+/// The fetches of one kind that are registered with one partition.
+///
+/// Notifying and arming take the same lock, so either the read that follows the arming sees a change, or the
+/// notification sees the fetch.
+#[derive(Default)]
+pub(super) struct FetchWaiters(Mutex<Listed>);
+
+#[derive(Default)]
+struct Listed {
+    armed: Vec<Arc<Registration>>,
+    /// The end offset and size of each append above the high watermark, in ascending order.
+    uncommitted: VecDeque<(i64, usize)>,
+}
+
+impl Listed {
+    fn notify(&mut self, bytes: usize) {
+        for position in (0..self.armed.len()).rev() {
+            let Registration { waiter, slot, is_ready, .. } = &*self.armed[position];
+            if !is_ready.load(Ordering::Relaxed) {
+                is_ready.store(true, Ordering::Relaxed);
+                waiter.ready.lock().push(*slot);
+            }
+            if !waiter.needs_more_after(bytes) {
+                self.remove(position);
             }
         }
     }
 
-    /// The high watermark has moved: by how many bytes nobody knows, so those who wait look for themselves.
-    pub(super) fn advanced(&self) {
-        if self.count.load(Ordering::SeqCst) > 0 {
-            self.wake_all();
+    fn remove(&mut self, position: usize) {
+        self.armed.swap_remove(position).position.store(UNLISTED, Ordering::Relaxed);
+        if let Some(moved) = self.armed.get(position) {
+            moved.position.store(position, Ordering::Relaxed);
         }
-    }
-
-    pub(super) fn wake_all(&self) {
-        for waiter in self.waiting.lock().iter() {
-            waiter.wake();
-        }
-    }
-
-    fn add(&self, waiter: Arc<FetchWaiter>) {
-        let mut waiting = self.waiting.lock();
-        waiting.push(waiter);
-        self.count.store(waiting.len(), Ordering::SeqCst);
-    }
-
-    fn remove(&self, waiter: &Arc<FetchWaiter>) {
-        let mut waiting = self.waiting.lock();
-        if let Some(at) = waiting.iter().position(|other| Arc::ptr_eq(other, waiter)) {
-            waiting.swap_remove(at);
-        }
-        self.count.store(waiting.len(), Ordering::SeqCst);
     }
 }
 
-/// A registration; dropping it ends it.
+impl FetchWaiters {
+    /// This many bytes have become readable.
+    pub(super) fn appended(&self, bytes: usize) {
+        self.0.lock().notify(bytes);
+    }
+
+    /// Records an append that becomes readable when the high watermark reaches `end`.
+    pub(super) fn appended_uncommitted(&self, end: i64, mut bytes: usize) {
+        let uncommitted = &mut self.0.lock().uncommitted;
+        // A later offset belongs to a concurrent append, or was truncated.
+        while let Some(&(last_end, last_bytes)) = uncommitted.back()
+            && (last_end >= end || uncommitted.len() >= UNCOMMITTED_APPENDS)
+        {
+            uncommitted.pop_back();
+            bytes = bytes.saturating_add(last_bytes).min(UNKNOWN_BYTES);
+        }
+        uncommitted.push_back((end, bytes.min(UNKNOWN_BYTES)));
+    }
+
+    /// The high watermark has advanced. If it passed no recorded append, every fetch is woken and reads for itself.
+    pub(super) fn committed(&self, high_watermark: i64) {
+        let (mut listed, mut bytes) = (self.0.lock(), 0usize);
+        while let Some(&(end, appended)) = listed.uncommitted.front()
+            && end <= high_watermark
+        {
+            listed.uncommitted.pop_front();
+            bytes = bytes.saturating_add(appended).min(UNKNOWN_BYTES);
+        }
+        listed.notify(if bytes == 0 { UNKNOWN_BYTES } else { bytes });
+    }
+
+    /// Something other than the size has changed: every fetch is woken.
+    pub(super) fn wake_all(&self) {
+        self.appended(UNKNOWN_BYTES);
+    }
+
+    fn arm(&self, registration: &Arc<Registration>) {
+        let armed = &mut self.0.lock().armed;
+        registration.is_ready.store(false, Ordering::Relaxed);
+        if registration.position.load(Ordering::Relaxed) == UNLISTED {
+            registration.position.store(armed.len(), Ordering::Relaxed);
+            armed.push(registration.clone());
+        }
+    }
+
+    fn disarm(&self, registration: &Registration) {
+        let mut listed = self.0.lock();
+        match registration.position.load(Ordering::Relaxed) {
+            UNLISTED => {}
+            position => listed.remove(position),
+        }
+    }
+
+    /// The number of fetches that a change would notify.
+    #[cfg(test)]
+    pub(super) fn armed(&self) -> usize {
+        self.0.lock().armed.len()
+    }
+}
+
+/// A registration; dropping it ends it. It does not keep a deleted partition's files open.
 pub struct Watch {
-    partition: Arc<Partition>,
-    waiter: Arc<FetchWaiter>,
+    partition: Weak<Partition>,
+    registration: Arc<Registration>,
     reader: Reader,
 }
 
 impl Watch {
-    pub(super) fn new(partition: Arc<Partition>, waiter: Arc<FetchWaiter>, reader: Reader) -> Watch {
-        partition.fetchers_of(reader).add(waiter.clone());
-        Watch { partition, waiter, reader }
+    /// Registers a waiter, whose ready list gets `slot` when the partition changes.
+    pub(super) fn new(partition: &Arc<Partition>, waiter: Arc<FetchWaiter>, reader: Reader, slot: usize) -> Watch {
+        let registration = Registration::new(waiter, slot);
+        partition.fetchers_of(reader).arm(&registration);
+        Watch { partition: Arc::downgrade(partition), registration, reader }
+    }
+
+    /// Whether it is registered with this partition.
+    pub(super) fn is_of(&self, partition: &Arc<Partition>) -> bool {
+        std::ptr::eq(self.partition.as_ptr(), Arc::as_ptr(partition))
+    }
+
+    /// The partition, unless it was deleted and dropped.
+    pub(super) fn partition(&self) -> Option<Arc<Partition>> {
+        self.partition.upgrade()
+    }
+
+    /// Requests a notification of the next change, and returns the partition. Must precede each read.
+    pub(super) fn rearm(&self) -> Option<Arc<Partition>> {
+        self.partition().inspect(|partition| partition.fetchers_of(self.reader).arm(&self.registration))
     }
 }
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        self.partition.fetchers_of(self.reader).remove(&self.waiter);
+        if let Some(partition) = self.partition() {
+            partition.fetchers_of(self.reader).disarm(&self.registration);
+        }
     }
 }
 

@@ -8,15 +8,20 @@
 //! larger of the two sets where that is the safe side: for the high watermark, all of both (the "maximal ISR" of
 //! KIP-497); for `min.insync.replicas`, the committed one.
 
+mod session;
+
+use std::sync::Arc;
 use std::time::Duration;
+
+pub(crate) use session::SessionActivity;
 
 /// A refused change is not asked for again before: the controller may have to learn something first.
 const REFUSED_PAUSE: Duration = Duration::from_millis(500);
 
 /// How often a leader looks who holds up those who wait.
 pub const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// A follower in sync takes something of what it lacks within this time, or writers go on without it.
-const STANDS_AT_MOST: Duration = Duration::from_millis(1200);
+/// The default of `replica.stall.time.max.ms`.
+const DEFAULT_STALL_MAX: Duration = Duration::from_millis(1200);
 
 /// What the rules need from outside.
 #[derive(Clone, Copy)]
@@ -52,6 +57,8 @@ pub struct Follower {
     fetched_before: Duration,
     /// The fetch session of the last one, if that went on in one.
     session: Option<i32>,
+    /// The times of the session that repeats its last fetch. They count as if each request had named this partition.
+    activity: Option<Arc<SessionActivity>>,
     /// It was here then, and followed.
     followed_at: Duration,
     /// The leader's log end at the last fetch.
@@ -77,6 +84,7 @@ impl Follower {
             fetched_at: Duration::ZERO,
             fetched_before: Duration::ZERO,
             session: None,
+            activity: None,
             followed_at: Duration::ZERO,
             leader_end_then: i64::MAX,
             stands_since: None,
@@ -101,13 +109,35 @@ impl Follower {
 
     fn is_caught_up(&self, around: &Surroundings<'_>) -> bool {
         self.end == Some(around.end)
-            || self.caught_up_at.is_some_and(|at| around.now.saturating_sub(at) <= around.lag_max)
+            || self.caught_up_at().is_some_and(|at| around.now.saturating_sub(at) <= around.lag_max)
     }
 
     /// When it last had everything.
     #[must_use]
     pub fn caught_up_at(&self) -> Option<Duration> {
-        self.caught_up_at
+        let session = self.activity.as_ref().filter(|_| self.was_at_end());
+        self.caught_up_at.max(session.map(|session| session.fetched_at.get()))
+    }
+
+    /// Whether its last recorded fetch was at the leader's log end offset.
+    fn was_at_end(&self) -> bool {
+        self.end.is_some_and(|end| end >= self.leader_end_then)
+    }
+
+    fn followed_at(&self) -> Duration {
+        self.activity.as_ref().map_or(self.followed_at, |session| self.followed_at.max(session.followed_at.get()))
+    }
+
+    /// Since when it has lacked records, and made no progress here or on another partition of its session.
+    fn stalled_since(&self) -> Option<Duration> {
+        let since = self.stands_since?;
+        Some(self.activity.as_ref().map_or(since, |session| since.max(session.progressed_at.get())))
+    }
+
+    /// Keeps the session's times so far, and ignores its later requests.
+    fn leave_session(&mut self) {
+        (self.caught_up_at, self.followed_at) = (self.caught_up_at(), self.followed_at());
+        self.activity = None;
     }
 
     /// Offset and broker epoch come of one fetch: so a broker that was restarted is not taken for the one that had
@@ -190,6 +220,8 @@ pub struct Leader {
     committed: i64,
     /// A client was told that the records below are deleted: a replica that joins must have deleted them.
     deleted: i64,
+    /// `replica.stall.time.max.ms`.
+    stall_max: Duration,
 }
 
 impl Leader {
@@ -220,7 +252,12 @@ impl Leader {
             refused: None,
             committed: 0,
             deleted: 0,
+            stall_max: DEFAULT_STALL_MAX,
         }
+    }
+
+    pub(super) fn set_stall_max(&mut self, stall_max: Duration) {
+        self.stall_max = stall_max;
     }
 
     /// The leader epoch.
@@ -270,7 +307,7 @@ impl Leader {
     pub fn is_followed_since(&self, then: Duration) -> bool {
         let mut others = self.followers.iter().filter(|follower| self.counts(follower.id)).peekable();
         others.peek().is_none()
-            || others.any(|follower| follower.followed_at >= then && !follower.followed_at.is_zero())
+            || others.any(|follower| follower.followed_at() >= then && !follower.followed_at().is_zero())
     }
 
     /// Where the log of a follower starts, as far as it has said.
@@ -296,6 +333,10 @@ impl Leader {
         let follower = follower.ok_or(FetchRefused::NotAReplica(id))?;
         if broker_epoch < follower.broker_epoch {
             return Err(FetchRefused::StaleBroker { epoch: broker_epoch, known: follower.broker_epoch });
+        }
+        follower.caught_up_at = follower.caught_up_at();
+        if broker_epoch > follower.broker_epoch {
+            follower.leave_session();
         }
         if offset >= leader_end {
             follower.caught_up_at = Some(now);
@@ -324,6 +365,29 @@ impl Leader {
             follower.followed_at = follower.fetched_before;
         }
         follower.session = session;
+    }
+
+    /// From now on, each request of `session` repeats the fetch of this follower that was just recorded. So the caller has
+    /// to record the next fetch itself if the log or the fetch has changed, before it updates the session.
+    pub(super) fn join_session(&mut self, id: i32, session: &Arc<SessionActivity>) {
+        if let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id)
+            && !follower.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session))
+        {
+            follower.leave_session();
+            follower.activity = Some(session.clone());
+        }
+    }
+
+    /// The requests of `session` no longer fetch this partition.
+    pub(super) fn leave_session(&mut self, session: &Arc<SessionActivity>) {
+        let is_in = |f: &&mut Follower| f.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session));
+        self.followers.iter_mut().filter(is_in).for_each(Follower::leave_session);
+    }
+
+    /// Whether recording a follower's unchanged fetch again would add nothing to the times of its session.
+    pub(super) fn is_idle(&self, id: i32, session: &Arc<SessionActivity>) -> bool {
+        let is_in = |f: &Follower| f.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session));
+        self.isr.contains(&id) && self.followers.iter().any(|f| f.id == id && f.was_at_end() && is_in(f))
     }
 
     /// The high watermark that the offsets known allow; none where it must stay what it is. Below
@@ -412,9 +476,9 @@ impl Leader {
         self.propose_change(around, added, removed)
     }
 
-    /// Who should leave because writers wait for it alone: it has taken nothing of what it lacks for [`STANDS_AT_MOST`], and the
-    /// others, as many as `min.insync.replicas` and two at least, have more. A broker that is frozen, cut off or out of space is such a
-    /// one; one that is only busy goes on, if slowly.
+    /// Proposes to remove the followers that alone block acks=all: they have made no progress for `replica.stall.time.max.ms`,
+    /// and the others, at least two and `min.insync.replicas`, have more. That is a broker that is frozen, partitioned or out of
+    /// disk space; a busy one makes progress, here or on another partition of its session.
     ///
     /// To be called every [`LOOK_EVERY`] while somebody waits. After a longer pause it was this process that stood still, and
     /// everybody gets the whole time again.
@@ -431,7 +495,8 @@ impl Leader {
         if !self.may_propose(around.now) {
             return None;
         }
-        let stands = |f: &&Follower| f.stands_since.is_some_and(|at| around.now.saturating_sub(at) >= STANDS_AT_MOST);
+        let stands =
+            |f: &&Follower| f.stalled_since().is_some_and(|at| around.now.saturating_sub(at) >= self.stall_max);
         let in_sync = || self.followers.iter().filter(|f| self.isr.contains(&f.id));
         let removed: Vec<i32> = in_sync().filter(stands).map(|f| f.id).collect();
         let others = in_sync().filter(|f| !removed.contains(&f.id)).map(|f| f.end.unwrap_or(-1));

@@ -11,6 +11,7 @@ use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Log, StorageError};
 use parking_lot::Mutex;
 
+use super::fetch_waiters::UNKNOWN_BYTES;
 use super::leader::{Answer, FetchRefused, Follower, Leader, Proposal, Surroundings};
 use super::location::LogLocation;
 use super::{Followed, NotDurable, Partition, View, follower};
@@ -152,6 +153,7 @@ impl Partition {
             if image.replicas.len() == leading.replicas {
                 drop(changing);
                 if learned {
+                    self.replica_fetchers.wake_all();
                     self.sync_if_no_followers();
                 }
                 // With fewer replicas that have to be in sync by the settings, more is committed.
@@ -167,7 +169,8 @@ impl Partition {
             let node = (node, view.node_epoch());
             let epoch = (image.leader_epoch, self.log().log_end_offset());
             let (replicas, isr) = (&image.replicas, &image.isr);
-            let state = Leader::new(node, epoch, image.partition_epoch, replicas, isr, view.now());
+            let mut state = Leader::new(node, epoch, image.partition_epoch, replicas, isr, view.now());
+            state.set_stall_max(view.stall_max());
             self.leading(view, image, Arc::new(Mutex::new(state)))
         };
         if is_same && matches!((&kind, &before.kind), (Kind::Alone, Kind::Alone)) {
@@ -337,6 +340,13 @@ impl Partition {
         role.leading().map(|leading| look(&leading.state.lock()))
     }
 
+    /// Changes the leader's state, if this broker leads others.
+    pub(super) fn change_leader_state(&self, change: impl FnOnce(&mut Leader)) {
+        if let Some(leading) = self.role.load().leading() {
+            change(&mut leading.state.lock());
+        }
+    }
+
     /// The replica in `rack` that a consumer should rather read from: in sync, one that `serves` what it asks for, and of
     /// several the one that has most. None where that is the leader, or nothing is to be chosen.
     pub fn near(&self, rack: &str, serves: impl Fn(&Follower) -> bool) -> Option<i32> {
@@ -403,6 +413,10 @@ impl Partition {
         drop(state);
         if log_start_before != Some(log_start) {
             leading.view.log_starts.notify_waiters();
+            if leading.view.selects_by_rack() {
+                // This follower may have become the preferred replica of a consumer.
+                self.fetchers.wake_all();
+            }
         }
         self.sent_to_follower(offset);
         self.update_replicas();
@@ -471,6 +485,7 @@ impl Partition {
         let role = self.role.load();
         let Some(leading) = role.leading().filter(|_| role.epoch == proposal.leader_epoch) else { return };
         if leading.state.lock().answered(proposal.number, answer) {
+            self.replica_fetchers.wake_all();
             self.sync_if_no_followers();
             self.update_replicas();
         }
@@ -503,7 +518,7 @@ impl Partition {
             Arc::ptr_eq(role, &self.role.load()) && self.on_log(|log| log.set_high_watermark(offset)) > before;
         drop(role_stays);
         if is_raised {
-            self.fetchers.advanced();
+            self.fetchers.committed(offset);
             self.acknowledge();
         }
     }
@@ -520,6 +535,8 @@ impl Partition {
         // Also after an error, which may leave some batches appended. The fetcher syncs before its next request.
         self.require_sync_of_markers(batches, location.log.log_end_offset());
         let end = appended?;
+        let readable = |batch: &Batch| if batch.header().is_control() { UNKNOWN_BYTES } else { batch.bytes().len() };
+        self.fetchers.appended_uncommitted(end, batches.iter().map(readable).fold(0, usize::saturating_add));
         self.flush_as_set(&location, false)?;
         if location.log.needs_tending() {
             super::tend(&location);
@@ -536,10 +553,12 @@ impl Partition {
         }
         let log = self.log();
         let before = log.high_watermark();
-        if log.set_high_watermark(follower::high_watermark(high_watermark, log.log_end_offset())) > before {
-            self.fetchers.advanced();
+        let committed = log.set_high_watermark(follower::high_watermark(high_watermark, log.log_end_offset()));
+        if committed > before {
+            self.fetchers.committed(committed);
         }
-        if log_start > log.log_start_offset() && log.follow_log_start(log_start)? >= log_start {
+        let start_before = log.log_start_offset();
+        if log_start > start_before && log.follow_log_start(log_start)? > start_before {
             self.wake_fetches();
         }
         Ok(())

@@ -59,6 +59,7 @@ pub struct View {
     node_epoch: AtomicI64,
     clock: Arc<Clock>,
     lag_max: Duration,
+    stall_max: Duration,
     session: Duration,
     /// In milliseconds of the monotonic clock.
     heard_until: AtomicU64,
@@ -96,6 +97,7 @@ impl View {
             node_epoch: AtomicI64::new(-1),
             clock,
             lag_max: Duration::from_millis(config.replica_lag_time_max_ms),
+            stall_max: Duration::from_millis(config.replica_stall_time_max_ms),
             session: Duration::from_millis(config.broker_session_timeout_ms),
             heard_until: AtomicU64::new(0),
             selects_by_rack: selects_by_rack(config.get("replica.selector.class")),
@@ -212,6 +214,11 @@ impl View {
     /// `replica.lag.time.max.ms`.
     pub fn lag_max(&self) -> Duration {
         self.lag_max
+    }
+
+    /// `replica.stall.time.max.ms`.
+    pub(super) fn stall_max(&self) -> Duration {
+        self.stall_max
     }
 
     /// Whether consumers are sent to replicas of their own rack (KIP-392).

@@ -119,6 +119,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             let _ = principal.map(|principal| info.authenticated.set(Authenticated { principal, by_token: false }));
             connection::run(stream, info, vitals, broker.clone(), deadline).await;
         }
+        broker.retained_fetches.take(id);
         broker.connections.leave(id);
         broker.members.connection_closed(broker.clock.monotonic(), id);
     });

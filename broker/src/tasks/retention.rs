@@ -119,7 +119,11 @@ impl<'a> Round<'a> {
         let config = partition.topic_config();
         let start_before = log.log_start_offset();
         let hold = hold(&config, committed, start_before);
-        match log.retain(self.now_ms, hold) {
+        let retained = log.retain(self.now_ms, hold);
+        if log.log_start_offset() != start_before {
+            partition.wake_fetches();
+        }
+        match retained {
             Ok(retained) => {
                 self.dropped(partition, &retained.dropped, start_before, committed);
                 if retained.held_bytes > 0 {

@@ -20,6 +20,7 @@ const PURE: &[&str] = &[
     "broker/core/src/controller/",
     "broker/core/src/group/",
     "broker/core/src/txn/",
+    "broker/core/src/fetch/partitions.rs",
     "broker/core/src/fetch/session.rs",
     "broker/core/src/metadata/catalog.rs",
     "broker/core/src/metadata/election.rs",

@@ -1,29 +1,19 @@
-//! Incremental fetch sessions (KIP-227): a consumer names its partitions once, and from then on only what changes.
+//! Incremental fetch sessions (KIP-227): a client names its partitions once, and from then on only what changes.
 //!
-//! Pure: time comes in as `now_ms`. The handler's three steps are
+//! Pure: time comes in as `now_ms`. [`Sessions`] is the cache: ids, epochs and eviction. The state of a session is the
+//! caller's, which merges requests into its [`Partitions`](super::partitions::Partitions) without the cache's lock.
 //!
-//! 1. [`Sessions::begin`] checks the session id and epoch, merges the request into the session, and gives back a
-//!    [`Fetch`] whose [`wanted`](Fetch::wanted) lists every partition to read, in the order to serve them.
-//! 2. The handler reads (and waits); each partition's result is summed up in a [`ReadSummary`].
-//! 3. [`Sessions::finish`] takes one summary per wanted partition, in the same order, and says which of them belong in
-//!    the response ([`Finished::send`]) and which session id to put there.
-//!
-//! Rules worth knowing: a session is created by `finish` of a *full* request (epoch 0), so that it starts from what
-//! the client was told; an incremental response lists only partitions with records, an error, a new high watermark or
-//! log start, a preferred replica or a divergence; partitions that returned records move to the back, so that the
-//! front of a long list does not starve the rest under `max_bytes`.
+//! A session is created with the response to a *full* request (epoch 0), so that it starts from what the client was sent.
 //!
 //! Memory is bounded by the number of slots (`max.incremental.fetch.session.cache.slots`) and by
-//! [`MAX_CACHED_PARTITIONS`]; no session keeps a name that is too long for a topic. A client that gets no session (id 0)
-//! continues with full requests.
+//! [`MAX_CACHED_PARTITIONS`]. A client that gets no session (id 0) continues with full requests.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::any::Any;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
-
-use crate::metadata::names::MAX_NAME_LENGTH;
 
 #[doc(hidden)]
 pub use crate::compat::fetch_session::*;
@@ -37,7 +27,7 @@ pub const FINAL_EPOCH: i32 = -1;
 /// A session used within this time is not evicted for being idle; one older than this may be evicted by a larger one.
 pub const EVICTION_MS: i64 = 120_000;
 /// Partitions remembered over all sessions together. Without it a client could park a hundred megabytes of names in
-/// each slot. About 130 bytes each.
+/// each slot. About 300 bytes each.
 pub const MAX_CACHED_PARTITIONS: usize = 500_000;
 
 /// How a request names a topic: by id from version 13 on, by name below.
@@ -65,27 +55,6 @@ pub struct Wanted {
     pub params: Params,
 }
 
-impl Wanted {
-    fn has_oversized_name(&self) -> bool {
-        matches!(&self.topic, TopicKey::Name(name) if name.len() > MAX_NAME_LENGTH)
-    }
-}
-
-/// The session part of a Fetch request.
-#[derive(Debug)]
-pub struct Request {
-    /// 0 below version 7.
-    pub session_id: i32,
-    /// -1 below version 7.
-    pub session_epoch: i32,
-    /// Version 13 and above: topics are named by id.
-    pub by_topic_id: bool,
-    /// A follower's fetch; its session is not evicted for a consumer's.
-    pub privileged: bool,
-    pub partitions: Vec<Wanted>,
-    pub forgotten: Vec<(TopicKey, i32)>,
-}
-
 /// What reading one partition came to, as far as sessions care.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadSummary {
@@ -97,29 +66,6 @@ pub struct ReadSummary {
     pub has_error: bool,
     /// The response names a preferred read replica or a diverging epoch.
     pub has_redirect: bool,
-}
-
-impl ReadSummary {
-    /// The high watermark that the client takes over. With an error it takes none, nor where its log has to be cut first: so the
-    /// partition is sent once more when that is over.
-    fn learned(&self) -> i64 {
-        if self.has_error || self.has_redirect { -1 } else { self.high_watermark }
-    }
-}
-
-/// What the response shall contain.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Finished {
-    pub session_id: i32,
-    /// Indexes into [`Fetch::wanted`], ascending.
-    pub send: Send,
-}
-
-/// Which of the wanted partitions to send.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Send {
-    All,
-    Only(Vec<usize>),
 }
 
 /// The whole response is this error, without partitions.
@@ -136,118 +82,25 @@ pub enum SessionError {
     TopicIdMismatch,
 }
 
-/// A fetch between `begin` and `finish`.
-#[derive(Debug)]
-pub struct Fetch {
-    wanted: Vec<Wanted>,
-    kind: Kind,
-}
+/// The state of a session. Dropping it may take long, so that happens without the cache's lock.
+type State = Arc<dyn Any + std::marker::Send + Sync>;
 
-#[derive(Debug)]
-enum Kind {
-    Sessionless,
-    Full {
-        by_topic_id: bool,
-        privileged: bool,
-    },
-    Incremental {
-        session: Arc<Mutex<Session>>,
-        epoch: i32,
-        order: Vec<u64>,
-        /// The high watermarks that a follower was told.
-        told: Vec<i64>,
-    },
-}
-
-impl Fetch {
-    /// The partitions to read, in the order in which to serve them.
-    pub fn wanted(&self) -> &[Wanted] {
-        &self.wanted
-    }
-
-    /// The last high watermark that a follower got for the `index`-th of the wanted partitions; -1 where it got none.
-    /// `None` for a consumer, and where nothing is remembered.
-    pub fn told(&self, index: usize) -> Option<i64> {
-        match &self.kind {
-            Kind::Incremental { told, .. } => told.get(index).copied(),
-            Kind::Sessionless | Kind::Full { .. } => None,
-        }
-    }
-
-    /// Whether the response lists only what changed. If so, an answer may be empty.
-    pub fn is_incremental(&self) -> bool {
-        matches!(self.kind, Kind::Incremental { .. })
-    }
-}
-
-/// What was last asked and told about one partition.
-#[derive(Debug)]
-struct Cached {
-    wanted: Wanted,
-    high_watermark: i64,
-    log_start_offset: i64,
-}
-
-impl Cached {
-    /// Whether `summary` tells the client something new; remembers it.
-    fn changed_by(&mut self, summary: &ReadSummary) -> bool {
-        let mut changed = summary.has_records || summary.has_error || summary.has_redirect;
-        changed |= self.high_watermark != summary.high_watermark;
-        changed |= self.log_start_offset != summary.log_start_offset;
-        self.high_watermark = summary.learned();
-        self.log_start_offset = summary.log_start_offset;
-        changed
-    }
-}
-
-/// One client's partitions, in serving order: `order` numbers grow, the back is the largest.
 #[derive(Debug)]
 struct Session {
-    id: i32,
     privileged: bool,
     by_topic_id: bool,
     created_ms: i64,
     last_used_ms: i64,
     /// The epoch that the next request must carry.
     epoch: i32,
-    partitions: BTreeMap<u64, Cached>,
-    places: HashMap<(TopicKey, i32), u64>,
-    next_place: u64,
-    /// The size under which the cache has filed this session.
-    filed_size: usize,
+    /// The number of its partitions.
+    size: usize,
+    state: State,
 }
 
 impl Session {
-    fn put(&mut self, wanted: Wanted, high_watermark: i64, log_start_offset: i64) {
-        let key = (wanted.topic.clone(), wanted.partition);
-        if let Some(place) = self.places.get(&key) {
-            if let Some(cached) = self.partitions.get_mut(place) {
-                cached.wanted.params = wanted.params;
-            }
-            return;
-        }
-        let place = self.next_place;
-        self.next_place += 1;
-        self.places.insert(key, place);
-        self.partitions.insert(place, Cached { wanted, high_watermark, log_start_offset });
-    }
-
-    fn forget(&mut self, topic: TopicKey, partition: i32) {
-        if let Some(place) = self.places.remove(&(topic, partition)) {
-            self.partitions.remove(&place);
-        }
-    }
-
-    fn move_to_back(&mut self, place: u64) {
-        let Some(cached) = self.partitions.remove(&place) else { return };
-        let back = self.next_place;
-        self.next_place += 1;
-        self.places.insert((cached.wanted.topic.clone(), cached.wanted.partition), back);
-        self.partitions.insert(back, cached);
-    }
-
-    fn worth(&self) -> Worth {
-        Worth { privileged: self.privileged, size: self.filed_size, id: self.id }
+    fn worth(&self, id: i32) -> Worth {
+        Worth { privileged: self.privileged, size: self.size, id }
     }
 }
 
@@ -261,7 +114,9 @@ struct Worth {
 
 #[derive(Debug, Default)]
 struct Cache {
-    sessions: HashMap<i32, Arc<Mutex<Session>>>,
+    sessions: HashMap<i32, Session>,
+    /// Of the sessions that were removed since the lock was taken.
+    removed: Vec<State>,
     by_last_use: BTreeSet<(i64, i32)>,
     evictable_by_all: BTreeSet<Worth>,
     evictable_by_privileged: BTreeSet<Worth>,
@@ -270,8 +125,7 @@ struct Cache {
     random: u64,
 }
 
-/// All fetch sessions of this broker. Shared by every connection; the cache's lock is held for a few map operations,
-/// the session's while its partitions are merged or filtered. Lock order: cache, then session.
+/// All fetch sessions of this broker. Its lock is held for a few map operations, whatever the size of a session.
 #[derive(Debug)]
 pub struct Sessions {
     slots: usize,
@@ -310,151 +164,85 @@ impl Sessions {
         self.cache.lock().evictions
     }
 
-    /// Checks the request against its session and merges it.
-    pub fn begin(&self, request: Request, now_ms: i64) -> Result<Fetch, SessionError> {
-        if request.session_epoch != INITIAL_EPOCH && request.session_epoch != FINAL_EPOCH {
-            return self.begin_incremental(request, now_ms);
-        }
-        if request.session_id != NO_SESSION {
-            self.cache.lock().remove(request.session_id);
-        }
-        let kind = if request.session_epoch == FINAL_EPOCH {
-            Kind::Sessionless
-        } else {
-            Kind::Full { by_topic_id: request.by_topic_id, privileged: request.privileged }
-        };
-        Ok(Fetch { wanted: request.partitions, kind })
-    }
-
-    fn begin_incremental(&self, request: Request, now_ms: i64) -> Result<Fetch, SessionError> {
+    /// Checks an incremental request against its session, advances the session's epoch, and returns its state.
+    pub fn resume<S: Any + std::marker::Send + Sync>(
+        &self,
+        id: i32,
+        epoch: i32,
+        by_topic_id: bool,
+        now_ms: i64,
+    ) -> Result<Arc<S>, SessionError> {
         let mut cache = self.cache.lock();
-        let session = cache.sessions.get(&request.session_id).cloned().ok_or(SessionError::NotFound)?;
-        let mut state = session.lock();
-        if state.epoch != request.session_epoch {
+        let session = cache.sessions.get_mut(&id).ok_or(SessionError::NotFound)?;
+        if session.epoch != epoch {
             return Err(SessionError::InvalidEpoch { session_id: NO_SESSION });
         }
-        if state.by_topic_id != request.by_topic_id {
+        if session.by_topic_id != by_topic_id {
             return Err(SessionError::TopicIdMismatch);
         }
-        let (privileged, mut added) = (state.privileged, request.partitions.len());
-        if cache.partitions + added > self.max_partitions {
-            // Most are named again, with other offsets.
-            let is_new = |wanted: &&Wanted| !state.places.contains_key(&(wanted.topic.clone(), wanted.partition));
-            added = request.partitions.iter().filter(is_new).count();
-            // It is in use, and does not give way itself.
-            cache.file(&mut state, now_ms);
+        let state = session.state.clone().downcast().map_err(|_| SessionError::NotFound)?;
+        session.epoch = next_epoch(epoch);
+        if session.last_used_ms != now_ms {
+            let size = session.size;
+            cache.unfile(id);
+            cache.file(id, size, now_ms);
         }
-        drop(state);
-        if request.partitions.iter().any(Wanted::has_oversized_name)
-            || !cache.make_room(privileged, added, self.max_partitions, now_ms)
-        {
-            cache.remove(request.session_id);
-            return Err(SessionError::NotFound);
-        }
-        let mut state = session.lock();
-        for wanted in request.partitions {
-            state.put(wanted, -1, -1);
-        }
-        for (topic, partition) in request.forgotten {
-            state.forget(topic, partition);
-        }
-        if state.partitions.is_empty() {
-            drop(state);
-            cache.remove(request.session_id);
-            return Ok(Fetch { wanted: Vec::new(), kind: Kind::Sessionless });
-        }
-        cache.file(&mut state, now_ms);
-        drop(cache); // the rest may be long, and concerns this session only
-        state.epoch = next_epoch(state.epoch);
-        let order: Vec<u64> = state.partitions.keys().copied().collect();
-        let wanted = state.partitions.values().map(|cached| cached.wanted.clone()).collect();
-        let epoch = state.epoch;
-        let told = match state.privileged {
-            true => state.partitions.values().map(|cached| cached.high_watermark).collect(),
-            false => Vec::new(),
-        };
-        drop(state);
-        Ok(Fetch { wanted, kind: Kind::Incremental { session, epoch, order, told } })
+        Ok(state)
     }
 
-    /// Decides what to send. `summaries[i]` belongs to `fetch.wanted()[i]`; there must be one for each.
-    pub fn finish(&self, fetch: Fetch, summaries: &[ReadSummary], now_ms: i64) -> Result<Finished, SessionError> {
-        debug_assert_eq!(fetch.wanted.len(), summaries.len());
-        match fetch.kind {
-            Kind::Sessionless => Ok(Finished { session_id: NO_SESSION, send: Send::All }),
-            Kind::Full { by_topic_id, privileged } => {
-                let session_id = self.create(fetch.wanted, summaries, by_topic_id, privileged, now_ms);
-                Ok(Finished { session_id, send: Send::All })
+    /// Records that a resumed session now has `size` partitions. It is closed if there is no capacity for them.
+    pub fn resize(&self, id: i32, size: usize, now_ms: i64) -> Result<(), SessionError> {
+        self.change(|cache| {
+            let privileged = cache.sessions.get(&id).ok_or(SessionError::NotFound)?.privileged;
+            cache.unfile(id);
+            if !cache.make_room(privileged, size, self.max_partitions, now_ms) {
+                cache.remove(id);
+                return Err(SessionError::NotFound);
             }
-            Kind::Incremental { session, epoch, order, told: _ } => {
-                let mut session = session.lock();
-                if session.epoch != epoch {
-                    return Err(SessionError::InvalidEpoch { session_id: session.id });
-                }
-                let mut send = Vec::new();
-                for (index, (place, summary)) in order.into_iter().zip(summaries).enumerate() {
-                    let Some(cached) = session.partitions.get_mut(&place) else { continue };
-                    if cached.changed_by(summary) {
-                        send.push(index);
-                        if summary.has_records {
-                            session.move_to_back(place);
-                        }
-                    }
-                }
-                Ok(Finished { session_id: session.id, send: Send::Only(send) })
-            }
+            cache.file(id, size, now_ms);
+            Ok(())
+        })
+    }
+
+    /// Closes a session, if it exists.
+    pub fn close(&self, id: i32) {
+        if id != NO_SESSION {
+            self.change(|cache| cache.remove(id));
         }
     }
 
-    /// The session's id for an answer that tells nothing, instead of [`Sessions::finish`]: an existing session keeps
-    /// what it remembers of its partitions, and no new one is made.
-    pub fn finish_untold(&self, fetch: &Fetch) -> Result<i32, SessionError> {
-        let Kind::Incremental { session, epoch, .. } = &fetch.kind else { return Ok(NO_SESSION) };
-        let session = session.lock();
-        if session.epoch == *epoch {
-            Ok(session.id)
-        } else {
-            Err(SessionError::InvalidEpoch { session_id: session.id })
-        }
-    }
-
-    fn create(
+    /// Creates a session of `size` partitions and returns its id, or [`NO_SESSION`] if there is no capacity. A
+    /// `privileged` session, which is a follower's, is not evicted for a consumer's.
+    pub fn create<S: Any + std::marker::Send + Sync>(
         &self,
-        wanted: Vec<Wanted>,
-        summaries: &[ReadSummary],
+        state: &Arc<S>,
+        size: usize,
         by_topic_id: bool,
         privileged: bool,
-        now: i64,
+        now_ms: i64,
     ) -> i32 {
-        if wanted.is_empty() || wanted.iter().any(Wanted::has_oversized_name) {
-            return NO_SESSION;
-        }
+        self.change(|cache| {
+            if !cache.make_room(privileged, size, self.max_partitions, now_ms)
+                || (cache.sessions.len() >= self.slots && !cache.evict_for(privileged, size, now_ms))
+            {
+                return NO_SESSION;
+            }
+            let (id, epoch, state) = (cache.new_id(), next_epoch(INITIAL_EPOCH), state.clone());
+            let session =
+                Session { privileged, by_topic_id, created_ms: now_ms, last_used_ms: now_ms, epoch, size, state };
+            cache.sessions.insert(id, session);
+            cache.file(id, size, now_ms);
+            id
+        })
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut Cache) -> T) -> T {
         let mut cache = self.cache.lock();
-        if !cache.make_room(privileged, wanted.len(), self.max_partitions, now) {
-            return NO_SESSION;
-        }
-        if cache.sessions.len() >= self.slots && !cache.evict_for(privileged, wanted.len(), now) {
-            return NO_SESSION;
-        }
-        let id = cache.new_id();
-        let mut session = Session {
-            id,
-            privileged,
-            by_topic_id,
-            created_ms: now,
-            last_used_ms: now,
-            epoch: next_epoch(INITIAL_EPOCH),
-            partitions: BTreeMap::new(),
-            places: HashMap::with_capacity(wanted.len()),
-            next_place: 0,
-            filed_size: 0,
-        };
-        for (wanted, summary) in wanted.into_iter().zip(summaries) {
-            session.put(wanted, summary.learned(), summary.log_start_offset);
-        }
-        cache.file(&mut session, now);
-        cache.sessions.insert(id, Arc::new(Mutex::new(session)));
-        id
+        let result = change(&mut cache);
+        let removed = std::mem::take(&mut cache.removed);
+        drop(cache);
+        drop(removed);
+        result
     }
 }
 
@@ -473,38 +261,34 @@ impl Cache {
         }
     }
 
-    /// Files the session under its current use, size and age. Called on every use.
-    fn file(&mut self, session: &mut Session, now_ms: i64) {
-        self.unfile(session);
-        session.last_used_ms = now_ms;
-        session.filed_size = session.partitions.len();
-        // The limit counts partitions, so the capacity of forgotten ones must be released.
-        if session.places.capacity() > 4 * session.filed_size + 64 {
-            session.places.shrink_to_fit();
-        }
-        self.partitions += session.filed_size;
-        self.by_last_use.insert((now_ms, session.id));
+    /// Enters a session into the indexes for eviction, under its current use, size and age.
+    fn file(&mut self, id: i32, size: usize, now_ms: i64) {
+        let Some(session) = self.sessions.get_mut(&id) else { return };
+        (session.last_used_ms, session.size) = (now_ms, size);
+        self.partitions += size;
+        self.by_last_use.insert((now_ms, id));
         let seasoned = now_ms - session.created_ms > EVICTION_MS;
         if !session.privileged || seasoned {
-            self.evictable_by_privileged.insert(session.worth());
+            self.evictable_by_privileged.insert(session.worth(id));
         }
         if seasoned {
-            self.evictable_by_all.insert(session.worth());
+            self.evictable_by_all.insert(session.worth(id));
         }
     }
 
-    fn unfile(&mut self, session: &Session) {
-        if self.by_last_use.remove(&(session.last_used_ms, session.id)) {
-            self.partitions -= session.filed_size;
-            self.evictable_by_all.remove(&session.worth());
-            self.evictable_by_privileged.remove(&session.worth());
+    fn unfile(&mut self, id: i32) {
+        if let Some(session) = self.sessions.get(&id)
+            && self.by_last_use.remove(&(session.last_used_ms, id))
+        {
+            self.partitions -= session.size;
+            self.evictable_by_all.remove(&session.worth(id));
+            self.evictable_by_privileged.remove(&session.worth(id));
         }
     }
 
     fn remove(&mut self, id: i32) {
-        if let Some(session) = self.sessions.remove(&id) {
-            self.unfile(&session.lock());
-        }
+        self.unfile(id);
+        self.removed.extend(self.sessions.remove(&id).map(|session| session.state));
     }
 
     /// Whether `wanted` partitions more may be remembered, of `most` in all. Stale sessions give way to everybody,

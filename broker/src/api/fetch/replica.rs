@@ -1,29 +1,19 @@
 //! Identifies the follower that sends a Fetch request.
 
-use jackdaw_broker_core::fetch::session;
-use jackdaw_protocol::messages::{FetchRequest, ResponseError};
+use jackdaw_protocol::fetch::Request;
+use jackdaw_protocol::messages::ResponseError;
 use jackdaw_security::acl::Operation;
 
 use crate::api::Context;
 use crate::broker::Broker;
 use crate::partition::Partition;
 
-const REPLICA_STATE_SINCE: i16 = 15;
-
-/// Another broker that fetches: its id and broker epoch, and the session that it goes on in.
-pub(crate) type Replica = Result<(i32, i64, Option<i32>), ResponseError>;
-
-/// The replica that fetches; none for a consumer.
+/// The broker id and broker epoch of the follower that fetches; none for a consumer.
 ///
-/// A client that may name a replica id may say how far that replica has come, and with it what is committed
-/// (CVE-2018-1288). So that is taken on the listener between brokers only, and only with the epoch that the broker is
-/// registered with.
-pub(crate) fn of(request: &FetchRequest, version: i16, ctx: &Context<'_>) -> Option<Replica> {
-    let (id, epoch) = if version >= REPLICA_STATE_SINCE {
-        (request.replica_state.replica_id.0, request.replica_state.replica_epoch)
-    } else {
-        (request.replica_id.0, -1)
-    };
+/// A follower's fetch offset decides what is committed (CVE-2018-1288). So a replica id is accepted only on the
+/// inter-broker listener, and only with the epoch that the broker is registered with.
+pub(super) fn of(request: &Request, ctx: &Context<'_>) -> Option<Result<(i32, i64), ResponseError>> {
+    let (id, epoch) = (request.replica_id, request.replica_epoch);
     if id < 0 {
         return None;
     }
@@ -35,10 +25,7 @@ pub(crate) fn of(request: &FetchRequest, version: i16, ctx: &Context<'_>) -> Opt
     }
     let brokers = ctx.broker.topics.view().brokers();
     match brokers.get(&id) {
-        Some(known) if known.epoch == epoch => {
-            let session = (request.session_epoch > session::INITIAL_EPOCH).then_some(request.session_id);
-            Some(Ok((id, epoch, session)))
-        }
+        Some(known) if known.epoch == epoch => Some(Ok((id, epoch))),
         _ => Some(Err(ResponseError::StaleBrokerEpoch)),
     }
 }

@@ -1,13 +1,16 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "a test puts a file in the way of a log")]
 
+mod cost;
+
 use std::collections::BTreeMap;
 
-use bytes::BytesMut;
 use jackdaw_broker_core::metadata::access::{AccessChange, Limit};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use jackdaw_protocol::messages::{Encodable, StrBytes};
+use uuid::Uuid;
 
 use super::*;
 use crate::testing::{TestBroker, topic};

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use jackdaw_broker_core::fetch::session::{TopicKey, Wanted};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 use uuid::Uuid;
@@ -13,7 +12,6 @@ use crate::api::errors::{self, Failure};
 use crate::api::{ConnectionInfo, Context};
 use crate::authorizer::{self, Action, Asker, Authorizer};
 use crate::broker::Broker;
-use crate::partition::Partition;
 
 impl Context<'_> {
     /// The authorizer; none for what this node asks itself.
@@ -127,29 +125,5 @@ impl Viewer {
         let Viewer { broker, connection, api_key } = self;
         let ctx = Context { broker, connection, client_id: None, api_key: *api_key, api_version: 0 };
         ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, name)
-    }
-}
-
-/// Puts the refusal in the place of each partition that a consumer may not read. Neighbours of one topic are judged once.
-pub(crate) fn withhold(ctx: &Context<'_>, wanted: &[Wanted], targets: &mut [Result<Arc<Partition>, ResponseError>]) {
-    if ctx.authorizer().is_none() {
-        return;
-    }
-    let mut last: Option<(&TopicKey, Result<(), ResponseError>)> = None;
-    for (wanted, target) in wanted.iter().zip(targets) {
-        let checked = match last {
-            Some((topic, checked)) if *topic == wanted.topic => checked,
-            _ => {
-                let checked = match &wanted.topic {
-                    TopicKey::Name(name) => ctx.check(Operation::Read, ResourceType::Topic, name),
-                    TopicKey::Id(id) => ctx.check_topic_id(Operation::Read, *id),
-                };
-                checked.map_err(|denied| denied.error)
-            }
-        };
-        last = Some((&wanted.topic, checked));
-        if let Err(error) = checked {
-            *target = Err(error);
-        }
     }
 }

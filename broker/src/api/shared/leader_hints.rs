@@ -4,8 +4,6 @@
 use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
-use jackdaw_protocol::messages::BrokerId;
-use jackdaw_protocol::messages::fetch_response::NodeEndpoint;
 use jackdaw_protocol::produce::Node as ProduceNode;
 use uuid::Uuid;
 
@@ -42,16 +40,7 @@ impl LeaderHints {
         Some((leader, epoch))
     }
 
-    /// The endpoints of the leaders in the answer, as far as a client may know them.
-    pub(crate) fn endpoints(self) -> Vec<NodeEndpoint> {
-        let endpoint = |node: Node| {
-            let named = NodeEndpoint::default().with_node_id(BrokerId(node.id)).with_host(node.host);
-            named.with_port(node.port).with_rack(node.rack)
-        };
-        self.nodes.into_iter().map(endpoint).collect()
-    }
-
-    /// The same for Produce.
+    /// The endpoints of the leaders in the response, as far as the client may know them.
     pub(crate) fn nodes(self) -> Vec<ProduceNode> {
         let node = |Node { id, host, port, rack }: Node| ProduceNode { id, host, port, rack };
         self.nodes.into_iter().map(node).collect()

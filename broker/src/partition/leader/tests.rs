@@ -426,3 +426,56 @@ fn copy_that_began_empty_continues_until_it_stalls_or_loses_records() {
         assert_eq!((leader.copy_offset(at(3), at(60)), leader.may_continue(3)), (i64::MAX, false), "{why}");
     }
 }
+
+/// A leader whose followers have all 100 records at second 1. Follower 3 fetches in the returned session.
+fn leader_with_session() -> (Leader, Arc<SessionActivity>) {
+    let (mut leader, session) = (leader(&[1, 2, 3]), Arc::default());
+    fetch(&mut leader, 2, 100, 100, 1);
+    fetch(&mut leader, 3, 100, 100, 1);
+    leader.join_session(3, &session);
+    (leader, session)
+}
+
+#[test]
+fn a_follower_of_an_idle_partition_stays_caught_up_through_its_session() {
+    let (mut leader, session) = leader_with_session();
+    session.fetched(at(1_000), true, false);
+    assert_eq!(leader.clone().propose(&around(1_001, 120, 100)).unwrap().removed, [2], "only 3 has kept fetching");
+    // Once it lacks records, the session's requests no longer count.
+    fetch(&mut leader, 3, 100, 120, 1_001);
+    session.fetched(at(2_000), true, false);
+    assert_eq!(leader.followers()[1].caught_up_at(), Some(at(1_000)));
+}
+
+#[test]
+fn a_session_confirms_the_leadership_only_while_it_has_the_partition() {
+    let (mut leader, session) = leader_with_session();
+    session.fetched(at(10), false, false);
+    assert!(!leader.is_followed_since(at(10)), "a request may be old when it arrives");
+    session.fetched(at(11), true, false);
+    assert!(leader.is_followed_since(at(10)) && !leader.is_followed_since(at(11)));
+    leader.leave_session(&session);
+    session.fetched(at(12), true, false);
+    assert!(leader.is_followed_since(at(10)) && !leader.is_followed_since(at(11)));
+}
+
+#[test]
+fn a_follower_that_makes_progress_on_other_partitions_is_not_stalled() {
+    let (mut leader, session) = leader_with_session();
+    fetch(&mut leader, 2, 120, 120, 2);
+    for second in 2..8 {
+        session.fetched(at(second), true, true);
+        assert_eq!(look(&mut leader, second * 1000, second * 1000 + 800, 100), None);
+    }
+    session.fetched(at(8), true, false);
+    assert_eq!(look(&mut leader, 8000, 20_000, 100).unwrap().0, 8200);
+}
+
+#[test]
+fn the_stall_time_is_a_setting() {
+    let settings = jackdaw_broker_core::config::testing::config(&[("replica.stall.time.max.ms", "5000")]);
+    let (mut leader, _) = leader_with_session();
+    leader.set_stall_max(Duration::from_millis(settings.replica_stall_time_max_ms));
+    fetch(&mut leader, 2, 120, 120, 2);
+    assert_eq!(look(&mut leader, 2000, 9000, 100).unwrap().0, 7000);
+}

@@ -172,6 +172,17 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          full, the producers that have been idle longest are evicted before producer.id.expiration.ms.",
     ),
     row(
+        "replica.stall.time.max.ms",
+        Long,
+        Some("1200"),
+        Check::Range(200, MAX_LONG),
+        Medium,
+        ReadOnly,
+        "Jackdaw only. How long a follower may make no progress while acks=all waits only for it, before it leaves \
+         the ISR. Progress on any partition of its fetch session counts. It applies only if at least two replicas, \
+         and min.insync.replicas, remain in the ISR; otherwise replica.lag.time.max.ms does.",
+    ),
+    row(
         "transaction.state.max.bytes",
         Long,
         Some("268435456"),

@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use super::*;
+use crate::metadata::names::MAX_NAME_LENGTH;
 
 const QUIET: ReadSummary =
     ReadSummary { has_records: false, high_watermark: 10, log_start_offset: 0, has_error: false, has_redirect: false };
@@ -279,11 +280,12 @@ fn no_session_keeps_a_name_that_is_too_long_for_a_topic() {
 }
 
 #[test]
-fn a_session_releases_the_memory_of_forgotten_partitions() {
-    let sessions = Sessions::new(10, 1);
-    let id = open(&sessions, topic(2_000), false, 0);
-    let forgotten = (1..2_000).map(|partition| (key("t"), partition)).collect();
-    sessions.begin(Request { forgotten, ..request(id, 1, Vec::new()) }, 0).unwrap();
-    let session = sessions.cache.lock().sessions[&id].clone();
-    assert!(session.lock().places.capacity() < 100);
+fn closed_and_evicted_sessions_drop_their_state() {
+    let (sessions, state) = (Sessions::new(1, 1), Arc::new(()));
+    sessions.close(sessions.create(&state, 1, false, false, 0));
+    assert_eq!(Arc::strong_count(&state), 1);
+    assert_ne!(sessions.create(&state, 1, false, false, 0), NO_SESSION);
+    assert_eq!(Arc::strong_count(&state), 2);
+    open(&sessions, topic(1), true, 0);
+    assert_eq!(Arc::strong_count(&state), 1);
 }

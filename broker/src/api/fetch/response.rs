@@ -1,0 +1,151 @@
+//! Encodes the result of a Fetch.
+
+use bytes::Bytes;
+use jackdaw_broker_core::fetch::session::{NO_SESSION, SessionError, TopicKey};
+use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
+use jackdaw_protocol::fetch::{
+    FLEXIBLE_SINCE, LEADER_HINTS_SINCE, PartitionBody, PartitionHead, ResponseHead, ResponseWriter,
+};
+use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::produce::Node;
+use uuid::Uuid;
+
+use crate::api::shared::leader_hints::LeaderHints;
+use crate::api::{ConnectionInfo, errors};
+use crate::broker::Broker;
+use crate::net::Outgoing;
+use crate::partition::fetch_set::{FetchSet, Visit};
+use crate::partition::read::{Offsets, PartitionRead, ReadFailure};
+
+/// Below it a disk error is reported as NOT_LEADER_OR_FOLLOWER, which those clients retry.
+const STORAGE_ERROR_SINCE: i16 = 6;
+
+/// An encoded response body.
+pub(super) struct Response {
+    pub(super) parts: Vec<Bytes>,
+    len: usize,
+    throttle_time_ms: i32,
+}
+
+impl Response {
+    fn new(writer: ResponseWriter, head: ResponseHead, nodes: &[Node]) -> Response {
+        let (parts, len) = writer.finish(nodes);
+        Response { parts, len, throttle_time_ms: head.throttle_time_ms }
+    }
+
+    /// A response without partitions.
+    pub(super) fn empty(version: i16, head: ResponseHead) -> Response {
+        Response::new(ResponseWriter::new(version, head, 0, 0), head, &[])
+    }
+
+    pub(super) fn session_error(version: i16, error: SessionError) -> Response {
+        let (error, session_id) = match error {
+            SessionError::NotFound => (ResponseError::FetchSessionIdNotFound, NO_SESSION),
+            SessionError::InvalidEpoch { session_id } => (ResponseError::InvalidFetchSessionEpoch, session_id),
+            SessionError::TopicIdMismatch => (ResponseError::FetchSessionTopicIdError, NO_SESSION),
+        };
+        Response::empty(version, ResponseHead { throttle_time_ms: 0, error_code: error.code(), session_id })
+    }
+
+    pub(super) fn write(self, correlation_id: i32, version: i16, out: &mut Outgoing) {
+        out.frame_of_parts(correlation_id, version >= FLEXIBLE_SINCE, self.parts, self.len);
+        out.pause(self.throttle_time_ms);
+    }
+}
+
+/// What the encoding of a response depends on.
+pub(super) struct Encoder<'a> {
+    pub(super) broker: &'a Broker,
+    pub(super) connection: &'a ConnectionInfo,
+    pub(super) version: i16,
+    pub(super) read_committed: bool,
+}
+
+impl Encoder<'_> {
+    /// An incremental response lists the visited partitions. A full one also lists the idle ones, from the set alone.
+    pub(super) fn encode(
+        &self,
+        head: ResponseHead,
+        set: &FetchSet,
+        visits: Vec<Visit>,
+        is_incremental: bool,
+    ) -> Response {
+        let visited: Vec<usize>;
+        let slots = if is_incremental {
+            visited = visits.iter().map(|visit| visit.slot).collect();
+            &visited
+        } else {
+            set.partitions.listing()
+        };
+        let wanted = |slot: usize| set.partitions.entry(slot).wanted();
+        let topics: Vec<&[usize]> = slots.chunk_by(|a, b| wanted(*a).topic == wanted(*b).topic).collect();
+        let mut writer = ResponseWriter::new(self.version, head, topics.len(), slots.len());
+        // The visits are in the order of the slots.
+        let (mut visits, mut hints) = (visits.into_iter(), None);
+        for slots in topics {
+            let (name, id) = match &wanted(slots[0]).topic {
+                TopicKey::Name(name) => (&**name, Uuid::nil()),
+                TopicKey::Id(id) => ("", *id),
+            };
+            writer.topic(name, id, slots.len());
+            for &slot in slots {
+                let index = wanted(slot).partition;
+                if visits.as_slice().first().is_none_or(|visit| visit.slot != slot) {
+                    writer.empty_partition(&head_of(index, set.idle_offsets(slot)), self.read_committed);
+                    continue;
+                }
+                match visits.next().expect("the next visit was just compared").result {
+                    Ok(read) => writer.partition(&head_of(index, read.offsets), body_of(read)),
+                    Err(failure) => {
+                        let head = self.failed(index, &failure);
+                        let mut body = PartitionBody::default();
+                        if self.version >= LEADER_HINTS_SINCE && needs_leader(head.error_code) {
+                            let hints = hints.get_or_insert_with(|| LeaderHints::new(self.broker, self.connection));
+                            body.current_leader = hints.leader(name, id, index);
+                        }
+                        writer.partition(&head, body);
+                    }
+                }
+            }
+        }
+        Response::new(writer, head, &hints.map_or_else(Vec::new, LeaderHints::nodes))
+    }
+
+    fn failed(&self, index: i32, failure: &ReadFailure) -> PartitionHead {
+        let mut error_code = errors::read_failure(failure);
+        if error_code == ResponseError::KafkaStorageError.code() && self.version < STORAGE_ERROR_SINCE {
+            error_code = ResponseError::NotLeaderOrFollower.code();
+        }
+        let log_start_offset = match failure {
+            ReadFailure::OutOfRange { log_start_offset: Some(offset) } => *offset,
+            _ => -1,
+        };
+        PartitionHead { index, error_code, high_watermark: -1, last_stable_offset: -1, log_start_offset }
+    }
+}
+
+/// Whether another broker is the leader, or the client knows an older leader epoch.
+fn needs_leader(error_code: i16) -> bool {
+    error_code == ResponseError::NotLeaderOrFollower.code() || error_code == ResponseError::FencedLeaderEpoch.code()
+}
+
+fn head_of(index: i32, offsets: Offsets) -> PartitionHead {
+    let Offsets { high_watermark, last_stable_offset, log_start_offset } = offsets;
+    PartitionHead { index, error_code: 0, high_watermark, last_stable_offset, log_start_offset }
+}
+
+fn body_of(read: PartitionRead) -> PartitionBody {
+    let encode = |offset: i64| Bytes::copy_from_slice(&offset.to_be_bytes());
+    let mut extensions = Vec::new();
+    extensions.extend(read.compaction.replicated_offset.map(|offset| (REPLICATED_OFFSET_TAG, encode(offset))));
+    extensions.extend(read.compaction.removal_offset.map(|offset| (REMOVAL_OFFSET_TAG, encode(offset))));
+    extensions.extend(read.compaction.must_start_over.then(|| (START_OVER_TAG, Bytes::new())));
+    PartitionBody {
+        aborted: read.aborted.map(|txns| txns.iter().map(|txn| (txn.producer_id, txn.first_offset)).collect()),
+        preferred_replica: read.preferred_replica,
+        records: read.records,
+        diverging_epoch: read.divergence.map(|divergence| (divergence.epoch, divergence.end_offset)),
+        current_leader: None,
+        extensions,
+    }
+}

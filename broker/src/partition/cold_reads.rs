@@ -1,0 +1,113 @@
+//! Loads records that are not in the page cache, on a bounded number of threads for each log directory.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use jackdaw_broker_core::limits;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::AbortHandle;
+
+use super::{FetchWaiter, Flusher, Reader};
+
+/// Of each directory's threads, consumers cannot take this many: they must not delay replication.
+const RESERVED_FOR_FOLLOWERS: usize = 2;
+
+/// The permits of one log directory.
+#[derive(Clone)]
+pub(crate) struct Permits {
+    shared: Arc<Semaphore>,
+    reserved: Arc<Semaphore>,
+}
+
+impl Permits {
+    fn new() -> Permits {
+        let shared = Arc::new(Semaphore::new(limits::COLD_READERS - RESERVED_FOR_FOLLOWERS));
+        Permits { shared, reserved: Arc::new(Semaphore::new(RESERVED_FOR_FOLLOWERS)) }
+    }
+
+    async fn acquire(self, reader: Reader) -> Option<OwnedSemaphorePermit> {
+        tokio::select! {
+            biased;
+            permit = self.reserved.acquire_owned(), if reader == Reader::Replica => permit.ok(),
+            permit = self.shared.acquire_owned() => permit.ok(),
+        }
+    }
+
+    /// Runs `work` on a thread that may block, once a permit is free.
+    pub(crate) async fn run(self, reader: Reader, work: impl FnOnce() + Send + 'static) {
+        let permit = self.acquire(reader).await;
+        // The thread holds the permit, because the caller may be canceled. The panic hook logs a panic.
+        let _ = tokio::task::spawn_blocking(move || {
+            work();
+            drop(permit);
+        })
+        .await;
+    }
+}
+
+/// The permits of all log directories.
+pub(crate) struct ColdReads {
+    dirs: Vec<(Arc<Flusher>, Permits)>,
+    /// For work that names no directory.
+    other: Permits,
+}
+
+impl ColdReads {
+    pub(crate) fn new(dirs: &[Arc<Flusher>]) -> ColdReads {
+        ColdReads { dirs: dirs.iter().map(|dir| (dir.clone(), Permits::new())).collect(), other: Permits::new() }
+    }
+
+    pub(crate) fn permits(&self, dir: Option<&Arc<Flusher>>) -> Permits {
+        let own = self.dirs.iter().find(|(known, _)| dir.is_some_and(|dir| Arc::ptr_eq(known, dir)));
+        own.map_or(&self.other, |(_, permits)| permits).clone()
+    }
+}
+
+/// A load in the background. Dropping it cancels the load, unless that already has a thread.
+pub(super) struct Load {
+    /// The fetch offset that it is for.
+    pub(super) offset: i64,
+    is_done: Arc<AtomicBool>,
+    task: AbortHandle,
+}
+
+impl Load {
+    /// Starts `work`, and wakes `waiter` when it is done.
+    pub(super) fn start(
+        permits: Permits,
+        reader: Reader,
+        offset: i64,
+        waiter: Arc<FetchWaiter>,
+        work: impl FnOnce() + Send + 'static,
+    ) -> Load {
+        let is_done = Arc::new(AtomicBool::new(false));
+        let done = is_done.clone();
+        let task = tokio::spawn(async move {
+            permits.run(reader, work).await;
+            done.store(true, Ordering::Release);
+            waiter.wake();
+        });
+        Load { offset, is_done, task: task.abort_handle() }
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.is_done.load(Ordering::Acquire)
+    }
+}
+
+impl Drop for Load {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+#[cfg(test)]
+impl Permits {
+    /// Takes every permit that a consumer can get.
+    pub(crate) fn take_shared(&self) -> Option<OwnedSemaphorePermit> {
+        self.shared.clone().try_acquire_many_owned(self.shared.available_permits() as u32).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,322 @@
+//! The partitions of a fetch session, or of a connection that fetches without one: resolved, authorized and registered
+//! once, and read only when they have changed.
+//!
+//! A partition is *idle* when the client has everything that it may read, and was sent the current offsets. It is not
+//! visited again until the client changes its parameters, the partition notifies its [`Watch`], or the metadata changes.
+//! Everything else stays pending: records, errors, redirects, cold and throttled partitions.
+
+use std::any::Any;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use jackdaw_broker_core::fetch::partitions::Partitions;
+use jackdaw_broker_core::fetch::session::{ReadSummary, Wanted};
+
+use super::cold_reads::{ColdReads, Load};
+use super::fetch_wait::Progress;
+use super::leader::SessionActivity;
+use super::read::{Cache, Limit, Offsets, PartitionRead, ReadFailure, ReadFor};
+use super::{FetchWaiter, Partition, Reader, Watch};
+
+/// Compares shared values by address. It keeps the address from being reused, but does not keep the value alive.
+#[derive(Clone, Debug)]
+pub(crate) struct Identity(Weak<dyn Any + Send + Sync>);
+
+impl Identity {
+    pub(crate) fn of<T: Any + Send + Sync>(value: &Arc<T>) -> Identity {
+        Identity(Arc::<T>::downgrade(value))
+    }
+
+    fn is<T>(&self, value: &Arc<T>) -> bool {
+        std::ptr::addr_eq(self.0.as_ptr(), Arc::as_ptr(value))
+    }
+}
+
+impl PartialEq for Identity {
+    fn eq(&self, other: &Identity) -> bool {
+        Weak::ptr_eq(&self.0, &other.0)
+    }
+}
+
+/// Everything about a client that its authorization and its reads depend on. If it changes, the set starts over.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Client {
+    /// A connection has one principal and one address.
+    pub(crate) connection: Identity,
+    /// A follower's broker id and broker epoch, or the error code that its claim was rejected with.
+    pub(crate) follower: Option<Result<(i32, i64), i16>>,
+    pub(crate) read_committed: bool,
+    pub(crate) may_use_follower: bool,
+    pub(crate) rack: Option<Arc<str>>,
+}
+
+/// Links a partition's leader state to a follower's session until it is dropped.
+struct SessionLink {
+    partition: Weak<Partition>,
+    session: Arc<SessionActivity>,
+}
+
+impl Drop for SessionLink {
+    fn drop(&mut self) {
+        if let Some(partition) = self.partition.upgrade() {
+            partition.change_leader_state(|leader| leader.leave_session(&self.session));
+        }
+    }
+}
+
+/// The state of one partition in a set.
+#[derive(Default)]
+pub(crate) struct Member {
+    watch: Option<Watch>,
+    /// Whether `watch` was resolved and authorized under the current metadata.
+    is_resolved: bool,
+    /// Why the current request cannot read it.
+    failure: Option<Box<ReadFailure>>,
+    link: Option<SessionLink>,
+    load: Option<Box<Load>>,
+    /// As last sent. The table has the other offsets.
+    last_stable_offset: i64,
+}
+
+impl Member {
+    fn record_fetch(&mut self, replica: (i32, i64, Option<i32>), wanted: &Wanted, session: &Arc<SessionActivity>) {
+        let Some(partition) = self.watch.as_ref().and_then(Watch::partition) else { return };
+        let counts = partition.record_fetch(replica, &wanted.params);
+        if matches!(counts, Ok(true)) {
+            self.link
+                .get_or_insert_with(|| SessionLink { partition: Arc::downgrade(&partition), session: session.clone() });
+            partition.change_leader_state(|leader| leader.join_session(replica.0, session));
+        } else {
+            self.link = None;
+        }
+        self.failure = counts.err().map(Box::new);
+    }
+
+    fn cache(&mut self, offset: i64) -> Cache {
+        match &self.load {
+            Some(load) if load.offset != offset => {
+                self.load = None;
+                Cache::Unknown
+            }
+            // Whatever a probe would report now, so that a wrong guess cannot stop the client.
+            Some(load) if load.is_done() => Cache::Loaded,
+            Some(_) => Cache::Loading,
+            None => Cache::Unknown,
+        }
+    }
+}
+
+/// The result for one pending partition.
+pub(crate) struct Visit {
+    pub(crate) slot: usize,
+    pub(crate) result: Result<PartitionRead, ReadFailure>,
+    is_idle: bool,
+}
+
+/// One pass over the pending partitions, in serving order.
+pub(crate) struct Round {
+    pub(crate) visits: Vec<Visit>,
+    pub(crate) progress: Progress,
+}
+
+/// The limits of a request, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Bounds {
+    pub(crate) min_bytes: usize,
+    pub(crate) max_bytes: usize,
+}
+
+/// The partitions of one client.
+pub(crate) struct FetchSet {
+    pub(crate) partitions: Partitions<Member>,
+    /// Counts the requests, so that one that waits notices a later one.
+    pub(crate) request: u64,
+    /// The number of partition reads so far.
+    pub(crate) reads: u64,
+    waiter: Arc<FetchWaiter>,
+    /// The client and the metadata that the partitions were resolved for.
+    client: Option<Client>,
+    metadata: Option<Identity>,
+    activity: Arc<SessionActivity>,
+}
+
+impl Default for FetchSet {
+    fn default() -> FetchSet {
+        FetchSet {
+            partitions: Partitions::default(),
+            request: 0,
+            reads: 0,
+            waiter: FetchWaiter::new(0),
+            client: None,
+            metadata: None,
+            activity: Arc::default(),
+        }
+    }
+}
+
+impl FetchSet {
+    pub(crate) fn waiter(&self) -> &Arc<FetchWaiter> {
+        &self.waiter
+    }
+
+    /// Begins a request whose partitions were merged. `find` resolves and authorizes a partition in `metadata`, or returns
+    /// an error code. It is called for new and rejected partitions, and for all if the metadata or the client has changed.
+    pub(crate) fn resolve<'a, M: Any + Send + Sync>(
+        &mut self,
+        client: &Client,
+        metadata: &Arc<M>,
+        mut find: impl FnMut(&Wanted) -> Result<&'a Arc<Partition>, i16>,
+    ) {
+        let is_other_client = self.client.as_ref() != Some(client);
+        if is_other_client || !self.metadata.as_ref().is_some_and(|known| known.is(metadata)) {
+            for slot in 0..self.partitions.len() {
+                let (_, member) = self.partitions.entry_mut(slot);
+                member.is_resolved = false;
+                if is_other_client {
+                    *member = Member::default();
+                }
+                self.partitions.mark(slot);
+            }
+            (self.client, self.metadata) = (Some(client.clone()), Some(Identity::of(metadata)));
+        }
+        let reader = if matches!(client.follower, Some(Ok(_))) { Reader::Replica } else { Reader::Consumer };
+        for slot in self.partitions.pending() {
+            let (wanted, member) = self.partitions.entry_mut(slot);
+            if member.is_resolved {
+                continue;
+            }
+            match find(wanted) {
+                Ok(partition) if member.watch.as_ref().is_some_and(|watch| watch.is_of(partition)) => {
+                    member.is_resolved = true;
+                }
+                Ok(partition) => {
+                    let watch = Some(Watch::new(partition, self.waiter.clone(), reader, slot));
+                    *member = Member { watch, is_resolved: true, ..Member::default() };
+                }
+                Err(code) => {
+                    *member = Member { failure: Some(Box::new(ReadFailure::Rejected(code))), ..Member::default() };
+                }
+            }
+        }
+    }
+
+    /// Records a follower's request, which arrived at `now`: for each pending partition, and once for all idle ones.
+    /// `replica` is as for [`Partition::replica_fetched`].
+    pub(crate) fn record_fetch(&mut self, replica: (i32, i64, Option<i32>), now: Duration, has_progressed: bool) {
+        for slot in self.pending() {
+            let (wanted, member) = self.partitions.entry_mut(slot);
+            member.record_fetch(replica, wanted, &self.activity);
+        }
+        self.activity.fetched(now, replica.2.is_some(), has_progressed);
+    }
+
+    fn pending(&mut self) -> Vec<usize> {
+        self.waiter.take_ready(|slot| self.partitions.mark(slot));
+        self.partitions.pending()
+    }
+
+    /// Reads the pending partitions, and starts to load the cold ones. Afterwards the waiter is woken when the bytes that
+    /// the round lacks of `min_bytes` have become readable.
+    pub(crate) fn read(&mut self, client: &ReadFor<'_>, bounds: Bounds, cold_reads: &ColdReads) -> Round {
+        self.waiter.wait_for(bounds.min_bytes);
+        let pending = self.pending();
+        let mut round = Round { visits: Vec::with_capacity(pending.len()), progress: Progress::default() };
+        // A round loads about one response's worth of records.
+        let mut loadable = bounds.max_bytes.max(1);
+        for slot in pending {
+            self.reads += 1;
+            let reported = self.partitions.entry(slot).high_watermark();
+            let (wanted, member) = self.partitions.entry_mut(slot);
+            let (offset, progress) = (wanted.params.fetch_offset, &mut round.progress);
+            let limit = Limit {
+                max_bytes: bounds.max_bytes.saturating_sub(progress.bytes),
+                at_least_one: progress.bytes == 0,
+                cache: member.cache(offset),
+            };
+            let result = match (&member.failure, member.watch.as_ref().and_then(Watch::rearm)) {
+                (Some(failure), _) => Err(ReadFailure::clone(failure)),
+                (None, None) => Err(ReadFailure::Deleted),
+                (None, Some(partition)) => partition.read(client, &wanted.params, limit).map(|read| (partition, read)),
+            };
+            let (partition, read) = match result {
+                Ok(read) => read,
+                Err(failure) => {
+                    progress.is_urgent = true;
+                    round.visits.push(Visit { slot, result: Err(failure), is_idle: false });
+                    continue;
+                }
+            };
+            progress.bytes += read.records.len();
+            progress.is_urgent |= read.is_redirect();
+            let mut is_idle = offset >= read.bound && !read.is_redirect();
+            let (reader, read_committed) = match client {
+                ReadFor::Consumer(consumer) => {
+                    progress.awaits_disk |= read.is_cold;
+                    progress.leaves_records |= progress.bytes < bounds.min_bytes && read.leaves_records(offset);
+                    (Reader::Consumer, consumer.read_committed)
+                }
+                ReadFor::Follower(follower) => {
+                    progress.lacks_high_watermark |= reported < read.bound;
+                    progress.has_high_watermark |= reported < read.offsets.high_watermark;
+                    // Its requests advance the high watermark and let it rejoin the ISR, so until then they are recorded.
+                    is_idle = is_idle
+                        && read.offsets.high_watermark >= read.bound
+                        && partition.with_leader(|leader| leader.is_idle(follower.id, &self.activity)) == Some(true);
+                    (Reader::Replica, false)
+                }
+            };
+            if read.is_cold && member.load.is_none() && loadable > 0 {
+                let max_bytes = usize::try_from(wanted.params.max_bytes).unwrap_or(0).min(bounds.max_bytes);
+                loadable = loadable.saturating_sub(max_bytes.max(1));
+                let (permits, bound) = (cold_reads.permits(Some(&partition.flusher())), read.bound);
+                let work = move || partition.load_records(offset, max_bytes, bound, read_committed);
+                member.load = Some(Box::new(Load::start(permits, reader, offset, self.waiter.clone(), work)));
+            }
+            round.visits.push(Visit { slot, result: Ok(read), is_idle });
+        }
+        round.progress.is_urgent |= self.partitions.is_empty();
+        if round.progress.bytes < bounds.min_bytes {
+            self.waiter.feed(round.progress.bytes);
+        }
+        round
+    }
+
+    /// Ends the current request's wait.
+    pub(crate) fn stop_waiting(&self) {
+        self.waiter.wait_for(0);
+    }
+
+    /// Records that a round is sent to the client. For an incremental response, it removes the partitions that have nothing new.
+    pub(crate) fn report(&mut self, round: &mut Round, is_incremental: bool) {
+        round.visits.retain(|visit| {
+            let read = visit.result.as_ref().ok();
+            let summary = ReadSummary {
+                has_records: read.is_some_and(|read| !read.records.is_empty()),
+                high_watermark: read.map_or(-1, |read| read.offsets.high_watermark),
+                log_start_offset: read.map_or(-1, |read| read.offsets.log_start_offset),
+                has_error: read.is_none(),
+                has_redirect: read.is_some_and(PartitionRead::is_redirect),
+            };
+            let (_, member) = self.partitions.entry_mut(visit.slot);
+            member.last_stable_offset = read.map_or(-1, |read| read.offsets.last_stable_offset);
+            if summary.has_records {
+                member.load = None;
+                if is_incremental {
+                    self.partitions.move_to_back(visit.slot);
+                }
+            }
+            self.partitions.report(visit.slot, &summary, visit.is_idle) || !is_incremental
+        });
+    }
+
+    /// The offsets of an idle partition.
+    #[inline]
+    pub(crate) fn idle_offsets(&self, slot: usize) -> Offsets {
+        let entry = self.partitions.entry(slot);
+        Offsets {
+            high_watermark: entry.high_watermark(),
+            last_stable_offset: entry.state.last_stable_offset,
+            log_start_offset: entry.log_start_offset(),
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Decides when a fetch responds, and waits until then.
+
+use std::ops::ControlFlow;
+use std::pin::pin;
+use std::time::Duration;
+
+use jackdaw_broker_core::limits;
+use tokio::time::sleep;
+
+use super::FetchWaiter;
+
+/// How long past its deadline a consumer's fetch waits for the disk, instead of responding without records.
+const COLD_READ_GRACE: Duration = Duration::from_secs(5);
+
+/// What one round of reads found.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress {
+    /// Bytes of records.
+    pub(crate) bytes: usize,
+    /// An error or a redirect, or no partition to wait for.
+    pub(super) is_urgent: bool,
+    /// A consumer gets less than it may read, because of a limit, the end of a segment or the disk. Appends would not help.
+    pub(super) leaves_records: bool,
+    /// A consumer's records are being loaded. A follower does not wait longer for that: it would report its leader as silent.
+    pub(super) awaits_disk: bool,
+    /// The high watermark that a follower knows is below the end of some log, so it has advanced or soon will.
+    pub(super) lacks_high_watermark: bool,
+    /// A response would give a follower a newer high watermark.
+    pub(super) has_high_watermark: bool,
+}
+
+/// The reason for a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wakeup {
+    /// The request has arrived, or a partition has notified it.
+    Change,
+    /// No records came that would have carried the high watermark to a follower.
+    Pause,
+    /// The request's wait is over.
+    Deadline,
+    /// The response cannot wait for the disk either.
+    Final,
+}
+
+impl Progress {
+    /// Whether the fetch responds with this round.
+    pub(crate) fn is_complete(&self, wakeup: Wakeup, min_bytes: usize) -> bool {
+        self.is_urgent
+            || self.bytes >= min_bytes
+            || (self.bytes > 0 && self.leaves_records)
+            || match wakeup {
+                Wakeup::Change => false,
+                Wakeup::Pause => self.has_high_watermark,
+                Wakeup::Deadline => self.bytes > 0 || !self.awaits_disk,
+                Wakeup::Final => true,
+            }
+    }
+}
+
+/// Runs `round` at each wakeup until it returns the response, which it must for [`Wakeup::Final`]. `progress` is that of
+/// the previous round.
+pub(crate) async fn wait<T>(
+    waiter: &FetchWaiter,
+    max_wait: Duration,
+    mut progress: Progress,
+    stopping: impl Future<Output = ()>,
+    mut round: impl FnMut(Wakeup) -> ControlFlow<T, Progress>,
+) -> T {
+    let mut is_overdue = max_wait.is_zero();
+    let mut deadline = pin!(sleep(if is_overdue { COLD_READ_GRACE } else { max_wait }));
+    let (mut stopping, mut pause) = (pin!(stopping), limits::HIGH_WATERMARK_PAUSE);
+    loop {
+        let wakeup = tokio::select! {
+            () = waiter.satisfied() => if is_overdue { Wakeup::Deadline } else { Wakeup::Change },
+            () = async move { sleep(pause).await }, if progress.lacks_high_watermark => Wakeup::Pause,
+            () = &mut deadline => if is_overdue { Wakeup::Final } else { Wakeup::Deadline },
+            () = &mut stopping => Wakeup::Final,
+        };
+        progress = match round(wakeup) {
+            ControlFlow::Break(response) => return response,
+            ControlFlow::Continue(progress) => progress,
+        };
+        if wakeup == Wakeup::Pause {
+            pause *= 2;
+        } else if wakeup == Wakeup::Deadline && !is_overdue {
+            is_overdue = true;
+            deadline.set(sleep(COLD_READ_GRACE));
+        }
+    }
+}

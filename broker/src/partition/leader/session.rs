@@ -1,0 +1,46 @@
+//! What a follower's fetch session shows about all of its partitions at once, so that a request need not visit idle ones.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// A monotonic time that only advances; zero until it is set.
+#[derive(Debug, Default)]
+pub(super) struct Stamp(AtomicU64);
+
+impl Stamp {
+    pub(super) fn get(&self) -> Duration {
+        Duration::from_nanos(self.0.load(Ordering::Acquire))
+    }
+
+    fn set(&self, at: Duration) {
+        self.0.fetch_max(u64::try_from(at.as_nanos()).unwrap_or(u64::MAX), Ordering::AcqRel);
+    }
+}
+
+/// The times of one fetch session. The leader state of each partition in the session refers to them.
+#[derive(Debug, Default)]
+pub(crate) struct SessionActivity {
+    /// When the last request arrived.
+    pub(super) fetched_at: Stamp,
+    /// The follower still followed this leader at this time or later.
+    pub(super) followed_at: Stamp,
+    /// When a fetch offset last advanced.
+    pub(super) progressed_at: Stamp,
+}
+
+impl SessionActivity {
+    /// Records a request that arrived at `now`. Must be called after the request's changed and removed partitions were
+    /// recorded, because it counts for all others.
+    ///
+    /// An incremental request was sent after the previous response, so it proves that the follower still followed when the
+    /// previous request arrived. Its own arrival proves nothing: a process that was paused finds old requests.
+    pub(crate) fn fetched(&self, now: Duration, is_incremental: bool, has_progressed: bool) {
+        if is_incremental {
+            self.followed_at.set(self.fetched_at.get());
+        }
+        if has_progressed {
+            self.progressed_at.set(now);
+        }
+        self.fetched_at.set(now);
+    }
+}
