@@ -9,6 +9,7 @@ mod future;
 mod identity;
 mod journal;
 mod known_times;
+mod recovery_point;
 mod retention_schedule;
 mod shared;
 mod startup;

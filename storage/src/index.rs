@@ -14,7 +14,7 @@ pub(crate) use txn::{TXN_LEN, collect_txns, decode_txns, encode_txns, txns_betwe
 /// Up to this many entries of the offset index, each may come with an entry of the time index.
 const DENSE_TIME_ENTRIES: usize = 1024;
 /// Beyond that, only one of this many does: a lookup by time then scans 64 KiB by default.
-const TIME_ENTRY_INTERVAL: usize = 16;
+pub(crate) const TIME_ENTRY_INTERVAL: usize = 16;
 
 /// Whether the last entry of this offset index comes with an entry of the time index. Both indexes of an active segment are on
 /// the heap, and the time index, which only rare requests read, would take twice as much as the offset index.

@@ -28,9 +28,9 @@
 //!
 //! - An appended batch is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the
 //!   max timestamp, its type and the CRC) differ from what the producer sent.
-//! - Memory maps are read-only, bytes below a segment's published end never change, and a file that may be mapped is never
-//!   shortened. Truncation creates a new file.
-//! - A flush syncs without the append lock. Truncation holds that lock across its copy and its syncs.
+//! - Memory maps are read-only, and bytes that a reader holds never change or vanish. Truncation shortens a file in place
+//!   only above all live slices, once the reads in flight have ended (`segment/readers`); otherwise it creates a new file.
+//! - A flush syncs without the append lock. Truncation holds that lock across its syncs.
 //! - The recovery point advances only after data, indexes, snapshots and epochs are synced.
 //! - Indexes, snapshots and leader epochs can be rebuilt from the `.log` files. A missing index is never treated as empty.
 //! - Only NotFound means that a file is missing.

@@ -24,6 +24,7 @@ mod replace;
 mod reserve;
 mod retain;
 mod roll;
+mod rollback;
 mod truncate;
 mod types;
 mod undo;

@@ -24,8 +24,10 @@ mod cache;
 mod end;
 mod indexes;
 mod order;
+mod readers;
 mod rebuild;
 pub(crate) mod scan;
+mod shorten;
 pub(crate) mod snapshots;
 mod txns;
 
@@ -33,6 +35,8 @@ use age::Age;
 use cache::Usage;
 pub(crate) use end::End;
 use end::{Published, relative};
+pub(crate) use readers::ExclusiveTail;
+use readers::Readers;
 use txns::Txns;
 
 /// The map of a segment, and of its offset index once it is sealed.
@@ -55,6 +59,8 @@ enum MappedIndex {
 pub(crate) struct Found {
     pub(crate) bytes: Bytes,
     pub(crate) first_offset: i64,
+    /// Where the bytes begin in the file.
+    position: u32,
 }
 
 /// One segment.
@@ -65,6 +71,7 @@ pub(crate) struct Segment {
     /// Length of the map made while the segment is active: appends never go beyond it.
     capacity: AtomicU32,
     end: Published,
+    readers: Readers,
     /// These two come with the first use: most partitions are idle.
     mapped: OnceLock<Arc<Slot<Mapped>>>,
     file: OnceLock<Arc<Slot<DataFile>>>,
@@ -114,6 +121,7 @@ impl Segment {
             disk,
             capacity: AtomicU32::new(capacity.max(end.size).max(1)),
             end: Published::new(base, end),
+            readers: Readers::default(),
             mapped: OnceLock::new(),
             file: OnceLock::new(),
             index: ArcSwapOption::from_pointee(index),
@@ -279,7 +287,7 @@ impl Segment {
     /// Whole batches from the one that holds `offset` (or the first after it) on: at most `max_bytes`, all below
     /// `upper_bound`. With `at_least_one`, the first comes whole even if it is larger. `None` when the segment has no
     /// record at or after `offset`; empty when it has, and the bounds exclude it.
-    pub(crate) fn read(
+    fn read(
         &self,
         offset: i64,
         max_bytes: usize,
@@ -322,7 +330,7 @@ impl Segment {
         }
         if first.last_offset() >= upper_bound || (first_size > max_bytes && !at_least_one) {
             self.note_read(&mapped, start, start);
-            return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset }));
+            return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset, position: start }));
         }
         let limit = u64::from(start) + max_bytes.max(first_size) as u64;
         let stop = if upper_bound >= end.offset && limit >= u64::from(end.size) {
@@ -332,7 +340,7 @@ impl Segment {
         };
         let bytes = mapped.data.slice(start as usize..stop as usize);
         self.note_read(&mapped, start, stop);
-        Ok(Some(Found { bytes, first_offset }))
+        Ok(Some(Found { bytes, first_offset, position: start }))
     }
 
     /// End of the last whole batch that ends at or below `limit` and lies below `upper_bound`.

@@ -329,6 +329,7 @@ fn a_truncation_without_room_for_its_copy_changes_nothing() {
         log.flush().unwrap();
         dir.checkpoint().unwrap();
         let before = state(&log, temp.path());
+        let _held = log.read(17, 1, true, 20).unwrap();
         disk.make_room(left);
         assert!(log.truncate_to(17).unwrap_err().is_full_disk());
         assert_eq!(state(&log, temp.path()), before);

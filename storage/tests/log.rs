@@ -407,7 +407,7 @@ fn a_log_can_be_cut_while_it_is_deleted_with_others() {
             if operation == Operation::Rename && name == "first-0" {
                 ask.send(()).unwrap();
                 told.lock().recv_timeout(LONG).expect("the cut has begun, or was refused");
-            } else if operation == Operation::Create && name.ends_with(".cleaned") {
+            } else if operation == Operation::Remove && name.ends_with(".timeindex") {
                 let _ = tell_of_cut.send(()); // it holds the log's locks now
             }
             Ok(())
@@ -460,7 +460,7 @@ fn a_cut_that_cannot_be_finished_takes_its_directory_offline_and_leaves_nobody_w
     let is_cut = AtomicBool::new(false);
     let dir = open_with(temp.path(), &tiny(), |options| {
         options.faults = Some(Arc::new(move |operation: Operation, path: &Path| {
-            if operation == Operation::Rename && path.to_string_lossy().ends_with(".cleaned") {
+            if operation == Operation::Truncate && path.to_string_lossy().ends_with(".log") {
                 is_cut.store(true, Ordering::SeqCst);
             }
             // Just then, no descriptor is left.

@@ -25,3 +25,4 @@ mod retain;
 mod roll;
 mod support;
 mod sync_errors;
+mod truncate;

@@ -1,7 +1,8 @@
 //! A log against plain vectors: random histories of appends (idempotent, transactional, of several leader epochs),
 //! rolls, flushes, syncs by the journal, cuts at both ends, retention, compaction, full disks, clean and unclean restarts, and power cuts at
 //! any moment, which lose what was not synced and tear pages of 512 and 4096 bytes. After the steps the log must hold what
-//! the vectors hold; after a power cut, what was flushed, and of the rest a beginning.
+//! the vectors hold; after a power cut, what was flushed, and of the rest a beginning. Slices that readers hold across the
+//! steps must keep their bytes.
 //!
 //! `SEED=17 cargo test --workspace --test storage model::` runs one history again and tells its steps; `MODEL_SEEDS=10000`
 //! runs so many, as `tests/run soak` does; `MODEL_FIRST` tells from where on.
@@ -22,6 +23,7 @@ macro_rules! tell {
 
 mod crashes;
 mod history;
+mod readers;
 mod steps;
 mod verify;
 
@@ -52,6 +54,8 @@ struct Model {
     dir: Option<LogDir>,
     log: Arc<Log>,
     history: History,
+    /// Slices that slow readers hold, each with a copy of its bytes.
+    held: Vec<(bytes::Bytes, Vec<u8>)>,
     start: i64,
     end: i64,
     /// Below it, nothing may be lost.
@@ -102,6 +106,7 @@ impl Model {
             dir: Some(dir),
             log,
             history: History::default(),
+            held: Vec::new(),
             start: 0,
             end: 0,
             durable_end: 0,
@@ -126,6 +131,7 @@ impl Model {
     fn run(&mut self) {
         for _ in 0..STEPS {
             self.step();
+            self.step_readers();
             // A wrong state stays wrong for a while: every other look finds it too, in half the time.
             if self.is_restarted || self.rng.random_bool(0.5) {
                 self.verify();

@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::cleaned::Cleaned;
 use super::corruption::FoundDamage;
+use super::recovery_point::lower_in_place;
 use super::retention_schedule::Agenda;
 use crate::checkpoint::{
     HIGH_WATERMARK, LOG_START, OffsetLines, PARTITION_METADATA, RECOVERY_POINT, encode_partition_metadata,
@@ -294,9 +295,18 @@ impl Directory for Shared {
         let is_above = log.checkpointed.load(Ordering::Acquire) > offset;
         drop(checkpointing);
         if is_above || start_moved {
-            self.checkpoint()?;
-            // Nobody syncs the log while it is cut: this is what the file says.
-            log.checkpointed.store(log.flushed_offset(), Ordering::Release);
+            match self.checkpoint() {
+                // No flush runs during a truncation, so the file has this value.
+                Ok(()) => log.checkpointed.store(log.flushed_offset(), Ordering::Release),
+                Err(error) if error.is_full_disk() && !start_moved => {
+                    let _checkpointing = self.checkpointing.lock();
+                    if !lower_in_place(&self.disk, log, offset)? {
+                        return Err(error);
+                    }
+                    log.checkpointed.store(offset, Ordering::Release);
+                }
+                Err(error) => return Err(error),
+            }
         }
         Ok(())
     }

@@ -31,12 +31,11 @@ impl Map {
     /// Maps `len` bytes from the start of the file.
     pub(crate) fn new(file: &DataFile, len: usize) -> io::Result<Map> {
         #[expect(unsafe_code, reason = "no safe crate maps a file that is still being appended to")]
-        // SAFETY: a map is unsound where its bytes change or vanish under a `&[u8]`. Ours do not: bytes below the
-        // published end of a segment are never written again (appends go after it, truncation makes a new file), files
-        // that may be mapped are never cut, unlinked files live on under their maps, and the log directory is locked
-        // against other brokers. Bytes above the published end do change, and nobody reads them: slices are made by
-        // `Mapped::slice` below that end only. One danger remains, a disk that cannot read a sector: a SIGBUS,
-        // documented in the crate map.
+        // SAFETY: a map is unsound if its bytes change or vanish while they are read. Ours do not: appends go after the
+        // published end of a segment, a truncation shortens a file only above all live slices and after the reads in
+        // flight (`segment/readers.rs`), unlinked files live on under their maps, and the log directory is locked against
+        // other brokers. Bytes above the published end do change, and no slice covers them. One danger remains, which
+        // ARCHITECTURE.md documents: an unreadable sector raises SIGBUS.
         let map = unsafe { MmapOptions::new().len(len).map(file.as_file())? };
         let listed = Listed::new(&map, file.as_file(), file.path())?;
         Ok(Map(Arc::new(Inner { _listed: listed, mmap: map })))

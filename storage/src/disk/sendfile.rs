@@ -67,6 +67,8 @@ fn file_of(bytes: &[u8]) -> Option<(File, Arc<Path>, u64)> {
 /// Sends records that [`Log::read`](crate::Log::read) gave from their file to a socket, until all are sent or it takes no more.
 /// `sent` becomes the number of bytes that it took, also where an error follows.
 ///
+/// The socket refers to the file's pages after this returns. A truncation allows for that only in slices of 64 KiB and more.
+///
 /// The error is `Unsupported` where the records have to be written instead: they are of no map, their file is deleted, or the
 /// kernel or the file system cannot send it. A file that ends before the records do is `UnexpectedEof`.
 pub fn send_from_file(records: &[u8], to: impl AsFd, sent: &mut usize) -> io::Result<()> {

@@ -73,6 +73,13 @@ impl TimeIndex {
         }
     }
 
+    /// The index without the batches from `relative_offset` on. The caller must observe the last batches again.
+    pub(crate) fn below(&self, relative_offset: u32) -> TimeIndex {
+        let entries = self.entries[..self.entries.partition_point(|e| e.relative_offset < relative_offset)].to_vec();
+        let largest = self.largest.filter(|largest| largest.relative_offset < relative_offset);
+        TimeIndex { largest: largest.or(entries.last().copied()), entries }
+    }
+
     /// The file's bytes.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.entries.len() * ENTRY_LEN);

@@ -41,7 +41,7 @@ impl Log {
             if offset >= end.offset {
                 return Ok(0);
             }
-            match segment.read(offset, max_bytes, true, end.offset) {
+            match segment.read_held(offset, max_bytes, true, end.offset) {
                 Ok(Some(found)) => return self.append_copied(&mut writer, segment, found.bytes, &config),
                 // A gap that compaction left ends the segment.
                 Ok(None) => self.end_at(&mut writer, end.offset),

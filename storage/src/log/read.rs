@@ -45,7 +45,7 @@ impl Log {
                 if segment.base() >= bound {
                     break;
                 }
-                match segment.read(offset, max_bytes, at_least_one, bound) {
+                match segment.read_held(offset, max_bytes, at_least_one, bound) {
                     Ok(None) => {} // compaction may leave nothing of an offset's segment: go on with the next
                     Ok(Some(found)) => {
                         let source = Some((Arc::clone(segment), offset, max_bytes));

@@ -1,20 +1,25 @@
 //! Truncation at either end of a log: DeleteRecords advances the log start offset, and truncation lowers the log end offset.
+//!
+//! Truncation shortens the segment's file in place. It copies the part that stays only if a reader holds the bytes that go
+//! (`segment/readers.rs`), or if no batch ends at the new log end offset.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use jackdaw_protocol::records::filler;
 
+use super::rollback::producers_at;
 use super::{Log, Writer};
 use crate::disk::DataFile;
 use crate::epochs::Epochs;
 use crate::error::{DeleteRecordsError, StorageError};
 use crate::index::{AbortedTxn, OffsetIndex, TimeIndex};
 use crate::names::ABORT_FLAG;
+use crate::producers::Producers;
 use crate::segment::scan::{as_storage, scan_headers};
 use crate::segment::snapshots::{load_producers, remove_snapshots_above, replay_producers};
-use crate::segment::{End, Segment};
+use crate::segment::{End, ExclusiveTail, Segment};
 use crate::swap::remove_leftovers;
 use crate::walk::{Walker, Want};
 
@@ -24,23 +29,33 @@ const COPY_CHUNK: usize = 1 << 20;
 /// So many offsets may a segment reach over.
 const REACH: i64 = i32::MAX as i64 + 1;
 
-/// What a cut at the end of a log keeps, and what it removes.
+/// The segments that a truncation keeps, shortens and removes.
 struct Prefix {
     kept: Vec<Arc<Segment>>,
-    /// The segment that is cut.
+    /// The segment that is shortened.
     old: Arc<Segment>,
     removed: Vec<Arc<Segment>>,
     end: End,
-    /// A synced copy of what stays of `old`.
-    aside: PathBuf,
-    /// The indexes of that copy.
+    method: Method,
+    /// The indexes of what stays of `old`.
     indexes: (OffsetIndex, TimeIndex, Vec<AbortedTxn>),
+    /// Whether that time index is known to lack no batch.
+    knows_times: bool,
+    /// The producers at `end`, unless they must be replayed from a snapshot.
+    producers: Option<Producers>,
 }
 
-/// What a cut at the end of a log leaves. Its file is there, and was looked at, before anything changes: a full disk
-/// and damage in what is to stay change nothing.
+/// How a segment is shortened.
+enum Method {
+    /// With `ftruncate` on this descriptor, which was open before and so reports earlier write-back errors.
+    InPlace(Arc<DataFile>, ExclusiveTail),
+    /// By renaming this synced copy of the part that stays.
+    Copy(PathBuf),
+}
+
+/// What a truncation leaves. It is prepared before anything changes, so that a full disk or a corrupt batch changes nothing.
 enum Remains {
-    Prefix(Prefix),
+    Prefix(Box<Prefix>),
     /// One new segment, whose empty file this is.
     Nothing(PathBuf),
 }
@@ -77,8 +92,11 @@ impl Log {
         Ok(wanted)
     }
 
-    /// Drops all records at and above `offset`. Readers that have slices of them keep them; the file they are mapped
-    /// from is replaced, not cut. That takes room for a copy: on a full disk nothing changes.
+    /// Drops all records at and above `offset`. Slices that readers hold stay valid.
+    ///
+    /// # Errors
+    /// A full disk changes nothing. It fails a truncation that needs a new file: one that leaves no record, that removes
+    /// records which a reader holds, or that ends within a batch or within the compacted part of the log.
     pub fn truncate_to(&self, offset: i64) -> Result<(), StorageError> {
         if offset >= self.log_end_offset() {
             return self.check_writable();
@@ -118,7 +136,7 @@ impl Log {
         let remains = if start_over.is_some() {
             Remains::Nothing(self.prepare_empty(offset)?)
         } else {
-            Remains::Prefix(self.prepare_prefix(offset)?)
+            Remains::Prefix(Box::new(self.prepare_prefix(writer, offset)?))
         };
         let offset = match &remains {
             Remains::Prefix(prefix) => prefix.end.offset,
@@ -134,25 +152,30 @@ impl Log {
         }
         self.checkpoint_is_due();
         self.end.store(offset, Ordering::Release);
-        let cut = match remains {
-            Remains::Nothing(empty) => self.start_over(offset, empty),
-            Remains::Prefix(prefix) => self.keep_prefix(writer, prefix),
+        let replaced = match remains {
+            Remains::Nothing(empty) => self.start_over(offset, empty).map(|()| None),
+            Remains::Prefix(prefix) => self.keep_prefix(writer, *prefix),
         };
-        // Past the first removed segment there is no way back to what the log was.
-        let cut = cut.and_then(|segments| self.go_on_with(writer, segments, offset, start_over.is_some()));
-        cut.inspect_err(|error| self.disk.take_offline(error))
+        // Once a segment is removed, the log cannot return to its former state.
+        let done = replaced.and_then(|producers| self.reset_writer(writer, producers, offset, start_over.is_some()));
+        done.inspect_err(|error| self.disk.take_offline(error))
     }
 
-    /// Lets readers and the writer go on with the segments that a cut has left.
-    fn go_on_with(
+    /// Publishes the segments that a truncation has left, and syncs their names.
+    fn install(&self, segments: Vec<Arc<Segment>>) -> Result<(), StorageError> {
+        self.segments.store(Arc::new(segments));
+        self.disk.sync_dir(&self.path)
+    }
+
+    /// Makes the writer continue at `offset`, the end of the installed segments.
+    fn reset_writer(
         &self,
         writer: &mut Writer,
-        segments: Vec<Arc<Segment>>,
+        producers: Option<Producers>,
         offset: i64,
         is_new: bool,
     ) -> Result<(), StorageError> {
-        self.segments.store(Arc::new(segments.clone()));
-        self.disk.sync_dir(&self.path)?;
+        let segments = self.segments.load_full();
         let active = Arc::clone(&segments[segments.len() - 1]);
         if is_new {
             writer.epochs = Epochs::default();
@@ -161,21 +184,15 @@ impl Log {
         writer.epochs_dirty = true;
         writer.sealed.retain(|sealed| segments.iter().any(|s| Arc::ptr_eq(s, &sealed.segment)));
         remove_snapshots_above(&self.disk, &self.path, offset)?;
-        // Segments that a start has left below the log start may hold anything: see `recovery`.
-        let kept = segments.partition_point(|s| s.end().offset <= self.log_start_offset());
-        let readable = &segments[kept..];
-        let first = readable.first().map_or(offset, |segment| segment.base());
-        let pending = writer.sealed.last().map(|sealed| (sealed.segment.end().offset, sealed));
-        let pending = pending.filter(|(at, _)| (first..=offset).contains(at));
-        writer.producers = match pending.and_then(|(at, sealed)| Some((at, sealed.producers()?))) {
-            Some((at, producers)) => replay_producers(producers, readable, at, offset)?,
-            None => load_producers(&self.disk, &self.path, readable, offset)?,
+        writer.producers = match producers {
+            Some(producers) => producers,
+            None => self.reload_producers(writer, &segments, offset)?,
         };
         writer.producers.on_high_watermark(self.high_watermark());
         self.publish_stability(&writer.producers);
         writer.end = active.end();
         writer.reserved = u64::from(writer.end.size);
-        writer.since_index = 0;
+        writer.since_index = u64::from(writer.end.size - active.walk_start(offset)?);
         writer.first_timestamp = None;
         writer.first_append_ms = None;
         writer.names_dirty = true;
@@ -184,6 +201,23 @@ impl Log {
         self.stir();
         self.queue_for_compaction();
         Ok(())
+    }
+
+    /// Replays the producers at `offset` from the newest snapshot.
+    fn reload_producers(
+        &self,
+        writer: &Writer,
+        segments: &[Arc<Segment>],
+        offset: i64,
+    ) -> Result<Producers, StorageError> {
+        let readable = self.above_start(segments);
+        let first = readable.first().map_or(offset, |segment| segment.base());
+        let pending = writer.sealed.last().map(|sealed| (sealed.segment.end().offset, sealed));
+        let pending = pending.filter(|(at, _)| (first..=offset).contains(at));
+        match pending.and_then(|(at, sealed)| Some((at, sealed.producers()?))) {
+            Some((at, producers)) => replay_producers(producers, readable, at, offset),
+            None => load_producers(&self.disk, &self.path, readable, offset),
+        }
     }
 
     /// The recovery point on the disk must never lie above the end of the log: recovery would take it for damage. Nor
@@ -214,14 +248,14 @@ impl Log {
     }
 
     /// Nothing is kept: one new segment at `offset`.
-    fn start_over(&self, offset: i64, empty: PathBuf) -> Result<Vec<Arc<Segment>>, StorageError> {
+    fn start_over(&self, offset: i64, empty: PathBuf) -> Result<(), StorageError> {
         for segment in self.segments.load().iter().rev() {
             segment.remove(self.config.load().file_delete_delay_ms)?;
         }
         remove_snapshots_above(&self.disk, &self.path, -1)?;
         let active = self.empty_segment(offset);
         self.disk.rename(&empty, &active.path("log"))?;
-        Ok(vec![Arc::new(active)])
+        self.install(vec![Arc::new(active)])
     }
 
     fn empty_segment(&self, offset: i64) -> Segment {
@@ -230,9 +264,9 @@ impl Log {
         Segment::active(disk, path, offset, capacity, End { offset, size: 0 }, Default::default())
     }
 
-    /// Copies the part of the segment that holds `offset` which lies below; the log stays as it is. In a gap wider than a segment
-    /// reaches, the log is to end earlier: nothing is between.
-    fn prepare_prefix(&self, offset: i64) -> Result<Prefix, StorageError> {
+    /// Prepares a truncation to `offset`; the log stays as it is. In a gap wider than a segment reaches, the log will end
+    /// earlier: there is no record in between.
+    fn prepare_prefix(&self, writer: &Writer, offset: i64) -> Result<Prefix, StorageError> {
         let mut kept = Vec::clone(&self.segments.load());
         let removed = kept.split_off(kept.partition_point(|s| s.base() < offset).max(1));
         let Some(old) = kept.pop() else { return Err(self.deleted_error()) };
@@ -241,36 +275,65 @@ impl Log {
         let txns = old.txns_below(self.above_start(&kept), offset)?;
         let below = below(&old, &source, offset)?;
         let mut end = End { offset, size: below.size };
-        let aside = old.path("log.cleaned");
-        self.disk.remove_file(&aside)?;
-        let copied = self.disk.open_data(&aside, true).and_then(|copy| {
-            self.copy_prefix(&source, &copy, below.size)?;
-            if below.end < offset {
-                // Compaction dropped what ended here, or a batch reaches beyond. The file has to tell where the log ends
-                // all the same: to a start, a log that ends below its recovery point is a damaged one.
-                let filler = filler(below.end, offset - 1, below.leader_epoch);
-                copy.write_all_at(&self.disk, &mut [std::io::IoSlice::new(&filler)], u64::from(end.size))?;
-                end.size += filler.len() as u32;
+        let is_boundary = below.end == offset;
+        // Compaction deletes batches that the producer state still reflects. It never touches the active segment.
+        let may_be_compacted =
+            || self.config.load().compact || self.shared.upgrade().is_none_or(|dir| dir.cleaned_offset(self).is_some());
+        let producers = if is_boundary && (removed.is_empty() || !may_be_compacted()) {
+            // The removed batches may be corrupt. The replay from a snapshot does not read them.
+            producers_at(&writer.producers, &old, &removed, (offset, end.size)).ok().flatten()
+        } else {
+            None
+        };
+        // A filler cannot be written in place: after a crash before it, the log would end below its recovery point.
+        let tail = if is_boundary { old.claim_tail(end.size, offset < self.high_watermark()) } else { None };
+        let knows_times = tail.is_none() || old.leaves_complete_times();
+        let (method, (index, times)) = match tail {
+            Some(tail) => {
+                let indexes = old.indexes_below(end, below.last_position, self.config.load().index_interval_bytes)?;
+                (Method::InPlace(old.data_file()?, tail), indexes)
             }
-            copy.sync(&self.disk)?;
-            let scan = scan_headers(&old, &copy, end.size, u64::from(self.config.load().index_interval_bytes))?;
-            Ok((scan.index, scan.times, txns))
-        });
-        match copied {
-            Ok(indexes) => Ok(Prefix { kept, old, removed, end, aside, indexes }),
-            Err(error) => {
-                if self.disk.check_online().is_ok() {
-                    // The next start removes the files that stay.
-                    let _ = self.disk.remove_file(&aside);
-                }
-                Err(error)
+            None => {
+                let aside = old.path("log.cleaned");
+                self.disk.remove_file(&aside)?;
+                let indexes = self.write_copy(&old, &source, &aside, &below, &mut end).inspect_err(|_| {
+                    if self.disk.check_online().is_ok() {
+                        // If this fails, the next startup removes the file.
+                        let _ = self.disk.remove_file(&aside);
+                    }
+                })?;
+                (Method::Copy(aside), indexes)
             }
-        }
+        };
+        Ok(Prefix { kept, old, removed, end, method, indexes: (index, times, txns), knows_times, producers })
     }
 
-    /// Removes the segments above, and replaces the one that is cut by its prefix.
-    fn keep_prefix(&self, writer: &Writer, prefix: Prefix) -> Result<Vec<Arc<Segment>>, StorageError> {
-        let Prefix { kept: mut segments, old, removed, end, aside, indexes } = prefix;
+    /// Writes the batches of `below` to the new file `aside`, syncs it, and returns its indexes. A filler moves `end`.
+    fn write_copy(
+        &self,
+        old: &Segment,
+        source: &DataFile,
+        aside: &Path,
+        below: &Below,
+        end: &mut End,
+    ) -> Result<(OffsetIndex, TimeIndex), StorageError> {
+        let copy = self.disk.open_data(aside, true)?;
+        self.copy_prefix(source, &copy, below.size)?;
+        if below.end < end.offset {
+            // Compaction dropped the batch that ended here, or a batch extends beyond. The file must still show where the
+            // log ends, because recovery takes a log that ends below its recovery point for corrupt.
+            let filler = filler(below.end, end.offset - 1, below.leader_epoch);
+            copy.write_all_at(&self.disk, &mut [std::io::IoSlice::new(&filler)], u64::from(end.size))?;
+            end.size += filler.len() as u32;
+        }
+        copy.sync(&self.disk)?;
+        let scan = scan_headers(old, &copy, end.size, u64::from(self.config.load().index_interval_bytes))?;
+        Ok((scan.index, scan.times))
+    }
+
+    /// Removes the later segments and shortens the last one that stays. Returns the producers, if they are known.
+    fn keep_prefix(&self, writer: &Writer, prefix: Prefix) -> Result<Option<Producers>, StorageError> {
+        let Prefix { kept: mut segments, old, removed, end, method, indexes, knows_times, producers } = prefix;
         for segment in removed.iter().rev() {
             segment.remove(self.config.load().file_delete_delay_ms)?;
         }
@@ -278,12 +341,25 @@ impl Log {
         for suffix in ["index", "timeindex", "txnindex", "keys", ABORT_FLAG] {
             self.disk.remove_file(&old.path(suffix))?;
         }
-        self.disk.rename(&aside, &old.path("log"))?;
         let capacity = self.config.load().segment_bytes.max(writer.active.capacity());
         let new = Segment::active(Arc::clone(&self.disk), Arc::clone(&self.path), old.base(), capacity, end, indexes);
-        new.set_knows_times();
+        match &method {
+            Method::InPlace(_, tail) => new.inherit_slices(tail),
+            Method::Copy(aside) => self.disk.rename(aside, &old.path("log"))?,
+        }
+        if knows_times {
+            new.set_knows_times();
+        }
         segments.push(Arc::new(new));
-        Ok(segments)
+        // The names are synced first, so that no crash leaves a later segment or an old index next to the shortened file.
+        self.install(segments)?;
+        if let Method::InPlace(file, _) = &method {
+            old.wait_for_reads();
+            file.set_len(&self.disk, u64::from(end.size))?;
+            // Before the next append: a crash must not mix the removed records with those in their place.
+            file.sync(&self.disk)?;
+        }
+        Ok(producers)
     }
 
     fn copy_prefix(&self, from: &DataFile, to: &DataFile, len: u32) -> Result<(), StorageError> {
@@ -305,6 +381,8 @@ impl Log {
 /// The batches of a segment that lie wholly below an offset.
 struct Below {
     size: u32,
+    /// Where the last of them begins.
+    last_position: u32,
     /// Offset after the last of them.
     end: i64,
     /// Leader epoch of the last of them; -1 if there is none.
@@ -314,13 +392,14 @@ struct Below {
 fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, StorageError> {
     let start = segment.walk_start(offset - 1)?;
     let mut walker = Walker::new(file, u64::from(start), u64::from(segment.end().size), segment.base());
-    let mut below = Below { size: start, end: segment.base(), leader_epoch: -1 };
+    let mut below = Below { size: start, last_position: start, end: segment.base(), leader_epoch: -1 };
     while let Some(step) = walker.next(|_| Want::Header).map_err(|e| as_storage(segment, e))? {
         if step.header.last_offset() >= offset {
             break;
         }
         below = Below {
             size: step.position as u32 + step.header.size_in_bytes() as u32,
+            last_position: step.position as u32,
             end: step.header.last_offset() + 1,
             leader_epoch: step.header.leader_epoch(),
         };

@@ -87,6 +87,11 @@ impl Segment {
         Ok(txns)
     }
 
+    /// Whether the list was rebuilt from a corrupt segment, and lacks what follows the corruption.
+    pub(super) fn has_partial_txns(&self) -> bool {
+        matches!(*self.txns.lock(), Txns::Partial(_))
+    }
+
     /// Moves newly aborted transactions into the list of the active segment.
     pub(crate) fn add_txns(&self, aborted: &mut Vec<AbortedTxn>) {
         match &mut *self.txns.lock() {

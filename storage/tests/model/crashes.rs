@@ -13,6 +13,7 @@ impl Model {
     /// A stop of the process alone: nothing of what the system was given is lost.
     pub(crate) fn restart(&mut self, clean: bool) {
         tell!(self, "restart, clean {clean}");
+        self.end_readers();
         let dir = self.dir.take().unwrap();
         if clean {
             dir.close().unwrap();
@@ -149,6 +150,7 @@ impl Model {
     }
 
     fn after_power_cut(&mut self) {
+        self.end_readers();
         loop {
             let left = self.root();
             self.generation += 1;

@@ -1,0 +1,56 @@
+//! The indexes of a segment after a truncation, derived from the current ones instead of a scan of the segment.
+
+use super::scan::as_storage;
+use super::{End, Segment, relative};
+use crate::error::StorageError;
+use crate::index::{OffsetIndex, TIME_ENTRY_INTERVAL, TimeIndex};
+use crate::times::{newest_of, want_time};
+use crate::walk::Walker;
+
+/// The interval of indexes that were rebuilt.
+const REBUILT_INTERVAL: u32 = 4096;
+
+impl Segment {
+    /// The offset and time indexes of the batches below `end`, the last of which begins at `last_position`.
+    ///
+    /// # Errors
+    /// The last batches, a few dozen times `interval` bytes, cannot be read or are corrupt.
+    pub(crate) fn indexes_below(
+        &self,
+        end: End,
+        last_position: u32,
+        interval: u32,
+    ) -> Result<(OffsetIndex, TimeIndex), StorageError> {
+        let relative_end = relative(self.base, end.offset);
+        // First, because it validates the index files of a sealed segment.
+        let mut times = self.with_times(|times| times.below(relative_end))?;
+        let encoded = match &*self.index.load() {
+            Some(index) => index.encode(),
+            None => self.disk.read_file(&self.path("index"))?.unwrap_or_default(),
+        };
+        let index = OffsetIndex::decode(&encoded, end.size);
+        // An entry of Kafka's may name the last offset of several batches.
+        while let Some(last) = index.last().filter(|last| last.relative_offset >= relative_end) {
+            index.drop_last(last.position);
+        }
+        // A larger timestamp can only be in the batches since a time entry was last due. The two indexes may have been built
+        // separately, so this goes back far enough both in bytes and in entries.
+        let span = interval.max(REBUILT_INTERVAL).saturating_mul(TIME_ENTRY_INTERVAL as u32);
+        let mut place = index.floor_by_position(last_position.saturating_sub(span));
+        for _ in 0..TIME_ENTRY_INTERVAL {
+            place = index.floor_by_position(place.position.saturating_sub(1));
+        }
+        // With a partial list of aborted transactions, the scan must show that the corruption is in the truncated part.
+        let start = if self.has_partial_txns() {
+            0
+        } else {
+            self.walk_start(self.base + i64::from(place.relative_offset))?.min(place.position)
+        };
+        let file = self.open_read()?;
+        let mut walker = Walker::new(&file, u64::from(start), u64::from(end.size), self.base);
+        while let Some(step) = walker.next(want_time).map_err(|error| as_storage(self, error))? {
+            times.observe(newest_of(&step.header, step.bytes), relative(self.base, step.header.last_offset()));
+        }
+        Ok((index, times))
+    }
+}

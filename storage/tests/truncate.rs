@@ -1,0 +1,217 @@
+//! Truncation in place: its cost, full disks, and readers that hold slices.
+
+use std::fs::File;
+use std::io::{self, IoSlice};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use jackdaw_protocol::records::{Batch, Codec};
+use jackdaw_storage::{Append, FileSystem, Log, LogConfig, LogDir, OpenMode, Origin, ReadError};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use crate::support::faulty::System;
+use crate::support::*;
+
+/// Counts the bytes that are read and written. While it is full, no file can be created or grow.
+#[derive(Default)]
+struct Metered {
+    read: AtomicUsize,
+    written: AtomicUsize,
+    is_full: AtomicBool,
+}
+
+impl FileSystem for Metered {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<File> {
+        if mode != OpenMode::Existing && self.is_full.load(Ordering::SeqCst) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        System.open(path, mode)
+    }
+
+    fn write_at(&self, file: &File, path: &Path, parts: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+        let len: usize = parts.iter().map(|part| part.len()).sum();
+        if self.is_full.load(Ordering::SeqCst) && position + len as u64 > file.metadata()?.len() {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        self.written.fetch_add(len, Ordering::SeqCst);
+        System.write_at(file, path, parts, position)
+    }
+
+    fn read_at(&self, file: &File, path: &Path, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        self.read.fetch_add(buffer.len(), Ordering::SeqCst);
+        System.read_at(file, path, buffer, position)
+    }
+}
+
+fn open_metered(path: &Path) -> (Arc<Metered>, LogDir) {
+    let disk = Arc::new(Metered::default());
+    let dir = open_with(path, &LogConfig::default(), |options| options.faults = Some(disk.clone()));
+    (disk, dir)
+}
+
+/// Appends batches of about 1 KiB from one idempotent producer, whose sequence numbers are the offsets.
+fn fill(log: &Log, count: i64, letter: &str) {
+    let (value, end) = (letter.repeat(1000), log.log_end_offset());
+    for offset in end..end + count {
+        append(log, &sequenced(1, 0, offset as i32, &[&value])).unwrap();
+    }
+}
+
+fn inode(temp: &Path) -> u64 {
+    std::fs::metadata(&data_files(&partition_path(temp))[0]).unwrap().ino()
+}
+
+#[test]
+fn truncation_reads_and_writes_as_many_bytes_in_a_large_segment_as_in_a_small_one() {
+    // The producer remembers a batch that stays, or all that it remembers are removed.
+    for (removed, restarts) in [(2, false), (20, false), (20, true)] {
+        let cost = |batches: i64| {
+            let temp = fast_temp();
+            let (mut disk, mut dir) = open_metered(temp.path());
+            fill(&create(&dir, &LogConfig::default()), batches, "a");
+            if restarts {
+                dir.close().unwrap();
+                drop(dir);
+                (disk, dir) = open_metered(temp.path());
+            }
+            let log = only_log(&dir);
+            let counts = || [&disk.read, &disk.written].map(|count| count.swap(0, Ordering::SeqCst));
+            counts();
+            log.truncate_to(batches - removed).unwrap();
+            let cost = counts();
+            assert_eq!(i64::from(log.producers()[0].last_sequence), batches - removed - 1);
+            cost
+        };
+        assert_eq!(cost(1_100), cost(9_100), "{removed} batches removed");
+    }
+}
+
+#[test]
+fn truncation_keeps_the_largest_timestamp_that_a_sparse_time_index_had_no_entry_for() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &LogConfig::default());
+    let log = create(&dir, &LogConfig::default());
+    for offset in 0..1_060 {
+        let timestamp = if [1_041, 1_055].contains(&offset) { NOW + offset } else { NOW };
+        append(&log, &batch_of(Codec::None, &[(timestamp, &[0; 8_000])])).unwrap();
+    }
+    log.truncate_to(1_055).unwrap();
+    assert_eq!(log.max_timestamp().unwrap().unwrap().offset, 1_041);
+}
+
+#[test]
+fn truncation_below_the_checkpointed_recovery_point_works_on_a_full_disk() {
+    let temp = fast_temp();
+    let (disk, dir) = open_metered(temp.path());
+    let log = create(&dir, &LogConfig::default());
+    fill(&log, 105, "a");
+    log.flush().unwrap();
+    dir.checkpoint().unwrap();
+    disk.is_full.store(true, Ordering::SeqCst);
+    log.truncate_to(98).unwrap();
+    assert_eq!(log.flush().unwrap(), 98);
+    drop((log, dir)); // a crash
+    let log = only_log(&open(temp.path(), &LogConfig::default()));
+    assert!(log.quarantine().is_none());
+    assert_eq!(values(&log).len(), 98);
+}
+
+#[test]
+fn the_segment_is_copied_only_if_a_reader_holds_the_truncated_bytes() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &LogConfig::default());
+    let log = create(&dir, &LogConfig::default());
+    fill(&log, 40, "a");
+    let (file, held) = (inode(temp.path()), log.read(10, 1 << 20, true, 30).unwrap().bytes);
+    let copy = held.to_vec();
+    drop(log.read(30, 1 << 20, true, 40).unwrap());
+    log.truncate_to(30).unwrap();
+    assert_eq!(inode(temp.path()), file);
+    // The slice is older than the first truncation, and the second must still know of it.
+    log.truncate_to(20).unwrap();
+    assert_ne!(inode(temp.path()), file);
+    fill(&log, 20, "b");
+    assert!(held == copy);
+}
+
+#[test]
+fn committed_records_that_a_socket_may_still_refer_to_are_not_overwritten() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &LogConfig::default());
+    let log = create(&dir, &LogConfig::default());
+    fill(&log, 300, "a");
+    log.set_high_watermark(280);
+    let file = inode(temp.path());
+    drop(log.read(0, 1 << 20, true, 300).unwrap());
+    log.truncate_to(280).unwrap();
+    assert_eq!(inode(temp.path()), file);
+    log.truncate_to(270).unwrap();
+    assert_ne!(inode(temp.path()), file);
+}
+
+#[test]
+fn concurrent_readers_get_intact_batches_while_the_log_is_truncated_and_refilled() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &LogConfig::default());
+    let log = create(&dir, &LogConfig::default());
+    fill(&log, 40, "a");
+    let done = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let _done = Done(&done);
+        scope.spawn(|| {
+            for offset in (0..40).cycle().take_while(|_| !done.load(Ordering::SeqCst)) {
+                match log.read(offset, 3000, true, i64::MAX) {
+                    Ok(slice) => assert!(Batch::split_all(slice.bytes).all(|batch| batch.is_ok())),
+                    Err(ReadError::OutOfRange { .. }) => {}
+                    Err(error) => panic!("{error}"),
+                }
+            }
+        });
+        for round in 0..300 {
+            log.truncate_to(10).unwrap();
+            fill(&log, 30, ["b", "cc"][round % 2]);
+        }
+    });
+}
+
+#[test]
+fn producers_after_a_truncation_are_those_of_a_log_that_never_had_the_removed_batches() {
+    let config = LogConfig { index_interval_bytes: 100, ..LogConfig::default() };
+    for seed in 0..200 {
+        let mut rng = StdRng::seed_from_u64(seed);
+        // The epoch and the next sequence number of each producer. The last two are transactional.
+        let mut producers = [(0, 0); 4];
+        let mut next = |_| {
+            let id = rng.random_range(0..4);
+            let (epoch, sequence) = &mut producers[id as usize];
+            if id >= 2 && *sequence > 0 && rng.random_bool(0.2) {
+                if rng.random_bool(0.5) {
+                    (*epoch, *sequence) = (*epoch + 1, 0);
+                }
+                return marker(id, *epoch, rng.random_bool(0.5));
+            }
+            if id < 2 && rng.random_bool(0.05) {
+                (*epoch, *sequence) = (*epoch + 1, 0);
+            }
+            *sequence += 1;
+            (if id < 2 { sequenced } else { transactional })(id, *epoch, *sequence - 1, &["x"])
+        };
+        let batches: Vec<Batch> = (0..150).map(&mut next).collect();
+        let (keep, high_watermark) = (rng.random_range(1..150), rng.random_range(0..150));
+        let state = |batches: &[Batch]| {
+            let temp = fast_temp();
+            let dir = open(temp.path(), &config);
+            let log = create(&dir, &config);
+            let appends = batches.iter().map(|batch| Append { batch, leader_epoch: 0, origin: Origin::Coordinator });
+            log.append(&appends.collect::<Vec<_>>(), NOW, &mut Vec::new());
+            assert_eq!(log.log_end_offset(), batches.len() as i64);
+            log.set_high_watermark(high_watermark);
+            log.truncate_to(keep).unwrap();
+            (log.producers(), log.last_stable_offset(), log.aborted_transactions(0, keep).unwrap())
+        };
+        assert_eq!(state(&batches), state(&batches[..keep as usize]), "seed {seed}");
+    }
+}
