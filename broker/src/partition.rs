@@ -7,6 +7,7 @@
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
+//! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
 //! - `view`: the cluster state that partitions read, and the queues for the work that they request.
 //!
@@ -21,6 +22,7 @@ mod disk_queue;
 pub(crate) mod fetch_set;
 pub(crate) mod fetch_wait;
 mod fetch_waiters;
+mod fetcher_link;
 mod flush_scheduler;
 mod flusher;
 pub mod follower;
@@ -51,6 +53,8 @@ use blocking::tend;
 use disk_queue::Appending;
 use fetch_waiters::FetchWaiters;
 pub use fetch_waiters::{FetchWaiter, Reader, Watch};
+use fetcher_link::FetcherLink;
+pub(crate) use fetcher_link::{Rechecks, sync_replicas};
 pub use flusher::Flusher;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
@@ -124,6 +128,8 @@ pub struct Partition {
     sync_required_below: AtomicI64,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
     replicated_offset: AtomicI64,
+    /// On a follower: the link to the fetcher.
+    fetcher_link: Mutex<FetcherLink>,
     /// Consumers, who wait for the high watermark.
     fetchers: FetchWaiters,
     /// Other brokers, who wait for the log end.
@@ -161,6 +167,7 @@ impl Partition {
             flushes: AtomicBool::new(asks_for_flushes(&config)),
             config: ArcSwap::new(config),
             replicated_offset: AtomicI64::new(0),
+            fetcher_link: Mutex::default(),
             fetchers: FetchWaiters::default(),
             replica_fetchers: FetchWaiters::default(),
             waits: Mutex::default(),
@@ -213,6 +220,7 @@ impl Partition {
     pub fn move_to(self: &Arc<Self>, log: Arc<Log>, flusher: Arc<Flusher>) {
         self.location.store(Arc::new(LogLocation::new(log, flusher)));
         self.wake_fetches();
+        self.notify_fetcher();
     }
 
     /// Epoch of the present leadership, of this broker or another.
@@ -270,6 +278,7 @@ impl Partition {
         let flushes = asks_for_flushes(&config);
         self.config.store(config);
         self.flushes.store(flushes, Ordering::Release);
+        self.notify_fetcher();
     }
 
     /// Appends batches in order, advances the high watermark where no other replica counts, and wakes waiting fetches; one

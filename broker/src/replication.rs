@@ -1,15 +1,18 @@
 //! Replication by Kafka's leader and follower fetch.
 //!
-//! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `session`: pure, what goes into a request.
+//! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `assigned`, `replicas`: the partitions of one
+//!   fetcher, and which of them have changed. `session`: pure, what goes into a request.
 //! - `isr`: asks the controller for changes of ISRs.
 //!
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
 //! `api/fetch.rs`.
 
+mod assigned;
 mod fetcher;
 mod fetchers;
 mod isr;
 mod progress;
+mod replicas;
 mod round;
 pub mod session;
 

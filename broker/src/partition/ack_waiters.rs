@@ -266,6 +266,7 @@ impl Partition {
 
     /// Ends the waits that a sync satisfies, or all on an error.
     pub(super) fn synced(&self, result: Result<i64, NotDurable>) {
+        self.end_fetcher_sync(&result);
         match result {
             Ok(_) => self.acknowledge(),
             Err(error) => self.waits.lock().end(|_| true, &Err(error)),

@@ -110,15 +110,19 @@ impl Flusher {
         self.call_thread(&mut asked);
     }
 
-    /// Makes these logs of the directory durable on the caller's thread; answers as [`LogDir::make_durable`] does.
-    pub(crate) fn make_durable(self: &Arc<Self>, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
-        let results = self.dir.make_durable(logs);
-        if self.dir.journal_needs_tending() {
-            let mut asked = self.asked.lock();
-            asked.turns.ask_for_tending();
-            self.call_thread(&mut asked);
+    /// [`Flusher::ask`] for several logs at once, so that one sync of the journal covers them all.
+    pub(super) fn ask_all(self: &Arc<Self>, logs: Vec<Wanted>) {
+        let mut asked = self.asked.lock();
+        if asked.stopping {
+            drop(asked);
+            return logs.iter().for_each(|(partition, _)| partition.synced(Err(NotDurable::Stopping)));
         }
-        results
+        for (partition, location) in logs {
+            if !location.sync.asked.swap(true, Ordering::AcqRel) && !location.sync.running.load(Ordering::Relaxed) {
+                asked.turns.ask((partition, location));
+            }
+        }
+        self.call_thread(&mut asked);
     }
 
     /// Wakes or starts a thread, if there is work for one. It calls the next when it has taken its own.

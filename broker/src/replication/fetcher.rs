@@ -1,110 +1,61 @@
 //! A fetcher: one task that follows one leader for its share of the partitions.
 //!
-//! A round is: sync what came last, ask from the end of each log on, append what comes, cut where the logs have parted.
-//! So the offset that a leader is asked for says what is on this broker's disk. A failure of one partition holds up no
-//! other.
+//! A round syncs what the last one appended, requests records from the end of each log, and appends them. So a fetch offset
+//! means that this broker's disk has everything below it. A round touches only the partitions that changed (`replicas`).
+//! A partition that has failed, is being truncated or waits for a slow disk leaves the fetch session and delays no other.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use jackdaw_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ResponseError};
-use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::Semaphore;
+use tokio::task::{AbortHandle, JoinSet};
 use uuid::Uuid;
 
+use super::assigned::Assigned;
 use super::progress::Progress;
-use super::round::{self, Followed, Key, RoundResult};
+use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
+use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult, Truncation};
 use super::session::{Ask, FetchSession};
 use crate::broker::Broker;
 use crate::control_plane::lifecycle::reason;
-use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
+use crate::partition::{Partition, sync_replicas};
 use crate::peer::{Peer, PeerError};
 
 /// The version of Fetch between brokers: topic ids, broker epochs, divergence.
 const VERSION: i16 = 17;
-/// The first pause after an error; doubled up to `replica.fetch.backoff.ms`.
-const FIRST_PAUSE: Duration = Duration::from_millis(20);
-/// A poll that waits is given up for new partitions after so long.
+/// New partitions interrupt a poll after this time.
 const PATIENCE: Duration = Duration::from_millis(5);
-/// The question that follows waits for nothing at the leader, and is given up only after so long: while partitions come one
-/// after the other, the rest shall get records from a leader that is far away, or has many to send.
+/// The request after an interrupted one does not wait at the leader, and is interrupted only after this time. So a stream of
+/// new partitions cannot starve the others if the leader is far away or has much to send.
 const LONG_PATIENCE: Duration = Duration::from_secs(1);
-/// A leader that takes so much longer to answer than it may is missed, though not while it may rely on having been followed
-/// lately ([`limits::FOLLOWERS_ASK_WITHIN`]). Whether it is only busy, the controller finds out.
+/// A leader whose response is this late is reported to the controller, but not while it may still rely on the last request
+/// ([`limits::FOLLOWERS_ASK_WITHIN`]). The controller finds out whether it is only busy.
 const SILENT_AFTER: Duration = Duration::from_millis(500);
 /// Arrived bytes are read within this time.
 const READ_WITHIN: Duration = Duration::from_millis(100);
+/// After this time, a round continues without the partitions whose append or sync has not ended.
+const DISK_PATIENCE: Duration = Duration::from_millis(250);
+/// The longest poll while a job runs, so that its partitions return to the session soon.
+const JOB_POLL: Duration = Duration::from_millis(5);
+/// The truncations that one fetcher runs at once.
+const TRUNCATIONS_MAX: usize = 4;
 
-/// What a fetcher is told: the partitions that it follows.
-#[derive(Default)]
-pub(super) struct Assigned {
-    partitions: Mutex<HashMap<Key, Followed>>,
-    changed: Notify,
-}
+/// Identifies a log directory, by the address of its flusher.
+type DirId = usize;
 
-impl Assigned {
-    /// Follows this partition from now on.
-    pub(super) fn put(&self, key: Key, followed: Followed) {
-        self.partitions.lock().insert(key, followed);
-        self.changed.notify_one();
-    }
-
-    /// Follows it no more; what it was.
-    pub(super) fn take(&self, key: &Key) -> Option<Followed> {
-        let taken = self.partitions.lock().remove(key);
-        if taken.is_some() {
-            self.changed.notify_one();
-        }
-        taken
-    }
-
-    /// Follows it no more. Those that are left are not disturbed for that: answers for this one are passed over.
-    pub(super) fn forget(&self, key: &Key) {
-        let mut partitions = self.partitions.lock();
-        if partitions.remove(key).is_some() && partitions.is_empty() {
-            self.changed.notify_one();
-        }
-    }
-
-    #[cfg(test)]
-    pub(super) fn all(&self) -> Vec<Followed> {
-        self.partitions.lock().values().cloned().collect()
-    }
-
-    #[cfg(test)]
-    pub(super) fn len(&self) -> usize {
-        self.partitions.lock().len()
-    }
-
-    /// Follows it no more, unless it was given again meanwhile: in another epoch, or as another replica under the same name.
-    fn remove_same(&self, key: &Key, old: &Followed) {
-        let mut partitions = self.partitions.lock();
-        let is_old = |now: &Followed| now.epoch == old.epoch && Arc::ptr_eq(&now.partition, &old.partition);
-        if partitions.get(key).is_some_and(is_old) {
-            partitions.remove(key);
-        }
-    }
-}
-
-/// A pause of one partition, or of a connection.
-#[derive(Clone, Copy, Default)]
-struct Pause {
-    failures: u32,
-    until: Duration,
-}
-
-impl Pause {
-    fn after_error(self, now: Duration, longest: Duration) -> Pause {
-        let pause = FIRST_PAUSE.saturating_mul(1 << self.failures.min(10)).min(longest.max(FIRST_PAUSE));
-        Pause { failures: self.failures.saturating_add(1), until: now + pause }
-    }
+/// What the requests of all partitions depend on. When it changes, all are checked.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Conditions {
+    /// The largest batch of a topic without `max.message.bytes`, and the fetch size that follows from it.
+    sizes: (usize, usize),
+    online_dirs: usize,
 }
 
 /// One fetcher.
@@ -113,22 +64,27 @@ pub(super) struct Fetcher {
     leader: i32,
     assigned: Arc<Assigned>,
     throttle: Arc<Throttle>,
+    replicas: Replicas,
+    conditions: Conditions,
     session: FetchSession<Key>,
-    /// Those that had everything when they were answered last: they are held up by no throttle.
-    caught_up: HashSet<Key>,
-    /// With the leader epoch that they are of.
-    pauses: HashMap<Key, (i32, Pause)>,
+    /// Truncations, and appends that may wait for the disk.
+    jobs: JoinSet<Vec<Outcome>>,
+    /// The append jobs that a round has stopped waiting for, by log directory. Each directory has at most one.
+    late_jobs: Vec<(DirId, AbortHandle)>,
+    truncation_permits: Arc<Semaphore>,
+    /// Some partition is out of the session and waits for something that sends no notice.
+    has_deferred: bool,
     pause: Pause,
     peer: Option<((String, u16), Peer)>,
-    /// The last question was given up.
+    /// The last request was interrupted.
     gave_up: bool,
     progress: Progress,
 }
 
-/// What came of asking.
+/// The outcome of a request.
 enum Answered {
     With(FetchResponse),
-    /// There are other partitions to ask for.
+    /// The assignment has changed.
     Interrupted,
     Failed(PeerError),
 }
@@ -142,9 +98,13 @@ impl Fetcher {
             leader,
             assigned,
             throttle,
+            replicas: Replicas::default(),
+            conditions: Conditions::default(),
             session: FetchSession::default(),
-            caught_up: HashSet::new(),
-            pauses: HashMap::new(),
+            jobs: JoinSet::new(),
+            late_jobs: Vec::new(),
+            truncation_permits: Arc::new(Semaphore::new(TRUNCATIONS_MAX)),
+            has_deferred: false,
             pause: Pause::default(),
             peer: None,
             gave_up: false,
@@ -154,72 +114,156 @@ impl Fetcher {
     /// Follows until its task ends.
     pub(super) async fn run(mut self) {
         loop {
-            let followed = self.assigned.partitions.lock().clone();
-            if followed.is_empty() {
-                (self.peer, self.pauses) = (None, HashMap::new());
-                self.caught_up.clear();
-                self.progress.keep(|_| false);
-                self.broker.topics.view().miss(self.leader, false);
-                self.session.forget();
-                self.assigned.changed.notified().await;
-                continue;
-            }
-            self.round(followed).await;
+            self.round().await;
         }
     }
 
-    async fn round(&mut self, followed: HashMap<Key, Followed>) {
+    async fn round(&mut self) {
+        self.apply_changes();
+        self.update_session().await;
+        if self.replicas.is_empty() {
+            self.peer = None;
+            self.session.forget();
+            self.broker.topics.view().miss(self.leader, false);
+            return self.rest(None).await;
+        }
         let now = self.broker.clock.monotonic();
-        self.pauses.retain(|key, (epoch, _)| followed.get(key).is_some_and(|followed| followed.epoch == *epoch));
-        self.caught_up.retain(|key| followed.contains_key(key));
-        self.progress.keep(|key| followed.contains_key(key));
-        let due = |key: &Key| self.pauses.get(key).is_none_or(|(_, pause)| pause.until <= now);
-        let rate = self.throttled_rate();
-        let held = |key: &Key, followed: &Followed| {
-            self.is_throttled(key, &followed.partition) && !self.throttle.is_open(rate, now)
-        };
-        let is_early = followed.values().any(|followed| !followed.turn.has_come());
-        let followed: HashMap<Key, Followed> = followed
-            .into_iter()
-            .filter(|(key, followed)| due(key) && !held(key, followed) && followed.turn.has_come())
-            .collect();
-        // Those that pause are asked for as soon as their pause is over.
-        let next = self.pauses.values().map(|(_, pause)| pause.until).filter(|until| *until > now).min();
-        let wait = Duration::from_millis(self.broker.config().replica_fetch_wait_max_ms);
-        let wait = next.map_or(wait, |next| wait.min(next - now));
-        let wait = if is_early { wait.min(FIRST_PAUSE) } else { wait };
-        let resting = self.pause.until.saturating_sub(now);
-        if followed.is_empty() || !resting.is_zero() {
-            let rest = if followed.is_empty() { wait.max(FIRST_PAUSE) } else { resting };
-            let _ = tokio::time::timeout(rest, self.assigned.changed.notified()).await;
-            return;
+        let wait = self.longest_poll(now);
+        if self.pause.until > now {
+            return self.rest(Some(self.pause.until - now)).await;
         }
-        let followed = Arc::new(followed);
-        if round::is_unsynced(&followed) {
-            // Of before: a round syncs what it brings.
-            let followed = followed.clone();
-            blocking(move || round::sync(&followed)).await;
+        if self.session.is_empty() {
+            return self.rest(Some(wait.max(FIRST_PAUSE))).await;
         }
-        let of_brokers = self.broker.topics.view().largest_batch();
-        let largest = |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers));
-        let wanted = round::wanted(&followed, largest);
-        for (key, followed) in followed.iter().filter(|(key, _)| !wanted.contains_key(key)) {
-            self.back_off(*key, followed.epoch);
-        }
-        if wanted.is_empty() {
-            return;
-        }
-        let wait = if self.gave_up { Duration::ZERO } else { wait };
-        match self.ask(&wanted, wait).await {
-            Answered::With(response) => self.take(followed, response).await,
+        match self.ask(if self.gave_up { Duration::ZERO } else { wait }).await {
+            Answered::With(response) => self.take(response).await,
             Answered::Interrupted => {}
             Answered::Failed(error) => {
-                let (leader, partitions) = (self.leader, wanted.len());
-                tracing::debug!(leader, partitions, %error, "replica fetch from the leader failed");
+                tracing::debug!(leader = self.leader, %error, "replica fetch from the leader failed");
                 self.session.forget();
                 self.peer = None;
                 self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause());
             }
+        }
+    }
+
+    /// Collects everything that has made a partition stale since the last round, apart from the response.
+    fn apply_changes(&mut self) {
+        for (key, followed) in self.assigned.take_changes() {
+            if followed.is_none() {
+                self.progress.forget(&key);
+            }
+            self.replicas.assign(key, followed);
+        }
+        self.assigned.take_rechecks().into_iter().for_each(|key| self.replicas.mark_stale(key));
+        while let Some(Ok(ended)) = self.jobs.try_join_next() {
+            self.end_job(ended);
+        }
+        let largest = self.broker.topics.view().largest_batch();
+        let conditions = Conditions {
+            sizes: (largest, self.broker.config().effective_replica_fetch_max_bytes(largest)),
+            online_dirs: self.broker.flushers().iter().filter(|flusher| flusher.dir().is_online()).count(),
+        };
+        if std::mem::replace(&mut self.conditions, conditions) != conditions {
+            self.replicas.mark_all_stale();
+        }
+    }
+
+    /// Syncs the stale partitions, and brings their entries in the session up to date.
+    async fn update_session(&mut self) {
+        self.has_deferred = false;
+        let now = self.broker.clock.monotonic();
+        let (mut unsynced, mut slow) = (Vec::new(), Vec::new());
+        for key in self.replicas.take_stale(now) {
+            match self.check(key, now) {
+                Some(replica) if replica.has_slow_sync => slow.push((key, replica.followed.partition.clone())),
+                Some(replica) => unsynced.push((key, replica.followed.partition.clone())),
+                None => {}
+            }
+        }
+        // A slow sync is requested again in case it has failed, and not awaited.
+        for (logs, timeout) in [(slow, Duration::ZERO), (unsynced, DISK_PATIENCE)] {
+            if !logs.is_empty() {
+                self.sync(logs, timeout).await;
+            }
+        }
+    }
+
+    async fn sync(&mut self, logs: Vec<(Key, Arc<Partition>)>, timeout: Duration) {
+        let (keys, partitions): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
+        for (key, error) in sync_replicas(&partitions, timeout).await {
+            if let Some(replica) = self.replicas.get(&key) {
+                round::report_sync_error(&replica.followed, &error);
+            }
+            self.back_off(key);
+        }
+        let now = self.broker.clock.monotonic();
+        for key in keys {
+            if let Some(replica) = self.check(key, now) {
+                replica.has_slow_sync = true;
+                self.defer(key);
+            }
+        }
+    }
+
+    /// Updates a partition's entry in the session, or removes it. Returns the partition instead if it needs a sync first.
+    fn check(&mut self, key: Key, now: Duration) -> Option<&mut Replica> {
+        let is_busy = self.replicas.busy.contains(&key);
+        let Some(replica) = self.replicas.get(&key).filter(|replica| !is_busy && replica.pause.until <= now) else {
+            self.session.remove(&key);
+            return None;
+        };
+        let followed = replica.followed.clone();
+        let is_throttled = is_throttled(&self.broker, &key, replica);
+        if !followed.turn.has_come() {
+            self.defer(key);
+            return None;
+        }
+        if is_throttled {
+            // The throttle opens and closes without notice.
+            self.replicas.mark_stale(key);
+            if !self.throttle.is_open(self.throttled_rate(), now) {
+                self.session.remove(&key);
+                return None;
+            }
+        }
+        let of_brokers = self.conditions.sizes.0;
+        let max_bytes = |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers));
+        match round::position(&followed, max_bytes) {
+            Position::Synced(params) => {
+                self.session.set(key, params);
+                self.replicas.get(&key)?.has_slow_sync = false;
+            }
+            Position::Unsynced => return self.replicas.get(&key),
+            Position::Unavailable => self.back_off(key),
+        }
+        None
+    }
+
+    /// Leaves a partition out of this round, and checks it again soon.
+    fn defer(&mut self, key: Key) {
+        self.session.remove(&key);
+        self.replicas.mark_stale(key);
+        self.has_deferred = true;
+    }
+
+    /// How long the leader may hold the request before a partition that is out of the session could return.
+    fn longest_poll(&self, now: Duration) -> Duration {
+        let limits = [
+            self.replicas.next_pause_end().map(|end| end.saturating_sub(now)),
+            self.has_deferred.then_some(FIRST_PAUSE),
+            (!self.jobs.is_empty()).then_some(JOB_POLL),
+        ];
+        let configured = Duration::from_millis(self.broker.config().replica_fetch_wait_max_ms);
+        limits.into_iter().flatten().fold(configured, Duration::min)
+    }
+
+    /// Waits without a request, until the assignment changes or a job ends.
+    async fn rest(&mut self, at_most: Option<Duration>) {
+        tokio::select! {
+            () = self.assigned.urgent_change() => {}
+            Some(Ok(ended)) = self.jobs.join_next() => self.end_job(ended),
+            () = tokio::time::sleep(at_most.unwrap_or_default()), if at_most.is_some() => {}
         }
     }
 
@@ -228,26 +272,16 @@ impl Fetcher {
         rate.unwrap_or(f64::MAX)
     }
 
-    /// Whether a replica that lacks records gets them no faster than the operator wants. Not one in sync, which writers wait
-    /// for: it may have a new leader, as when its reassignment has just ended, and was not answered yet.
-    fn is_throttled(&self, key: &Key, partition: &Partition) -> bool {
-        let (index, node) = (partition.index(), self.broker.node_id());
-        !self.caught_up.contains(key)
-            && partition.with_config(|config| config.follower_replication_throttled_replicas.contains(index, node))
-            && !self.broker.topics.image().is_in_sync(node, key.0, key.1)
-    }
-
     fn longest_pause(&self) -> Duration {
         Duration::from_millis(self.broker.config().replica_fetch_backoff_ms)
     }
 
-    fn back_off(&mut self, key: Key, epoch: i32) {
-        let (now, longest) = (self.broker.clock.monotonic(), self.longest_pause());
-        let (_, pause) = self.pauses.get(&key).copied().unwrap_or_default();
-        self.pauses.insert(key, (epoch, pause.after_error(now, longest)));
+    fn back_off(&mut self, key: Key) {
+        self.session.remove(&key);
+        self.replicas.back_off(key, self.broker.clock.monotonic(), self.longest_pause());
     }
 
-    async fn ask(&mut self, wanted: &HashMap<Key, Params>, wait: Duration) -> Answered {
+    async fn ask(&mut self, wait: Duration) -> Answered {
         let image = self.broker.topics.image();
         let Some(address) = self.broker.channel.broker_address(&image, self.leader) else {
             return Answered::Failed(PeerError::Unreachable {
@@ -260,7 +294,7 @@ impl Fetcher {
             let config = self.broker.channel.peer_config();
             self.peer = Some((address.clone(), Peer::new(address.0.clone(), address.1, config)));
         }
-        let ask = self.session.ask(wanted);
+        let ask = self.session.next_request();
         let request = self.request(ask, wait);
         let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
         let timeout = self.broker.config().get("replica.socket.timeout.ms").and_then(|ms| ms.parse().ok());
@@ -268,7 +302,7 @@ impl Fetcher {
         let silence = self.notice_silence(wait);
         let patience = if self.gave_up { LONG_PATIENCE } else { PATIENCE };
         let has_others = async {
-            self.assigned.changed.notified().await;
+            self.assigned.urgent_change().await;
             tokio::time::sleep(patience).await;
         };
         let answer = tokio::select! {
@@ -342,7 +376,7 @@ impl Fetcher {
             .with_forgotten_topics_data(forgotten.into_iter().map(forget).collect())
     }
 
-    async fn take(&mut self, followed: Arc<HashMap<Key, Followed>>, response: FetchResponse) {
+    async fn take(&mut self, response: FetchResponse) {
         if response.error_code != 0 {
             let (leader, code) = (self.leader, response.error_code);
             tracing::debug!(leader, error = %reason(code, None), "resetting the fetch session");
@@ -359,73 +393,119 @@ impl Fetcher {
         self.pause = Pause::default();
         self.broker.topics.view().miss(self.leader, false);
         self.session.answered(response.session_id);
-        let now_ms = self.broker.clock.now_ms();
-        let outcomes = {
-            let followed = followed.clone();
-            let work = move || {
-                let outcomes = take_all(&followed, response, now_ms);
-                round::sync(&followed);
-                outcomes
-            };
-            blocking(work).await.unwrap_or_default()
-        };
-        let now = self.broker.clock.monotonic();
-        for (key, outcome) in outcomes {
-            let Some(own) = followed.get(&key) else { continue };
-            let Followed { partition, epoch, .. } = own;
-            match outcome {
-                RoundResult::Fine { bytes, lag } => {
-                    self.pauses.remove(&key);
-                    if self.is_throttled(&key, partition) {
-                        self.throttle.spend(bytes);
-                    }
-                    if lag > 0 {
-                        self.caught_up.remove(&key);
-                    } else {
-                        self.caught_up.insert(key);
-                    }
-                    self.progress.note(partition, lag, now);
+        let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
+        let is_small = round::is_small(&response);
+        self.late_jobs.retain(|(_, job)| !job.is_finished());
+        let mut by_dir: HashMap<DirId, Vec<Fetched>> = HashMap::new();
+        for topic in response.responses {
+            for data in topic.partitions {
+                let key = (topic.topic_id, data.partition_index);
+                let Some(followed) = self.replicas.get(&key).map(|replica| replica.followed.clone()) else { continue };
+                let dir = Arc::as_ptr(followed.partition.log().flusher()).addr();
+                if self.late_jobs.iter().any(|(late, _)| *late == dir) {
+                    self.back_off(key);
+                } else if is_small && round::only_appends(&followed, &data) {
+                    let result = round::take(&followed, data, now_ms);
+                    self.apply((key, followed, result), now);
+                } else {
+                    by_dir.entry(dir).or_default().push((key, followed, data));
                 }
-                RoundResult::BackOff => self.back_off(key, *epoch),
-                RoundResult::Full => {
-                    // Writers wait for it only while it is in sync.
-                    if self.broker.topics.image().is_in_sync(self.broker.node_id(), key.0, key.1) {
-                        self.broker.topics.view().tell_full(partition);
-                    }
-                    self.back_off(key, *epoch);
-                }
-                RoundResult::Gone => self.assigned.remove_same(&key, own),
             }
+        }
+        if !by_dir.is_empty() {
+            self.take_on_threads(by_dir, now_ms).await;
         }
         self.progress.tell(now);
     }
-}
 
-/// Takes in all of an answer: appends and cuts, and then what the leader says of itself.
-fn take_all(followed: &HashMap<Key, Followed>, response: FetchResponse, now_ms: i64) -> Vec<(Key, RoundResult)> {
-    let mut outcomes = Vec::new();
-    let mut told = Vec::new();
-    for topic in response.responses {
-        for data in topic.partitions {
-            let key = (topic.topic_id, data.partition_index);
-            let Some(own) = followed.get(&key) else { continue };
-            let is_whole = data.error_code == 0 && data.diverging_epoch.epoch < 0;
-            let (high_watermark, log_start) = (data.high_watermark, data.log_start_offset);
-            let outcome = round::take(own, data, now_ms);
-            // The high watermark comes after the verdict on divergence, never before (KAFKA-14704).
-            if is_whole && matches!(outcome, RoundResult::Fine { .. }) {
-                told.push((own, high_watermark, log_start));
+    /// Handles the partitions of each log directory in a job of its own, and waits for the jobs unless a disk is slow.
+    async fn take_on_threads(&mut self, by_dir: HashMap<DirId, Vec<Fetched>>, now_ms: i64) {
+        let mut awaited: Vec<(DirId, AbortHandle)> = Vec::new();
+        for (dir, fetched) in by_dir {
+            self.replicas.busy.extend(fetched.iter().map(|(key, ..)| *key));
+            let failed: Vec<Outcome> =
+                fetched.iter().map(|(key, followed, _)| (*key, followed.clone(), RoundResult::BackOff)).collect();
+            let take = move |(key, followed, data): Fetched| {
+                let result = round::take(&followed, data, now_ms);
+                (key, followed, result)
+            };
+            let job = async move { blocking(move || fetched.into_iter().map(take).collect()).await.unwrap_or(failed) };
+            awaited.push((dir, self.jobs.spawn(job)));
+        }
+        let all_ended = async {
+            while !awaited.is_empty()
+                && let Some(Ok((id, outcomes))) = self.jobs.join_next_with_id().await
+            {
+                awaited.retain(|(_, job)| job.id() != id);
+                self.end_job(outcomes);
             }
-            outcomes.push((key, outcome));
+        };
+        let is_late = tokio::time::timeout(DISK_PATIENCE, all_ended).await.is_err();
+        if is_late {
+            self.late_jobs.append(&mut awaited);
+            self.replicas.busy.iter().for_each(|key| self.session.remove(key));
         }
     }
-    for (own, high_watermark, log_start) in told {
-        round::follow(own, high_watermark, log_start);
+
+    fn apply(&mut self, (key, followed, result): Outcome, now: Duration) {
+        self.replicas.mark_stale(key);
+        let Some(replica) = self.replicas.get(&key).filter(|replica| Arc::ptr_eq(&replica.followed, &followed)) else {
+            return; // reassigned during its job
+        };
+        match result {
+            RoundResult::Fine { bytes, lag } => {
+                if is_throttled(&self.broker, &key, replica) {
+                    self.throttle.spend(bytes);
+                }
+                (replica.pause, replica.caught_up) = (Pause::default(), lag == 0);
+                self.progress.note(&followed.partition, lag, now);
+            }
+            // The next check adds it again, so the next request names it even at the same offset.
+            RoundResult::Retry => self.session.remove(&key),
+            RoundResult::Truncate(truncation) => self.start_truncation(key, followed, truncation),
+            RoundResult::BackOff => self.back_off(key),
+            RoundResult::Full => {
+                // Producers wait for it only while it is in the ISR.
+                if self.broker.topics.image().is_in_sync(self.broker.node_id(), key.0, key.1) {
+                    self.broker.topics.view().tell_full(&followed.partition);
+                }
+                self.back_off(key);
+            }
+            RoundResult::Gone => self.assigned.remove_same(&key, &followed),
+        }
     }
-    outcomes
+
+    /// Takes a partition out of the rounds, and truncates its log on another thread.
+    fn start_truncation(&mut self, key: Key, followed: Arc<Followed>, truncation: Truncation) {
+        self.replicas.busy.insert(key);
+        let permits = self.truncation_permits.clone();
+        self.jobs.spawn(async move {
+            let _permit = permits.acquire().await;
+            let on_thread = followed.clone();
+            let outcome = blocking(move || round::truncate(&on_thread, truncation)).await;
+            vec![(key, followed, outcome.unwrap_or(RoundResult::BackOff))]
+        });
+    }
+
+    fn end_job(&mut self, outcomes: Vec<Outcome>) {
+        let now = self.broker.clock.monotonic();
+        for outcome in outcomes {
+            self.replicas.busy.remove(&outcome.0);
+            self.apply(outcome, now);
+        }
+    }
 }
 
-/// On a thread that may wait for the disk. None if that panicked, which the panic hook has told.
+/// Whether the follower throttle applies to a replica. It never does in the ISR, where producers wait for the replica: it
+/// may have a new leader, as when its reassignment has just ended, and no response yet.
+fn is_throttled(broker: &Broker, key: &Key, replica: &Replica) -> bool {
+    let (partition, node) = (&replica.followed.partition, broker.node_id());
+    !replica.caught_up
+        && partition.with_config(|config| config.follower_replication_throttled_replicas.contains(key.1, node))
+        && !broker.topics.image().is_in_sync(node, key.0, key.1)
+}
+
+/// Runs `work` on a thread that may wait for the disk. `None` after a panic, which the panic hook has logged.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     tokio::task::spawn_blocking(work).await.ok()
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use super::fetcher::{Assigned, Fetcher};
+use super::assigned::Assigned;
+use super::fetcher::Fetcher;
 use super::round::{Followed, Key, Told, Turn};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;

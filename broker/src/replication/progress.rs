@@ -66,9 +66,9 @@ impl Progress {
         }
     }
 
-    /// Forgets those that are not followed any more.
-    pub(super) fn keep(&mut self, is_followed: impl Fn(&Key) -> bool) {
-        self.behind.retain(|key, _| is_followed(key));
+    /// Forgets a replica that this fetcher no longer follows.
+    pub(super) fn forget(&mut self, key: &Key) {
+        self.behind.remove(key);
     }
 
     #[cfg(test)]

@@ -1,12 +1,11 @@
-//! One round of a fetcher: what to ask for, and what to do with the answer. Blocking: it writes to logs and syncs them.
+//! One partition in a round of a fetcher: what to request, and what to do with the response. It writes to logs.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
-use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::messages::fetch_response::PartitionData;
+use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Log, StorageError};
 use parking_lot::Mutex;
@@ -15,6 +14,9 @@ use uuid::Uuid;
 use crate::control_plane::lifecycle::reason;
 use crate::partition::Partition;
 use crate::partition::follower::{Answer, NextStep, Refusal, judge};
+
+/// A response with at most this many bytes of records is appended without a change of threads.
+const SMALL_BYTES: usize = 256 << 10;
 
 /// Topic id and partition.
 pub(super) type Key = (Uuid, i32);
@@ -83,6 +85,10 @@ pub(super) enum RoundResult {
         /// Records missing.
         lag: i64,
     },
+    /// The records were not appended, and must be requested again.
+    Retry,
+    /// The log must be truncated before the next request.
+    Truncate(Truncation),
     /// Nothing can be had at the moment.
     BackOff,
     /// There is no room for what the leader has sent.
@@ -91,60 +97,49 @@ pub(super) enum RoundResult {
     Gone,
 }
 
-fn is_synced(partition: &Partition) -> bool {
-    partition.on_disk() >= partition.log().log_end_offset()
+/// A truncation that a response calls for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Truncation {
+    /// The new log end offset.
+    offset: i64,
+    /// No record stays, and the log starts at the offset.
+    starts_over: bool,
+    /// The leader's.
+    high_watermark: i64,
 }
 
-/// Not where the directory has failed: nothing of it comes to the disk any more, and that was told.
-fn has_to_be_synced(partition: &Partition) -> bool {
-    !is_synced(partition) && has_disk(partition)
+/// Whether a partition may be requested.
+pub(super) enum Position {
+    /// Its disk has everything below this fetch offset.
+    Synced(Params),
+    /// It needs a sync first.
+    Unsynced,
+    /// Its log directory is offline or closing, or its log is corrupt.
+    Unavailable,
 }
 
-/// Whether something of these partitions is not on the disk yet, and can be brought there.
-pub(super) fn is_unsynced(followed: &HashMap<Key, Followed>) -> bool {
-    followed.values().any(|followed| has_to_be_synced(&followed.partition))
-}
-
-/// Brings to the disk what is not there yet, so that what is asked for next says what is on it.
-pub(super) fn sync(followed: &HashMap<Key, Followed>) {
-    let mut by_dir = HashMap::new();
-    for own in followed.values().filter(|own| has_to_be_synced(&own.partition)) {
-        let log = own.partition.log();
-        let flusher = log.flusher().clone();
-        let (_, logs, owners) = by_dir
-            .entry(Arc::as_ptr(&flusher))
-            .or_insert_with(|| (flusher, Vec::<Arc<Log>>::new(), Vec::<&Followed>::new()));
-        logs.push(Arc::clone(&log));
-        owners.push(own);
+/// What to request for a partition. A request claims that the disk has every record below its offset. `max_bytes` gives the
+/// fetch size for the largest batch that the topic accepts.
+pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Position {
+    let Followed { partition, epoch, .. } = followed;
+    let log = partition.log();
+    if !log.flusher().dir().is_online() || log.quarantine().is_some() {
+        return Position::Unavailable;
     }
-    for (flusher, logs, owners) in by_dir.into_values() {
-        for (at, result) in flusher.make_durable(&logs) {
-            match result {
-                Ok(_) | Err(StorageError::Moved { .. } | StorageError::Deleted { .. }) => {}
-                Err(error) if is_news(owners[at], &error) => {
-                    let (topic, partition) = (logs[at].topic(), logs[at].partition());
-                    tracing::error!(topic, partition, %error, "cannot fsync the replica's log: it is not fetching from the leader");
-                }
-                Err(_) => {}
-            }
-        }
+    // Only this fetcher appends, so the end stays where it is.
+    if partition.on_disk() < log.log_end_offset() {
+        return if has_disk(partition) { Position::Unsynced } else { Position::Unavailable };
     }
+    let max_bytes = max_bytes(partition.with_config(|config| config.max_message_bytes));
+    Position::Synced(ask(&log, *epoch, i32::try_from(max_bytes).unwrap_or(i32::MAX)))
 }
 
-/// What to ask for: from the end of each log on, if all of it is on a disk that works, and sound: who asks says that it has everything
-/// below. `max_bytes` knows how much, by the largest batch that a topic takes.
-pub(super) fn wanted(followed: &HashMap<Key, Followed>, max_bytes: impl Fn(usize) -> usize) -> HashMap<Key, Params> {
-    let mut wanted = HashMap::with_capacity(followed.len());
-    for (key, Followed { partition, epoch, .. }) in followed {
-        let log = partition.log();
-        let is_there = log.flusher().dir().is_online() && log.quarantine().is_none();
-        // Read before it is compared: who follows alone appends.
-        if is_there && is_synced(partition) {
-            let max_bytes = max_bytes(partition.with_config(|config| config.max_message_bytes));
-            wanted.insert(*key, ask(&log, *epoch, i32::try_from(max_bytes).unwrap_or(i32::MAX)));
-        }
+/// Logs a failed sync, once for each cause.
+pub(super) fn report_sync_error(followed: &Followed, error: &StorageError) {
+    if !matches!(error, StorageError::Deleted { .. }) && is_news(followed, error) {
+        let (topic, partition) = (followed.partition.topic(), followed.partition.index());
+        tracing::error!(%topic, partition, %error, "cannot fsync the replica's log: it is not fetching from the leader");
     }
-    wanted
 }
 
 fn ask(log: &Log, epoch: i32, max_bytes: i32) -> Params {
@@ -159,8 +154,43 @@ fn ask(log: &Log, epoch: i32, max_bytes: i32) -> Params {
     }
 }
 
-/// Takes in the answer for one partition.
+/// One partition of a response.
+pub(super) type Fetched = (Key, Arc<Followed>, PartitionData);
+
+/// What became of one partition of a response.
+pub(super) type Outcome = (Key, Arc<Followed>, RoundResult);
+
+/// Whether the records of a response are appended in less time than a change of threads would be worth.
+pub(super) fn is_small(response: &FetchResponse) -> bool {
+    response.responses.iter().flat_map(|topic| &topic.partitions).map(record_bytes).sum::<usize>() <= SMALL_BYTES
+}
+
+fn record_bytes(data: &PartitionData) -> usize {
+    data.records.as_ref().map_or(0, |records| records.len())
+}
+
+/// Whether [`take`] only writes to the page cache. It may sync when it deletes segments, stores a removal offset, or appends a
+/// first batch that begins below the log start offset.
+pub(super) fn only_appends(followed: &Followed, data: &PartitionData) -> bool {
+    let log = followed.partition.log();
+    let start = log.log_start_offset();
+    data.log_start_offset <= start
+        && !data.unknown_tagged_fields.contains_key(&REMOVAL_OFFSET_TAG)
+        && (record_bytes(data) == 0 || start == 0 || start < log.log_end_offset())
+}
+
+/// Handles the response for one partition: appends its records, and adopts its high watermark and log start offset.
 pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> RoundResult {
+    let (high_watermark, log_start) = (data.high_watermark, data.log_start_offset);
+    let result = judge_and_append(followed, data, now_ms);
+    // Never from a response that reports divergence (KAFKA-14704).
+    if matches!(result, RoundResult::Fine { .. }) {
+        follow(followed, high_watermark, log_start);
+    }
+    result
+}
+
+fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
     let log = partition.log();
     if log.is_deleted() || partition.leader_epoch() != *epoch {
@@ -177,16 +207,18 @@ pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> Rou
     let same = if log.latest_epoch() == Some(*epoch) { log.log_end_offset() } else { log.high_watermark() };
     let verdict = judge(&answer, log.as_ref(), same);
     let (topic, index, end) = (partition.topic(), partition.index(), log.log_end_offset());
-    let done = match verdict {
+    let high_watermark = answer.high_watermark;
+    let truncation = |offset, starts_over| RoundResult::Truncate(Truncation { offset, starts_over, high_watermark });
+    match verdict {
         NextStep::Append if must_start_over(&data, &log) => {
             tracing::warn!(
                 %topic, partition = index, end, removal_offset = offset_tag(&data, REMOVAL_OFFSET_TAG),
                 "the leader has compacted away tombstones or transaction markers that this replica lacks: discarding the \
                  replica's log and copying it again"
             );
-            partition.restart_at(*epoch, answer.log_start)
+            truncation(answer.log_start, true)
         }
-        NextStep::Append => return append(followed, &answer, data, now_ms),
+        NextStep::Append => append(followed, &answer, data, now_ms),
         NextStep::Truncate(offset) => {
             let (leader_epoch, leaders_end) = answer.diverging.unwrap_or_default();
             if offset < log.high_watermark() {
@@ -197,21 +229,29 @@ pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> Rou
                 );
             }
             tracing::info!(%topic, partition = index, end, offset, leader_epoch, leaders_end, "truncating to the offset where the log diverges from the leader's");
-            partition.truncate(*epoch, offset)
+            truncation(offset, false)
         }
         NextStep::RestartAt(offset) => {
             tracing::info!(%topic, partition = index, end, offset, "truncating the whole log and resuming at the leader's log start offset: the leader has deleted the records before it");
-            partition.restart_at(*epoch, offset)
+            truncation(offset, true)
         }
         NextStep::BackOff | NextStep::AwaitMetadata => {
             tracing::debug!(%topic, partition = index, epoch, error = %reason(data.error_code, None), "the leader returned a fetch error for the partition");
-            return RoundResult::BackOff;
+            RoundResult::BackOff
         }
-    };
+    }
+}
+
+/// Truncates a log, which waits for the disk. The leader's high watermark is adopted from a later response.
+pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResult {
+    let Followed { partition, epoch, .. } = followed;
+    let Truncation { offset, starts_over, high_watermark } = truncation;
+    let (topic, index) = (partition.topic(), partition.index());
+    let done = if starts_over { partition.restart_at(*epoch, offset) } else { partition.truncate(*epoch, offset) };
     match done {
         Ok(true) => {
             followed.told.forget();
-            RoundResult::Fine { bytes: 0, lag: (data.high_watermark - partition.log().log_end_offset()).max(0) }
+            RoundResult::Fine { bytes: 0, lag: (high_watermark - partition.log().log_end_offset()).max(0) }
         }
         Ok(false) | Err(StorageError::Deleted { .. }) => RoundResult::Gone,
         Err(error) => {
@@ -275,8 +315,8 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
             RoundResult::Fine { bytes, lag: (answer.high_watermark - end).max(0) }
         }
         Err(AppendError::Fenced { .. } | AppendError::Storage(StorageError::Deleted { .. })) => RoundResult::Gone,
-        // Asked again, it goes to where the log is now.
-        Err(AppendError::Storage(StorageError::Moved { .. })) => RoundResult::Fine { bytes: 0, lag: 0 },
+        // The next response goes to the log's new directory.
+        Err(AppendError::Storage(StorageError::Moved { .. })) => RoundResult::Retry,
         Err(error) => {
             if is_news(followed, &error) {
                 tracing::error!(%topic, partition = index, %error, "cannot append the records fetched from the leader");
@@ -301,7 +341,7 @@ fn has_disk(partition: &Partition) -> bool {
 }
 
 /// Takes over the high watermark and the log start that came with records, once those are on the disk.
-pub(super) fn follow(followed: &Followed, high_watermark: i64, log_start: i64) {
+fn follow(followed: &Followed, high_watermark: i64, log_start: i64) {
     let Followed { partition, epoch, .. } = followed;
     if let Err(error) = partition.follow(*epoch, high_watermark, log_start) {
         tracing::warn!(topic = %partition.topic(), partition = partition.index(), %error, "cannot advance the log start offset to the leader's");

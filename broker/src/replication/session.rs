@@ -1,6 +1,6 @@
 //! Pure: a follower's side of a fetch session (KIP-227): all partitions once, then what changed.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
 use jackdaw_broker_core::fetch::session::{INITIAL_EPOCH, NO_SESSION, Params};
@@ -23,27 +23,61 @@ pub struct Ask<K> {
 pub struct FetchSession<K> {
     id: i32,
     epoch: i32,
-    known: HashMap<K, Params>,
+    wanted: HashMap<K, Params>,
+    /// Added, changed or removed since the last request.
+    changed: HashSet<K>,
 }
 
 impl<K> Default for FetchSession<K> {
     fn default() -> Self {
-        FetchSession { id: NO_SESSION, epoch: INITIAL_EPOCH, known: HashMap::new() }
+        FetchSession { id: NO_SESSION, epoch: INITIAL_EPOCH, wanted: HashMap::new(), changed: HashSet::new() }
     }
 }
 
 impl<K: Copy + Eq + Hash> FetchSession<K> {
-    /// The request for what is wanted now. One of its answers must come, or the session be forgotten.
-    pub fn ask(&mut self, wanted: &HashMap<K, Params>) -> Ask<K> {
-        let forgotten: Vec<K> = match self.id {
-            NO_SESSION => Vec::new(),
-            _ => self.known.keys().filter(|key| !wanted.contains_key(key)).copied().collect(),
-        };
-        let is_new = |key: &K, params: &Params| self.id == NO_SESSION || self.known.get(key) != Some(params);
-        let partitions = wanted.iter().filter(|(key, params)| is_new(key, params));
-        let partitions = partitions.map(|(key, params)| (*key, *params)).collect();
-        self.known.clone_from(wanted);
+    /// Adds a partition, or changes what is requested of it.
+    pub(crate) fn set(&mut self, key: K, params: Params) {
+        if self.wanted.insert(key, params) != Some(params) {
+            self.changed.insert(key);
+        }
+    }
+
+    /// Removes a partition. If it is added again, the next request names it.
+    pub(crate) fn remove(&mut self, key: &K) {
+        if self.wanted.remove(key).is_some() {
+            self.changed.insert(*key);
+        }
+    }
+
+    /// Whether there is no partition to request.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.wanted.is_empty()
+    }
+
+    /// The next request, at a cost that follows the changes since the last one. Either its response must arrive, or the
+    /// session must be forgotten.
+    pub(crate) fn next_request(&mut self) -> Ask<K> {
+        let changed = std::mem::take(&mut self.changed);
+        let (mut partitions, mut forgotten) = (Vec::new(), Vec::new());
+        if self.id == NO_SESSION {
+            partitions.extend(self.wanted.iter().map(|(key, params)| (*key, *params)));
+        } else {
+            for key in changed {
+                match self.wanted.get(&key) {
+                    Some(params) => partitions.push((key, *params)),
+                    None => forgotten.push(key),
+                }
+            }
+        }
         Ask { session_id: self.id, session_epoch: self.epoch, partitions, forgotten }
+    }
+
+    /// Replaces all partitions with `wanted`, and returns the next request. Either its response must arrive, or the session
+    /// must be forgotten.
+    pub fn ask(&mut self, wanted: &HashMap<K, Params>) -> Ask<K> {
+        self.changed.extend(self.wanted.extract_if(|key, _| !wanted.contains_key(key)).map(|(key, _)| key));
+        wanted.iter().for_each(|(key, params)| self.set(*key, *params));
+        self.next_request()
     }
 
     /// The answer came, under this session id.
@@ -56,9 +90,9 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         self.epoch = if self.epoch == i32::MAX { 1 } else { self.epoch + 1 };
     }
 
-    /// The session is lost, or nobody knows what the leader knows.
+    /// The session is lost, or the leader's state of it is unknown: the next request is a full one.
     pub fn forget(&mut self) {
-        *self = FetchSession::default();
+        (self.id, self.epoch) = (NO_SESSION, INITIAL_EPOCH);
     }
 }
 

@@ -125,6 +125,9 @@ impl<'a> Round<'a> {
         }
         match retained {
             Ok(retained) => {
+                if log.log_start_offset() != start_before {
+                    partition.notify_fetcher();
+                }
                 self.dropped(partition, &retained.dropped, start_before, committed);
                 if retained.held_bytes > 0 {
                     self.held.push((partition.topic().clone(), partition.index(), retained.held_bytes));

@@ -38,9 +38,50 @@ async fn a_replica_that_was_taken_away_and_given_back_is_followed_though_the_rou
     };
     assigned.put(key, new.clone());
     assigned.remove_same(&key, &old);
-    assert!(assigned.partitions.lock().contains_key(&key));
+    assert_eq!(assigned.len(), 1);
     assigned.remove_same(&key, &new);
-    assert!(assigned.partitions.lock().is_empty());
+    assert_eq!(assigned.len(), 0);
+}
+
+/// A fetcher of these partitions, whose rounds the test drives.
+fn fetcher_of(broker: &TestBroker, partitions: impl IntoIterator<Item = (Key, Followed)>) -> Fetcher {
+    let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
+    partitions.into_iter().for_each(|(key, followed)| fetcher.assigned.put(key, followed));
+    fetcher.apply_changes();
+    fetcher
+}
+
+fn partition_of(broker: &TestBroker, index: i32) -> (Key, Followed) {
+    let partition = broker.broker().topics.partition("t", index).unwrap();
+    let (key, epoch) = ((partition.topic_id(), index), partition.leader_epoch());
+    (key, Followed { epoch, partition, turn: Turn::default(), told: Told::default() })
+}
+
+impl Fetcher {
+    /// The next request, once no sync is pending.
+    async fn prepare(&mut self) -> Ask<Key> {
+        loop {
+            self.apply_changes();
+            self.update_session().await;
+            if !self.has_deferred {
+                return self.session.next_request();
+            }
+            self.rest(Some(FIRST_PAUSE)).await;
+        }
+    }
+
+    fn is_throttled(&mut self, key: &Key) -> bool {
+        is_throttled(&self.broker, key, self.replicas.get(key).unwrap())
+    }
+}
+
+/// A response in session 7 with one record at offset 0 of partition 0.
+fn one_record(topic: Uuid) -> FetchResponse {
+    let mut records = BatchBuilder::new(Codec::None);
+    records.push(1, None, Some(b"x"), &[]);
+    let mut response = answer_for(topic, 1).with_session_id(7);
+    response.responses[0].partitions[0].records = Some(records.build());
+    response
 }
 
 /// An answer without records for partition 0.
@@ -89,10 +130,12 @@ async fn partitions_that_come_one_after_the_other_do_not_keep_the_rest_from_a_le
     let (broker, key, own) = broker_with(&[]).await;
     let mut fetcher = fetcher_from_far(&broker, key.0).await;
     for _ in 0..10 {
-        fetcher.assigned.changed.notify_one();
-        fetcher.round(HashMap::from([(key, own.clone())])).await;
+        let assigned = fetcher.assigned.clone();
+        assigned.put(key, own.clone());
+        // The second change arrives while the request is in flight.
+        tokio::join!(biased; fetcher.round(), async { assigned.put(key, own.clone()) });
     }
-    assert!(fetcher.caught_up.contains(&key), "no question was answered");
+    assert!(fetcher.replicas.get(&key).unwrap().caught_up, "no request got a response");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +143,8 @@ async fn a_leader_that_takes_longer_than_the_timeout_is_given_up_for_a_while() {
     let settings = [("replica.fetch.wait.max.ms", "1"), ("replica.socket.timeout.ms", "1")];
     let (broker, key, own) = broker_and_topic(&settings, &[]).await;
     let mut fetcher = fetcher_from_far(&broker, key.0).await;
-    fetcher.round(HashMap::from([(key, own)])).await;
+    fetcher.assigned.put(key, own);
+    fetcher.round().await;
     assert_eq!(fetcher.pause.failures, 1);
 }
 
@@ -113,7 +157,7 @@ async fn a_fetcher_asks_for_as_much_and_rests_as_long_as_is_set() {
     ];
     let broker = TestBroker::start(&settings).await;
     let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
-    let ask = fetcher.session.ask(&HashMap::new());
+    let ask = fetcher.session.next_request();
     let request = fetcher.request(ask, Duration::ZERO);
     assert_eq!((request.min_bytes, request.max_bytes), (77, 7_777_777));
     let error = |pause: Pause, _| pause.after_error(Duration::ZERO, fetcher.longest_pause());
@@ -124,7 +168,7 @@ async fn a_fetcher_asks_for_as_much_and_rests_as_long_as_is_set() {
 async fn a_fetcher_asks_for_no_more_than_it_takes_as_an_answer_whatever_is_set() {
     let broker = TestBroker::start(&[("replica.fetch.response.max.bytes", "2147483647")]).await;
     let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
-    let ask = fetcher.session.ask(&HashMap::new());
+    let ask = fetcher.session.next_request();
     let asked = usize::try_from(fetcher.request(ask, Duration::ZERO).max_bytes).unwrap();
     let taken = broker.broker().channel.peer_config().max_answer_bytes;
     assert!(asked <= taken / 2, "{asked} bytes are asked for, and {taken} taken");
@@ -145,24 +189,23 @@ fn leave_in_sync(broker: &TestBroker, followed: Followed) -> Followed {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_in_sync_is_held_up_by_no_throttle_though_its_leader_is_new() {
     let (broker, key, own) = broker_with(&[("follower.replication.throttled.replicas", "*")]).await;
-    let fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
-    assert!(!fetcher.is_throttled(&key, &own.partition));
-    let own = leave_in_sync(&broker, own);
-    assert!(fetcher.is_throttled(&key, &own.partition));
+    let mut fetcher = fetcher_of(&broker, [(key, own.clone())]);
+    assert!(!fetcher.is_throttled(&key));
+    leave_in_sync(&broker, own);
+    assert!(fetcher.is_throttled(&key));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_has_everything_is_held_up_by_no_throttle() {
     let (broker, key, own) = broker_with(&[("follower.replication.throttled.replicas", "*")]).await;
     let own = leave_in_sync(&broker, own);
-    let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
-    let followed = Arc::new(HashMap::from([(key, own.clone())]));
+    let mut fetcher = fetcher_of(&broker, [(key, own)]);
     let answer = |high_watermark| answer_for(key.0, high_watermark);
-    assert!(fetcher.is_throttled(&key, &own.partition), "nobody knows yet what it lacks");
-    fetcher.take(followed.clone(), answer(0)).await;
-    assert!(!fetcher.is_throttled(&key, &own.partition));
-    fetcher.take(followed, answer(5)).await;
-    assert!(fetcher.is_throttled(&key, &own.partition));
+    assert!(fetcher.is_throttled(&key), "nobody knows yet what it lacks");
+    fetcher.take(answer(0)).await;
+    assert!(!fetcher.is_throttled(&key));
+    fetcher.take(answer(5)).await;
+    assert!(fetcher.is_throttled(&key));
 }
 
 /// Takes the log directory away from under the broker.
@@ -178,21 +221,25 @@ fn fail_disk(broker: &TestBroker) -> Arc<jackdaw_storage::LogDir> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_whose_disk_has_failed_does_not_say_that_it_has_everything_though_nothing_is_written_to_it() {
     let (broker, key, own) = broker_with(&[]).await;
-    let followed = HashMap::from([(key, own)]);
-    let asks = || !round::wanted(&followed, |largest| largest).is_empty();
-    assert!(asks());
+    let mut fetcher = fetcher_of(&broker, [(key, own)]);
+    assert_eq!(fetcher.prepare().await.partitions.len(), 1);
+    fetcher.session.answered(7);
     fail_disk(&broker);
-    assert!(!asks(), "it would be in sync again and again, as often as its broker reports the disk");
+    assert_eq!(
+        fetcher.prepare().await.forgotten,
+        [key],
+        "it would be in sync again and again, as often as its broker reports the disk"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_disk_did_not_take_before_it_failed_is_not_tried_to_be_synced_for_ever() {
-    let (broker, key, own) = broker_with(&[]).await;
+    let (broker, _, own) = broker_with(&[]).await;
     broker.append("t", &[1]);
-    let followed = HashMap::from([(key, own)]);
-    assert!(round::is_unsynced(&followed));
+    let is_unsynced = || matches!(round::position(&own, |largest| largest), Position::Unsynced);
+    assert!(is_unsynced());
     let dir = fail_disk(&broker);
-    assert!(!dir.is_online() && !round::is_unsynced(&followed));
+    assert!(!dir.is_online() && !is_unsynced());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -201,10 +248,7 @@ async fn a_replica_whose_log_is_damaged_does_not_say_that_it_has_everything() {
     broker.create("t", 1, &[]);
     (0..4).for_each(|_| broker.append("t", &[1]));
     let asks = |broker: &TestBroker| {
-        let partition = broker.broker().topics.partition("t", 0).unwrap();
-        let (key, epoch) = ((partition.topic_id(), 0), partition.leader_epoch());
-        let own = Followed { epoch, partition, turn: Turn::default(), told: Told::default() };
-        !round::wanted(&HashMap::from([(key, own)]), |largest| largest).is_empty()
+        matches!(round::position(&partition_of(broker, 0).1, |largest| largest), Position::Synced(_))
     };
     broker.broker().topics.partition("t", 0).unwrap().log().flush().unwrap();
     assert!(asks(&broker));
@@ -215,11 +259,11 @@ async fn a_replica_whose_log_is_damaged_does_not_say_that_it_has_everything() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_tells_of_no_replica_that_catches_up_with_another_leader_by_now() {
     let (broker, key, own) = broker_with(&[]).await;
-    let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
-    fetcher.take(Arc::new(HashMap::from([(key, own)])), answer_for(key.0, 5)).await;
+    let mut fetcher = fetcher_of(&broker, [(key, own)]);
+    fetcher.take(answer_for(key.0, 5)).await;
     assert!(fetcher.progress.is_behind(&key));
-    fetcher.assigned.changed.notify_one();
-    fetcher.round(HashMap::new()).await;
+    fetcher.assigned.forget(&key);
+    fetcher.apply_changes();
     assert!(!fetcher.progress.is_behind(&key));
 }
 
@@ -230,12 +274,71 @@ async fn a_replica_in_sync_that_has_no_room_for_what_the_leader_sends_tells_the_
     let flusher = partition.flusher();
     let followed =
         Followed { epoch: partition.leader_epoch(), partition, turn: Turn::default(), told: Told::default() };
-    let mut records = BatchBuilder::new(Codec::None);
-    records.push(1, None, Some(b"x"), &[]);
-    let mut answer = answer_for(key.0, 1);
-    answer.responses[0].partitions[0].records = Some(records.build());
-    let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
-    fetcher.take(Arc::new(HashMap::from([(key, followed)])), answer).await;
+    fetcher_of(&broker, [(key, followed)]).take(one_record(key.0)).await;
     assert_eq!(broker.broker().topics.view().full_partitions(|_, _| true), [key]);
     flusher.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_visits_as_many_partitions_among_many_idle_ones_as_alone() {
+    let mut visits = Vec::new();
+    for count in [1, 200] {
+        let broker = TestBroker::start(&[]).await;
+        broker.create("t", count, &[("write.caching", "true")]);
+        let mut fetcher = fetcher_of(&broker, (0..count).map(|index| partition_of(&broker, index)));
+        let (key, _) = partition_of(&broker, 0);
+        assert_eq!(fetcher.prepare().await.partitions.len(), count as usize);
+        fetcher.replicas.visits = 0;
+        fetcher.take(one_record(key.0)).await;
+        let offsets: Vec<_> =
+            fetcher.prepare().await.partitions.iter().map(|(key, p)| (*key, p.fetch_offset)).collect();
+        assert_eq!(offsets, [(key, 1)]);
+        visits.push(std::mem::take(&mut fetcher.replicas.visits));
+        fetcher.take(FetchResponse::default().with_session_id(7)).await;
+        assert!(fetcher.prepare().await.partitions.is_empty());
+        assert_eq!(fetcher.replicas.visits, 0, "an empty round visits nothing");
+    }
+    assert_eq!(visits[0], visits[1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fetch_offset_is_sent_only_after_the_records_below_it_are_synced() {
+    let (broker, key, own) = broker_with(&[]).await;
+    let mut fetcher = fetcher_of(&broker, [(key, own.clone())]);
+    fetcher.take(one_record(key.0)).await;
+    assert_eq!(fetcher.prepare().await.partitions[0].1.fetch_offset, 1);
+    assert_eq!(own.partition.log().durable_offset(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_partition_is_requested_again_when_its_topic_accepts_larger_batches() {
+    let (broker, key, own) = broker_with(&[]).await;
+    let mut fetcher = fetcher_of(&broker, [(key, own.clone())]);
+    fetcher.prepare().await;
+    fetcher.session.answered(7);
+    let mut config = jackdaw_broker_core::config::TopicConfig::clone(&own.partition.topic_config());
+    config.max_message_bytes = 30 << 20;
+    own.partition.set_config(Arc::new(config));
+    assert!(fetcher.prepare().await.partitions[0].1.max_bytes >= 30 << 20);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_partitions_are_fetched_while_one_is_truncated() {
+    let broker = TestBroker::start(&[]).await;
+    broker.create("t", 2, &[]);
+    (0..3).for_each(|_| broker.append("t", &[1]));
+    let (key, own) = partition_of(&broker, 0);
+    let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, own)), partition_of(&broker, 1)]);
+    fetcher.prepare().await;
+    let delay = fetcher.truncation_permits.clone().acquire_many_owned(TRUNCATIONS_MAX as u32).await;
+    let mut response = answer_for(key.0, 2).with_session_id(7);
+    let diverging = &mut response.responses[0].partitions[0].diverging_epoch;
+    (diverging.epoch, diverging.end_offset) = (0, 2);
+    fetcher.take(response).await;
+    assert_eq!(fetcher.prepare().await.forgotten, [key]);
+    assert!(!fetcher.session.is_empty());
+    drop(delay);
+    fetcher.rest(None).await;
+    let offsets: Vec<_> = fetcher.prepare().await.partitions.iter().map(|(key, p)| (*key, p.fetch_offset)).collect();
+    assert_eq!(offsets, [(key, 2)]);
 }

@@ -1,0 +1,91 @@
+//! What a follower replica and its fetcher share: notice of changes, so that the fetcher need not poll idle partitions,
+//! and the wait for the sync that precedes each request.
+
+use std::collections::HashSet;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use jackdaw_storage::StorageError;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use uuid::Uuid;
+
+use super::{Flusher, NotDurable, Partition};
+
+/// The partitions, by topic id and index, that a fetcher must check before its next request.
+pub(crate) type Rechecks = Mutex<HashSet<(Uuid, i32)>>;
+
+/// Failed syncs, by topic id and partition index.
+type SyncErrors = Vec<((Uuid, i32), StorageError)>;
+
+/// One partition's side of the link.
+#[derive(Default)]
+pub(super) struct FetcherLink {
+    rechecks: Weak<Rechecks>,
+    sync: Option<SyncWait>,
+}
+
+/// A fetcher's wait for one log.
+struct SyncWait {
+    offset: i64,
+    errors: Arc<Mutex<SyncErrors>>,
+    /// Shared by all logs of the round. Dropping the last one wakes the fetcher, once.
+    _pending: Arc<oneshot::Sender<()>>,
+}
+
+impl Partition {
+    /// Sends the notices of [`Partition::notify_fetcher`] to `rechecks` from now on.
+    pub(crate) fn link_fetcher(&self, rechecks: &Arc<Rechecks>) {
+        self.fetcher_link.lock().rechecks = Arc::downgrade(rechecks);
+    }
+
+    /// Must follow each change, other than the fetcher's own, of what a follower's request depends on: the topic's
+    /// settings, the log start offset and the log directory.
+    pub(crate) fn notify_fetcher(&self) {
+        let rechecks = self.fetcher_link.lock().rechecks.upgrade();
+        if let Some(rechecks) = rechecks {
+            rechecks.lock().insert((self.topic_id, self.index));
+        }
+    }
+
+    /// Ends the fetcher's wait, unless this sync began too early to cover its records.
+    pub(super) fn end_fetcher_sync(&self, result: &Result<i64, NotDurable>) {
+        let is_over = |wait: &mut SyncWait| {
+            let log = self.log();
+            result.is_err() || log.durable_offset() >= wait.offset.min(log.log_end_offset())
+        };
+        let wait = self.fetcher_link.lock().sync.take_if(is_over);
+        if let (Some(wait), Err(NotDurable::Storage(error))) = (wait, result) {
+            wait.errors.lock().push(((self.topic_id, self.index), error.clone()));
+        }
+    }
+}
+
+/// Has the flushers of all log directories sync these logs in parallel, and waits for at most `timeout`. Returns the
+/// failures. The caller must check which logs are synced.
+pub(crate) async fn sync_replicas(partitions: &[Arc<Partition>], timeout: Duration) -> SyncErrors {
+    let (pending, done) = oneshot::channel();
+    let (pending, errors) = (Arc::new(pending), Arc::new(Mutex::new(Vec::new())));
+    let mut by_dir: Vec<(Arc<Flusher>, Vec<_>)> = Vec::new();
+    for partition in partitions {
+        let location = partition.location.load_full();
+        let offset = location.log.log_end_offset();
+        partition.fetcher_link.lock().sync =
+            Some(SyncWait { offset, errors: errors.clone(), _pending: pending.clone() });
+        match by_dir.iter_mut().find(|(flusher, _)| Arc::ptr_eq(flusher, &location.flusher)) {
+            Some((_, logs)) => logs.push((partition.clone(), location)),
+            None => by_dir.push((location.flusher.clone(), vec![(partition.clone(), location)])),
+        }
+    }
+    drop(pending);
+    for (flusher, logs) in by_dir {
+        flusher.ask_all(logs);
+    }
+    if !timeout.is_zero() {
+        let _ = tokio::time::timeout(timeout, done).await;
+    }
+    std::mem::take(&mut *errors.lock())
+}
+
+#[cfg(test)]
+mod tests;

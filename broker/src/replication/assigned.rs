@@ -1,0 +1,102 @@
+//! The partitions that are assigned to a fetcher, and the changes that it has not applied yet.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::round::{Followed, Key};
+use crate::partition::Rechecks;
+
+#[derive(Default)]
+struct State {
+    partitions: HashMap<Key, Followed>,
+    /// Added, replaced or removed since the fetcher last took the changes.
+    changed: HashSet<Key>,
+    /// Some change must not wait for the end of a long poll.
+    is_urgent: bool,
+}
+
+/// The assignment of one fetcher.
+#[derive(Default)]
+pub(super) struct Assigned {
+    state: Mutex<State>,
+    urgent: Notify,
+    rechecks: Arc<Rechecks>,
+}
+
+impl Assigned {
+    /// Adds or replaces a partition.
+    pub(super) fn put(&self, key: Key, followed: Followed) {
+        followed.partition.link_fetcher(&self.rechecks);
+        let mut state = self.state.lock();
+        state.partitions.insert(key, followed);
+        self.note(&mut state, key, true);
+    }
+
+    /// Removes a partition that another fetcher waits for, and returns it.
+    pub(super) fn take(&self, key: &Key) -> Option<Followed> {
+        let mut state = self.state.lock();
+        let taken = state.partitions.remove(key)?;
+        self.note(&mut state, *key, true);
+        Some(taken)
+    }
+
+    /// Removes a partition without interrupting the poll for the others. The fetcher ignores what arrives for it.
+    pub(super) fn forget(&self, key: &Key) {
+        let mut state = self.state.lock();
+        if state.partitions.remove(key).is_some() {
+            let was_last = state.partitions.is_empty();
+            self.note(&mut state, *key, was_last);
+        }
+    }
+
+    /// Removes a partition unless it was assigned again meanwhile: in another epoch, or as another replica of that name.
+    pub(super) fn remove_same(&self, key: &Key, old: &Followed) {
+        let mut state = self.state.lock();
+        let is_old = |now: &Followed| now.epoch == old.epoch && Arc::ptr_eq(&now.partition, &old.partition);
+        if state.partitions.get(key).is_some_and(is_old) {
+            state.partitions.remove(key);
+            self.note(&mut state, *key, false);
+        }
+    }
+
+    fn note(&self, state: &mut State, key: Key, is_urgent: bool) {
+        state.changed.insert(key);
+        if is_urgent {
+            state.is_urgent = true;
+            self.urgent.notify_one();
+        }
+    }
+
+    /// The changes since the last call; `None` for a partition that was removed.
+    pub(super) fn take_changes(&self) -> Vec<(Key, Option<Followed>)> {
+        let mut state = self.state.lock();
+        state.is_urgent = false;
+        let changed = std::mem::take(&mut state.changed);
+        changed.into_iter().map(|key| (key, state.partitions.get(&key).cloned())).collect()
+    }
+
+    /// The partitions that have reported a change since the last call.
+    pub(super) fn take_rechecks(&self) -> HashSet<Key> {
+        std::mem::take(&mut *self.rechecks.lock())
+    }
+
+    /// Returns when there is a change that must not wait for the end of a poll.
+    pub(super) async fn urgent_change(&self) {
+        while !self.state.lock().is_urgent {
+            self.urgent.notified().await;
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn all(&self) -> Vec<Followed> {
+        self.state.lock().partitions.values().cloned().collect()
+    }
+
+    #[cfg(test)]
+    pub(super) fn len(&self) -> usize {
+        self.state.lock().partitions.len()
+    }
+}

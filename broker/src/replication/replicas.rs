@@ -1,0 +1,105 @@
+//! A fetcher's state for each of its partitions, and the list of those that it must check before its next request.
+//!
+//! A partition is *stale* after a response has named it, after it has reported a change, and when its pause or its
+//! job has ended. All others keep their entry in the fetch session and cost a round nothing.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::round::{Followed, Key};
+
+/// The first pause after an error; it doubles up to `replica.fetch.backoff.ms`.
+pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
+
+/// The backoff of one partition, or of a connection.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Pause {
+    pub(super) failures: u32,
+    pub(super) until: Duration,
+}
+
+impl Pause {
+    pub(super) fn after_error(self, now: Duration, longest: Duration) -> Pause {
+        let pause = FIRST_PAUSE.saturating_mul(1 << self.failures.min(10)).min(longest.max(FIRST_PAUSE));
+        Pause { failures: self.failures.saturating_add(1), until: now + pause }
+    }
+}
+
+/// One partition of a fetcher.
+pub(super) struct Replica {
+    pub(super) followed: Arc<Followed>,
+    /// It had no lag at its last response, so no throttle applies.
+    pub(super) caught_up: bool,
+    /// A round has stopped waiting for its sync. Later rounds do not wait for that sync either.
+    pub(super) has_slow_sync: bool,
+    pub(super) pause: Pause,
+}
+
+/// All partitions of a fetcher.
+#[derive(Default)]
+pub(super) struct Replicas {
+    all: HashMap<Key, Replica>,
+    stale: HashSet<Key>,
+    /// When each pause ends. An entry that has become obsolete only causes a needless check.
+    pause_ends: BTreeSet<(Duration, Key)>,
+    /// The partitions that a job is truncating or appending to. Separate from `all`, because one may be assigned again meanwhile.
+    pub(super) busy: HashSet<Key>,
+    /// The number of lookups, which must not depend on the idle partitions.
+    #[cfg(test)]
+    pub(super) visits: usize,
+}
+
+impl Replicas {
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    pub(super) fn get(&mut self, key: &Key) -> Option<&mut Replica> {
+        #[cfg(test)]
+        {
+            self.visits += 1;
+        }
+        self.all.get_mut(key)
+    }
+
+    /// Applies a change of the assignment. A pause lasts only within its leader epoch.
+    pub(super) fn assign(&mut self, key: Key, followed: Option<Followed>) {
+        let before = self.all.remove(&key);
+        if let Some(followed) = followed {
+            let caught_up = before.as_ref().is_some_and(|before| before.caught_up);
+            let pause = before.filter(|before| before.followed.epoch == followed.epoch).map(|before| before.pause);
+            let (followed, pause) = (Arc::new(followed), pause.unwrap_or_default());
+            self.all.insert(key, Replica { followed, caught_up, has_slow_sync: false, pause });
+        }
+        self.stale.insert(key);
+    }
+
+    pub(super) fn mark_stale(&mut self, key: Key) {
+        self.stale.insert(key);
+    }
+
+    pub(super) fn mark_all_stale(&mut self) {
+        self.stale.extend(self.all.keys());
+    }
+
+    /// Takes the partitions to check, including those whose pause has ended.
+    pub(super) fn take_stale(&mut self, now: Duration) -> HashSet<Key> {
+        while self.next_pause_end().is_some_and(|end| end <= now) {
+            self.stale.extend(self.pause_ends.pop_first().map(|(_, key)| key));
+        }
+        std::mem::take(&mut self.stale)
+    }
+
+    pub(super) fn next_pause_end(&self) -> Option<Duration> {
+        self.pause_ends.first().map(|(end, _)| *end)
+    }
+
+    /// Pauses a partition after an error, each time for longer.
+    pub(super) fn back_off(&mut self, key: Key, now: Duration, longest: Duration) {
+        if let Some(replica) = self.all.get_mut(&key) {
+            replica.pause = replica.pause.after_error(now, longest);
+            self.pause_ends.insert((replica.pause.until, key));
+        }
+    }
+}
