@@ -8,6 +8,7 @@
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
+//! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
 //! - `view`: the cluster state that partitions read, and the queues for the work that they request.
 //!
@@ -26,6 +27,7 @@ mod fetcher_link;
 mod flush_scheduler;
 mod flusher;
 pub mod follower;
+mod lag_watch;
 pub mod leader;
 mod location;
 pub(crate) mod read;
@@ -64,7 +66,6 @@ pub(crate) use removal::RemovalLimits;
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use stall::AppendMutex;
-pub(crate) use view::Followed;
 pub use view::{BrokerView, Brokers, IsrRequest, View};
 pub(crate) use workers::Workers;
 use workers::off_worker;
@@ -128,6 +129,8 @@ pub struct Partition {
     sync_required_below: AtomicI64,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
     replicated_offset: AtomicI64,
+    /// On a leader: the next check for lagging followers includes this partition.
+    is_lag_watched: AtomicBool,
     /// On a follower: the link to the fetcher.
     fetcher_link: Mutex<FetcherLink>,
     /// Consumers, who wait for the high watermark.
@@ -167,6 +170,7 @@ impl Partition {
             flushes: AtomicBool::new(asks_for_flushes(&config)),
             config: ArcSwap::new(config),
             replicated_offset: AtomicI64::new(0),
+            is_lag_watched: AtomicBool::new(false),
             fetcher_link: Mutex::default(),
             fetchers: FetchWaiters::default(),
             replica_fetchers: FetchWaiters::default(),

@@ -63,20 +63,14 @@ async fn make_missing_logs(broker: Arc<Broker>) {
     }
 }
 
-/// A follower that does not ask any more is missed by nobody but the clock.
+/// Removes followers that have stopped fetching from the ISR.
 async fn watch_lags(broker: Arc<Broker>) {
     let every = broker.topics.view().lag_max() / 2;
     let mut ticks = tokio::time::interval(every.max(Duration::from_millis(10)));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        // A broker that is alone may have a hundred thousand partitions: nobody has to look at each of them.
-        if !broker.topics.view().has_followers() {
-            continue;
-        }
-        for topic in broker.topics.registry().topics() {
-            topic.partitions().for_each(|partition| partition.update_replicas());
-        }
+        broker.topics.view().check_lags();
     }
 }
 

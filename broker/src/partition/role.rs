@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use super::fetch_waiters::UNKNOWN_BYTES;
 use super::leader::{Answer, FetchRefused, Follower, Leader, Proposal, Surroundings};
 use super::location::LogLocation;
-use super::{Followed, NotDurable, Partition, View, follower};
+use super::{NotDurable, Partition, View, follower};
 
 /// Why a request is not for this replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -70,7 +70,7 @@ pub(super) enum Kind {
 }
 
 pub(super) struct Leading {
-    pub(super) view: Followed,
+    pub(super) view: Arc<View>,
     /// One for the whole leadership, however many replicas come and go: nobody decides on a copy that is out of date.
     pub(super) state: Arc<Mutex<Leader>>,
     pub(super) replicas: usize,
@@ -209,7 +209,7 @@ impl Partition {
     }
 
     fn leading(&self, view: &Arc<View>, image: &PartitionImage, state: Arc<Mutex<Leader>>) -> Kind {
-        let view = Followed::new(view.clone());
+        let view = view.clone();
         Kind::Leading(Box::new(Leading {
             view,
             state,
@@ -453,6 +453,7 @@ impl Partition {
             let now = Surroundings { high_watermark: self.log().high_watermark(), ..*around };
             leading.state.lock().propose(&now)
         });
+        self.watch_lag(leading);
         if let Some(proposal) = proposal {
             leading.view.ask(self, proposal);
         }

@@ -66,8 +66,8 @@ pub struct View {
     selects_by_rack: bool,
     brokers: ArcSwap<Brokers>,
     largest_batch: AtomicUsize,
-    /// Partitions that this broker leads and that others follow.
-    followed: AtomicUsize,
+    /// The partitions for the next [`View::check_lags`].
+    pub(super) lag_watched: Mutex<Vec<Weak<Partition>>>,
     isr_requests: Mutex<Vec<IsrRequest>>,
     has_isr_requests: Notify,
     role_tasks: Mutex<RoleTasks>,
@@ -103,7 +103,7 @@ impl View {
             selects_by_rack: selects_by_rack(config.get("replica.selector.class")),
             brokers: ArcSwap::default(),
             largest_batch: AtomicUsize::new(0),
-            followed: AtomicUsize::new(0),
+            lag_watched: Mutex::default(),
             isr_requests: Mutex::default(),
             has_isr_requests: Notify::new(),
             role_tasks: Mutex::default(),
@@ -236,11 +236,6 @@ impl View {
         self.brokers.load()
     }
 
-    /// Whether any partition here has followers who may fall behind.
-    pub(crate) fn has_followers(&self) -> bool {
-        self.followed.load(Ordering::Relaxed) > 0
-    }
-
     /// Takes in what the metadata say of brokers. To be called before partitions get the same image.
     pub fn learn(&self, image: &Image) {
         let view = |broker: &jackdaw_broker_core::metadata::image::BrokerImage| BrokerView {
@@ -340,30 +335,6 @@ impl View {
             }
             changed.await;
         }
-    }
-}
-
-/// A partition that this broker leads and that others follow, as long as it does.
-pub(crate) struct Followed(Arc<View>);
-
-impl Followed {
-    pub(crate) fn new(view: Arc<View>) -> Followed {
-        view.followed.fetch_add(1, Ordering::Relaxed);
-        Followed(view)
-    }
-}
-
-impl std::ops::Deref for Followed {
-    type Target = View;
-
-    fn deref(&self) -> &View {
-        &self.0
-    }
-}
-
-impl Drop for Followed {
-    fn drop(&mut self) {
-        self.0.followed.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -383,6 +383,20 @@ async fn what_this_broker_leads_is_never_cut_for_a_leader_of_before() {
 }
 
 #[test]
+fn the_lag_check_visits_a_partition_only_until_its_followers_have_the_whole_log() {
+    let here = here(1);
+    here.is(1, 1);
+    let visits = || [(); 3].map(|()| here.view.check_lags());
+    [2, 3].into_iter().for_each(|replica| here.fetch(replica, 1, 0));
+    assert_eq!(visits(), [1, 0, 0]);
+    here.append("a").0.unwrap();
+    here.fetch(2, 1, 1);
+    assert_eq!(visits(), [1, 1, 1]);
+    here.fetch(3, 1, 1);
+    assert_eq!(visits(), [1, 0, 0]);
+}
+
+#[test]
 fn a_log_that_is_being_cut_holds_up_no_change_that_leaves_its_leader() {
     let here = here(1);
     here.is(2, 3);
