@@ -48,6 +48,24 @@ impl Partition {
         }
     }
 
+    /// Appends fetched `data` on the calling worker, or returns it if that may have to wait for the disk.
+    pub(crate) fn try_append_fetched<D, T>(&self, data: D, append: impl FnOnce(D) -> T) -> Result<T, D> {
+        let location = self.location.load();
+        let queue = location.flusher.queue();
+        if queue.is_slow() || location.is_stalled() {
+            return Err(data);
+        }
+        let Some(_appending) = queue.begin_inline() else { return Err(data) };
+        Ok(append(data))
+    }
+
+    /// Appends fetched data on a thread that may block. The time that it takes shows whether the directory is slow.
+    pub(crate) fn append_fetched<T>(&self, append: impl FnOnce() -> T) -> T {
+        let flusher = self.flusher();
+        let _appending = flusher.queue().begin_blocking();
+        append()
+    }
+
     /// Ends the fetcher's wait, unless this sync began too early to cover its records.
     pub(super) fn end_fetcher_sync(&self, result: &Result<i64, NotDurable>) {
         let is_over = |wait: &mut SyncWait| {

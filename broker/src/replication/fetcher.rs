@@ -404,11 +404,16 @@ impl Fetcher {
                 let dir = Arc::as_ptr(followed.partition.log().flusher()).addr();
                 if self.late_jobs.iter().any(|(late, _)| *late == dir) {
                     self.back_off(key);
-                } else if is_small && round::only_appends(&followed, &data) {
-                    let result = round::take(&followed, data, now_ms);
-                    self.apply((key, followed, result), now);
+                    continue;
+                }
+                let inline = if is_small && round::only_appends(&followed, &data) {
+                    followed.partition.try_append_fetched(data, |data| round::take(&followed, data, now_ms))
                 } else {
-                    by_dir.entry(dir).or_default().push((key, followed, data));
+                    Err(data)
+                };
+                match inline {
+                    Ok(result) => self.apply((key, followed, result), now),
+                    Err(data) => by_dir.entry(dir).or_default().push((key, followed, data)),
                 }
             }
         }
@@ -426,7 +431,11 @@ impl Fetcher {
             let failed: Vec<Outcome> =
                 fetched.iter().map(|(key, followed, _)| (*key, followed.clone(), RoundResult::BackOff)).collect();
             let take = move |(key, followed, data): Fetched| {
-                let result = round::take(&followed, data, now_ms);
+                let result = if round::only_appends(&followed, &data) {
+                    followed.partition.append_fetched(|| round::take(&followed, data, now_ms))
+                } else {
+                    round::take(&followed, data, now_ms)
+                };
                 (key, followed, result)
             };
             let job = async move { blocking(move || fetched.into_iter().map(take).collect()).await.unwrap_or(failed) };
