@@ -85,7 +85,12 @@ impl Member {
         if matches!(counts, Ok(true)) {
             self.link
                 .get_or_insert_with(|| SessionLink { partition: Arc::downgrade(&partition), session: session.clone() });
-            partition.change_leader_state(|leader| leader.join_session(replica.0, session));
+            let mut replaces = false;
+            partition.change_leader_state(|leader| replaces = leader.join_session(replica.0, session));
+            if replaces {
+                // This may be a late request that the follower has abandoned. Then its current session must join again.
+                partition.replica_fetchers.wake_all();
+            }
         } else {
             self.link = None;
         }

@@ -369,13 +369,17 @@ impl Leader {
 
     /// From now on, each request of `session` repeats the fetch of this follower that was just recorded. So the caller has
     /// to record the next fetch itself if the log or the fetch has changed, before it updates the session.
-    pub(super) fn join_session(&mut self, id: i32, session: &Arc<SessionActivity>) {
-        if let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id)
-            && !follower.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session))
-        {
-            follower.leave_session();
-            follower.activity = Some(session.clone());
+    ///
+    /// Returns whether it replaces another session of the follower.
+    pub(super) fn join_session(&mut self, id: i32, session: &Arc<SessionActivity>) -> bool {
+        let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id) else { return false };
+        if follower.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session)) {
+            return false;
         }
+        let replaces = follower.activity.is_some();
+        follower.leave_session();
+        follower.activity = Some(session.clone());
+        replaces
     }
 
     /// The requests of `session` no longer fetch this partition.

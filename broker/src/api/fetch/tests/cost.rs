@@ -208,6 +208,20 @@ async fn a_followers_session_counts_for_idle_partitions_until_it_forgets_them() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_followers_session_still_counts_after_a_late_request_that_it_abandoned() {
+    let test = leader(true).await;
+    let mut current = InSession::open(&test, true).await;
+    let _abandoned = InSession::open(&test, true).await;
+    let since = test.broker().clock.monotonic();
+    for _ in 0..2 {
+        current.fetch(&[]).await;
+    }
+    let counts = partition(&test, 0)
+        .with_leader(|state| (state.is_followed_since(since), state.followers()[0].caught_up_at() >= Some(since)));
+    assert_eq!(counts, Some((true, true)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_follower_rejoins_the_isr_of_an_idle_partition() {
     let test = leader(true).await;
     let mut follower = InSession::open(&test, true).await;
