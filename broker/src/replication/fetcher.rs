@@ -140,7 +140,7 @@ impl Fetcher {
             Answered::Interrupted => {}
             Answered::Failed(error) => {
                 tracing::debug!(leader = self.leader, %error, "replica fetch from the leader failed");
-                self.session.forget();
+                self.session.restart();
                 self.peer = None;
                 self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause());
             }
@@ -317,7 +317,7 @@ impl Fetcher {
             Some(Err(error)) => Answered::Failed(error),
             None => {
                 // New partitions must not wait for a poll that waits for the old ones; on its connection they would.
-                self.session.forget();
+                self.session.restart();
                 self.peer = None;
                 Answered::Interrupted
             }
@@ -403,6 +403,10 @@ impl Fetcher {
                 let Some(followed) = self.replicas.get(&key).map(|replica| replica.followed.clone()) else { continue };
                 let dir = Arc::as_ptr(followed.partition.log().flusher()).addr();
                 if self.late_jobs.iter().any(|(late, _)| *late == dir) {
+                    // The leader repeats a response with records by itself.
+                    if data.records.as_ref().is_none_or(bytes::Bytes::is_empty) {
+                        self.session.discard(key);
+                    }
                     self.back_off(key);
                     continue;
                 }

@@ -26,11 +26,19 @@ pub struct FetchSession<K> {
     wanted: HashMap<K, Params>,
     /// Added, changed or removed since the last request.
     changed: HashSet<K>,
+    /// Those whose part of the last response was discarded.
+    discarded: HashSet<K>,
 }
 
 impl<K> Default for FetchSession<K> {
     fn default() -> Self {
-        FetchSession { id: NO_SESSION, epoch: INITIAL_EPOCH, wanted: HashMap::new(), changed: HashSet::new() }
+        FetchSession {
+            id: NO_SESSION,
+            epoch: INITIAL_EPOCH,
+            wanted: HashMap::new(),
+            changed: HashSet::new(),
+            discarded: HashSet::new(),
+        }
     }
 }
 
@@ -49,6 +57,13 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         }
     }
 
+    /// Removes a partition whose part of a response was discarded. The leader repeats the high watermark and the log start
+    /// offset only after it has forgotten the partition, so the session restarts if the partition returns before that.
+    pub(crate) fn discard(&mut self, key: K) {
+        self.remove(&key);
+        self.discarded.insert(key);
+    }
+
     /// Whether there is no partition to request.
     pub(crate) fn is_empty(&self) -> bool {
         self.wanted.is_empty()
@@ -59,8 +74,13 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
     pub(crate) fn next_request(&mut self) -> Ask<K> {
         let changed = std::mem::take(&mut self.changed);
         let (mut partitions, mut forgotten) = (Vec::new(), Vec::new());
-        if self.id == NO_SESSION {
-            partitions.extend(self.wanted.iter().map(|(key, params)| (*key, *params)));
+        if std::mem::take(&mut self.discarded).iter().any(|key| self.wanted.contains_key(key)) {
+            self.restart();
+        }
+        if self.epoch == INITIAL_EPOCH {
+            // A new map has a new order. A leader without a session serves the first partitions first.
+            let shuffled: HashMap<K, Params> = self.wanted.iter().map(|(key, params)| (*key, *params)).collect();
+            partitions.extend(shuffled);
         } else {
             for key in changed {
                 match self.wanted.get(&key) {
@@ -88,6 +108,11 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         }
         self.id = session_id;
         self.epoch = if self.epoch == i32::MAX { 1 } else { self.epoch + 1 };
+    }
+
+    /// Makes the next request a full one that also closes the session, which would else occupy the leader's cache.
+    pub(crate) fn restart(&mut self) {
+        self.epoch = INITIAL_EPOCH;
     }
 
     /// The session is lost, or the leader's state of it is unknown: the next request is a full one.

@@ -34,3 +34,44 @@ fn a_session_that_is_lost_or_not_given_begins_with_everything() {
     let again = session.ask(&wanted);
     assert_eq!((again.session_id, again.session_epoch, again.partitions.len()), (0, 0, 1));
 }
+
+/// Session 7, with partitions 1 and 2.
+fn open_session() -> FetchSession<i32> {
+    let mut session = FetchSession::default();
+    session.ask(&HashMap::from([(1, params(0)), (2, params(0))]));
+    session.answered(7);
+    session
+}
+
+#[test]
+fn a_restart_closes_the_old_session_and_opens_a_new_one() {
+    let mut session = open_session();
+    session.restart();
+    let full = session.next_request();
+    assert_eq!((full.session_id, full.session_epoch, full.partitions.len()), (7, 0, 2));
+    session.answered(8);
+    let next = session.next_request();
+    assert_eq!((next.session_id, next.session_epoch, next.partitions.len()), (8, 1, 0));
+}
+
+#[test]
+fn the_leader_forgets_a_partition_whose_response_was_discarded() {
+    let mut session = open_session();
+    session.discard(1);
+    assert_eq!(session.next_request().forgotten, [1]);
+    session.answered(7);
+    session.set(1, params(0));
+    assert_eq!(session.next_request().session_epoch, 2);
+    session.answered(7);
+    session.discard(1);
+    session.set(1, params(0));
+    assert_eq!(session.next_request().session_epoch, 0, "it returned before a request could remove it");
+}
+
+#[test]
+fn full_requests_vary_the_order_of_their_partitions() {
+    let mut session = FetchSession::default();
+    (0..100).for_each(|key| session.set(key, params(0)));
+    let first = session.next_request();
+    assert_ne!(session.next_request().partitions, first.partitions);
+}
