@@ -144,7 +144,7 @@ fn options(cluster_id: Option<String>, config: &Config) -> LogDirOptions {
     options.recovery_threads = config.num_recovery_threads_per_data_dir;
     options.journal_bytes = config.log_journal_max_bytes as u64;
     options.map_budget = map_budget(config.log_dirs.len());
-    options.descriptor_budget = options.descriptor_budget.min(open_files_max() / 2 / config.log_dirs.len().max(1));
+    options.descriptor_budget = open_files_max() / 2 / config.log_dirs.len().max(1);
     options
 }
 

@@ -74,6 +74,12 @@ fn so_many_logs_of_a_directory_are_opened_at_once_as_is_set() {
 }
 
 #[test]
+fn the_log_directories_share_half_of_the_open_file_limit() {
+    let budget = |log_dirs| options(None, &config(&[("log.dirs", log_dirs)])).descriptor_budget;
+    assert_eq!((budget("/a"), budget("/a,/b")), (open_files_max() / 2, open_files_max() / 4));
+}
+
+#[test]
 fn the_files_of_a_journal_are_no_larger_than_is_set() {
     for (set, size) in [("0", 0), ("100000", 98_304)] {
         let (temp, config) = (tempfile::tempdir().unwrap(), config(&[("log.journal.max.bytes", set)]));
