@@ -1,15 +1,50 @@
 //! Read buffers, shared by all connections: one that has nothing to read holds none, and memory that was touched once is
 //! used again (fresh pages cost more than the bytes that are read into them).
 //!
-//! One pool for all threads, behind a lock held for some nanoseconds: with a pool each, every thread that ever served as
-//! a worker (appends that wait for the disk make more of them) would keep its share.
+//! The number of pools follows the cores, not the threads: every thread that ever served as a worker would keep a pool of its
+//! own, and blocking calls create more of them. A thread always uses the same pool.
+
+use std::num::NonZero;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::BytesMut;
 use jackdaw_broker_core::limits;
 use parking_lot::Mutex;
 
-static POOL: Mutex<Pool> = Mutex::new(Pool { buffers: Vec::new(), bytes: 0 });
+/// Cores that share one pool of [`limits::POOLED_BUFFER_BYTES`].
+const CORES_PER_POOL: usize = 2;
 
+static POOLS: LazyLock<Pools> =
+    LazyLock::new(|| Pools::for_cores(std::thread::available_parallelism().map_or(1, NonZero::get)));
+
+thread_local! {
+    static POOL: &'static Mutex<Pool> = POOLS.assign();
+}
+
+struct Pools {
+    pools: Box<[Padded]>,
+    assigned: AtomicUsize,
+}
+
+/// Keeps each lock in a cache line of its own.
+#[derive(Default)]
+#[repr(align(128))]
+struct Padded(Mutex<Pool>);
+
+impl Pools {
+    fn for_cores(cores: usize) -> Pools {
+        let pools = (0..cores.div_ceil(CORES_PER_POOL)).map(|_| Padded::default()).collect();
+        Pools { pools, assigned: AtomicUsize::new(0) }
+    }
+
+    /// The pool of a new thread: round-robin.
+    fn assign(&self) -> &Mutex<Pool> {
+        &self.pools[self.assigned.fetch_add(1, Ordering::Relaxed) % self.pools.len()].0
+    }
+}
+
+#[derive(Default)]
 struct Pool {
     /// The one that was not used for longest first.
     buffers: Vec<BytesMut>,
@@ -76,7 +111,7 @@ pub(crate) fn fit(buffer: &mut BytesMut, wanted: usize) {
 /// A buffer of at least `capacity`.
 fn take(capacity: usize) -> BytesMut {
     loop {
-        let pooled = POOL.lock().take(capacity);
+        let pooled = POOL.with(|pool| pool.lock().take(capacity));
         let Some(mut buffer) = pooled else {
             return BytesMut::with_capacity(capacity.max(limits::READ_BUFFER_BYTES));
         };
@@ -93,7 +128,7 @@ pub(crate) fn give(mut buffer: BytesMut) {
     // Back to its front, where no frame cut from it is held any more; a buffer that stays short is not worth keeping.
     let _ = buffer.try_reclaim(buffer.capacity() + 1);
     if buffer.capacity() >= limits::READ_BUFFER_BYTES {
-        POOL.lock().give(buffer);
+        POOL.with(|pool| pool.lock().give(buffer));
     }
 }
 

@@ -71,3 +71,16 @@ fn many_frames_through_one_buffer_do_not_make_it_grow() {
     // The pool may have given a large one that another test left; one that doubles would be ten times that by now.
     assert!(buffer.capacity() <= 200 * limits::READ_BUFFER_BYTES);
 }
+
+#[test]
+fn pooled_bytes_grow_with_the_cores_and_not_with_the_threads() {
+    for (cores, expected) in [(1, 1), (2, 1), (64, 32)] {
+        let pools = Pools::for_cores(cores);
+        for _thread in 0..200 {
+            let mut pool = pools.assign().lock();
+            pool.give(BytesMut::with_capacity(limits::POOLED_BUFFER_BYTES / 2));
+        }
+        let pooled: usize = pools.pools.iter().map(|pool| pool.0.lock().bytes).sum();
+        assert_eq!(pooled, expected * limits::POOLED_BUFFER_BYTES, "{cores} cores");
+    }
+}
