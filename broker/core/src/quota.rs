@@ -20,7 +20,7 @@ use crate::config::Config;
 use crate::limits;
 use crate::metadata::access;
 use meter::{Bucket, Meter, Rate, Windows};
-use meter_table::{Book, Entry};
+use meter_table::{Book, Entry, ShardedMeters};
 pub use rules::{Kind, Rules, Who};
 
 #[doc(hidden)]
@@ -35,10 +35,10 @@ pub struct Quotas {
     rules: ArcSwap<Rules>,
     windows: Windows,
     mutation_windows: Windows,
-    produced: Mutex<Book<Rate>>,
-    fetched: Mutex<Book<Rate>>,
-    worked: Mutex<Book<Rate>>,
-    changed: Mutex<Book<Bucket>>,
+    produced: ShardedMeters<Rate>,
+    fetched: ShardedMeters<Rate>,
+    worked: ShardedMeters<Rate>,
+    changed: ShardedMeters<Bucket>,
     connected: Mutex<Connected>,
 }
 
@@ -122,10 +122,10 @@ impl Quotas {
             rules: ArcSwap::default(),
             windows,
             mutation_windows,
-            produced: Mutex::new(book()),
-            fetched: Mutex::new(book()),
-            worked: Mutex::new(book()),
-            changed: Mutex::new(Book::new(limits::QUOTA_METERS, mutation_windows)),
+            produced: ShardedMeters::new(limits::QUOTA_METERS, windows),
+            fetched: ShardedMeters::new(limits::QUOTA_METERS, windows),
+            worked: ShardedMeters::new(limits::QUOTA_METERS, windows),
+            changed: ShardedMeters::new(limits::QUOTA_METERS, mutation_windows),
             connected: Mutex::new(Connected { broker: Rate::default(), listeners: book(), addresses: book() }),
         }
     }
@@ -211,16 +211,16 @@ impl Quotas {
     fn use_of<M: Meter>(
         &self,
         kind: Kind,
-        book: &Mutex<Book<M>>,
+        meters: &ShardedMeters<M>,
         who: Who<'_>,
         note: impl FnOnce(&mut M, f64) -> u64,
     ) -> u64 {
         let Some((measured, limit)) = self.rules.load().find(kind, who) else { return 0 };
-        let mut book = book.lock();
-        let entry = book.entry_of(who.user, measured, limit);
-        let excess_ms = note(&mut entry.meter, limit);
-        entry.throttled_ms = entry.throttled_ms.saturating_add(excess_ms);
-        excess_ms
+        meters.with_entry(who.user, measured, limit, |entry| {
+            let excess_ms = note(&mut entry.meter, limit);
+            entry.throttled_ms = entry.throttled_ms.saturating_add(excess_ms);
+            excess_ms
+        })
     }
 
     /// The connections a second that may come from an address. `is_at` knows the addresses of names.
@@ -260,8 +260,8 @@ impl Quotas {
 
     /// Forgets those who used nothing of late.
     pub fn sweep(&self, now_ms: u64) {
-        [&self.produced, &self.fetched, &self.worked].into_iter().for_each(|book| book.lock().sweep(now_ms));
-        self.changed.lock().sweep(now_ms);
+        [&self.produced, &self.fetched, &self.worked].into_iter().for_each(|meters| meters.sweep(now_ms));
+        self.changed.sweep(now_ms);
         let mut connected = self.connected.lock();
         connected.listeners.sweep(now_ms);
         connected.addresses.sweep(now_ms);
@@ -272,12 +272,12 @@ impl Quotas {
         let mut used = Vec::new();
         let books = [(Kind::Produce, &self.produced), (Kind::Fetch, &self.fetched), (Kind::Request, &self.worked)];
         for (kind, book) in books {
-            for entry in book.lock().entries() {
+            book.for_each(|entry| {
                 let (rate, _) = entry.meter.measure(now_ms, self.windows);
                 used.push(Use::of(kind, entry, Some(rate)));
-            }
+            });
         }
-        used.extend(self.changed.lock().entries().map(|entry| Use::of(Kind::Mutation, entry, None)));
+        self.changed.for_each(|entry| used.push(Use::of(Kind::Mutation, entry, None)));
         used
     }
 }

@@ -2,6 +2,9 @@
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
 
 use super::meter::{Meter, Windows};
 use super::rules::Who;
@@ -28,6 +31,29 @@ pub struct Entry<M> {
     pub meter: M,
 }
 
+impl<M: Meter> Entry<M> {
+    fn new(who: Who<'_>, limit: f64) -> Entry<M> {
+        Entry { user: shown(who.user), client_id: shown(who.client_id), limit, throttled_ms: 0, meter: M::default() }
+    }
+}
+
+/// The meters that may serve `who` for a request of `user`, in order, each with the size of the table up to which it is created.
+/// When the table is full, the new client ids of a user share one meter, so that a user who varies the client id does not get
+/// others throttled. At twice the capacity, further users share one meter too.
+fn candidates<'a>(user: &'a str, who: Who<'a>, capacity: usize) -> [(Who<'a>, usize); 2] {
+    [(who, capacity), (Who { user, client_id: OTHERS }, capacity.saturating_mul(2))]
+}
+
+/// The meter of all clients for which no candidate exists or fits.
+const OVERFLOW: Who<'static> = Who { user: OTHERS, client_id: OTHERS };
+
+fn remove_idle<M: Meter>(entries: &mut HashMap<u64, Entry<M>>, now_ms: u64, windows: Windows) {
+    entries.retain(|_, entry| !entry.meter.is_idle(now_ms, windows, entry.limit));
+    if entries.is_empty() {
+        *entries = HashMap::new();
+    }
+}
+
 /// Meters by user and client id.
 #[derive(Debug)]
 pub struct Book<M> {
@@ -43,39 +69,20 @@ impl<M: Meter> Book<M> {
         Book { room, windows, hasher: RandomState::new(), entries: HashMap::new() }
     }
 
-    /// The meter that a quota names. See [`Book::entry_of`].
+    /// The meter of `who`, or a shared one if the table is full.
     pub fn entry(&mut self, who: Who<'_>, limit: f64) -> &mut Entry<M> {
-        self.entry_of(who.user, who, limit)
-    }
-
-    /// The meter `who` for a request of `user`. When the book is full, the new client ids of a user share one meter, so that a user
-    /// who varies the client id does not get others throttled. At twice the capacity, further users share one meter too.
-    pub(super) fn entry_of(&mut self, user: &str, who: Who<'_>, limit: f64) -> &mut Entry<M> {
-        let (mut key, mut named) = (self.hasher.hash_one(who), who);
-        for (capacity, user) in [(self.room, user), (self.room.saturating_mul(2), OTHERS)] {
-            if self.entries.len() >= capacity && !self.entries.contains_key(&key) {
-                named = Who { user, client_id: OTHERS };
-                key = self.hasher.hash_one(named);
-            }
-        }
-        let entry = self.entries.entry(key).or_insert_with(|| Entry {
-            user: shown(named.user),
-            client_id: shown(named.client_id),
-            limit,
-            throttled_ms: 0,
-            meter: M::default(),
-        });
+        let fits = |(named, capacity): &(Who<'_>, usize)| {
+            self.entries.len() < *capacity || self.entries.contains_key(&self.hasher.hash_one(named))
+        };
+        let named = candidates(who.user, who, self.room).into_iter().find(fits).map_or(OVERFLOW, |(named, _)| named);
+        let entry = self.entries.entry(self.hasher.hash_one(named)).or_insert_with(|| Entry::new(named, limit));
         entry.limit = limit;
         entry
     }
 
     /// Forgets those who used nothing of late.
     pub fn sweep(&mut self, now_ms: u64) {
-        let windows = self.windows;
-        self.entries.retain(|_, entry| !entry.meter.is_idle(now_ms, windows, entry.limit));
-        if self.entries.is_empty() {
-            self.entries = HashMap::new();
-        }
+        remove_idle(&mut self.entries, now_ms, self.windows);
     }
 
     pub fn entries(&mut self) -> impl Iterator<Item = &mut Entry<M>> {
@@ -86,6 +93,75 @@ impl<M: Meter> Book<M> {
     #[cfg(test)]
     pub fn count(&self) -> usize {
         self.entries.len()
+    }
+}
+
+/// Locks of a [`ShardedMeters`].
+const SHARDS: usize = 32;
+
+/// One lock, in a cache line of its own.
+#[repr(align(128))]
+struct Shard<M>(Mutex<HashMap<u64, Entry<M>>>);
+
+/// A [`Book`] that all request workers use at once: clients with different meters rarely share a lock. The capacity is that of
+/// the whole table.
+pub(super) struct ShardedMeters<M> {
+    capacity: usize,
+    windows: Windows,
+    hasher: RandomState,
+    /// The entries of all shards. Changes only under the lock of the shard concerned.
+    len: AtomicUsize,
+    shards: Box<[Shard<M>]>,
+}
+
+impl<M: Meter> ShardedMeters<M> {
+    pub(super) fn new(capacity: usize, windows: Windows) -> ShardedMeters<M> {
+        let shards = (0..SHARDS).map(|_| Shard(Mutex::default())).collect();
+        ShardedMeters { capacity, windows, hasher: RandomState::new(), len: AtomicUsize::new(0), shards }
+    }
+
+    /// Runs `update` on the meter of `who` for a request of `user`, or on a shared one if the table is full.
+    pub(super) fn with_entry<T>(
+        &self,
+        user: &str,
+        who: Who<'_>,
+        limit: f64,
+        update: impl FnOnce(&mut Entry<M>) -> T,
+    ) -> T {
+        let mut candidates = candidates(user, who, self.capacity).into_iter();
+        loop {
+            let (named, capacity) = candidates.next().unwrap_or((OVERFLOW, usize::MAX));
+            let key = self.hasher.hash_one(named);
+            let mut shard = self.shards[key as usize % SHARDS].0.lock();
+            let grow = |len: usize| (len < capacity).then(|| len + 1);
+            let entry = match shard.get_mut(&key) {
+                Some(entry) => entry,
+                None if self.len.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grow).is_ok() => {
+                    shard.entry(key).or_insert_with(|| Entry::new(named, limit))
+                }
+                None => continue,
+            };
+            entry.limit = limit;
+            return update(entry);
+        }
+    }
+
+    /// Removes the idle meters.
+    pub(super) fn sweep(&self, now_ms: u64) {
+        if self.len.load(Ordering::Relaxed) == 0 {
+            return;
+        }
+        for shard in &self.shards {
+            let mut entries = shard.0.lock();
+            let before = entries.len();
+            remove_idle(&mut entries, now_ms, self.windows);
+            self.len.fetch_sub(before - entries.len(), Ordering::Relaxed);
+        }
+    }
+
+    /// Visits every meter, in no particular order.
+    pub(super) fn for_each(&self, mut visit: impl FnMut(&mut Entry<M>)) {
+        self.shards.iter().for_each(|shard| shard.0.lock().values_mut().for_each(&mut visit));
     }
 }
 

@@ -25,14 +25,31 @@ fn any_number_of_client_ids_finds_room_and_those_who_left_make_some() {
 #[test]
 fn overflow_is_measured_per_user_and_stays_bounded() {
     let windows = Windows::new(11, 1);
-    let mut book = Book::<Rate>::new(10, windows);
+    let meters = ShardedMeters::<Rate>::new(10, windows);
     for id in 0..1_000 {
-        book.entry_of("eve", Who { user: "", client_id: &id.to_string() }, 1.0).meter.add(1.0, 0, windows);
+        let who = Who { user: "", client_id: &id.to_string() };
+        meters.with_entry("eve", who, 1.0, |entry| entry.meter.add(1.0, 0, windows));
     }
-    let newcomer = book.entry_of("alice", Who { user: "", client_id: "app" }, 1.0);
-    assert_eq!(newcomer.meter.measure(0, windows).0, 0.0);
-    for user in 0..1_000 {
-        book.entry(Who { user: &user.to_string(), client_id: "" }, 1.0);
+    let rate_of = |user, client_id| {
+        meters.with_entry(user, Who { user: "", client_id }, 1.0, |entry| entry.meter.measure(0, windows).0)
+    };
+    assert_eq!((rate_of("alice", "app"), rate_of("eve", "new"), rate_of("eve", "5")), (0.0, 99.0, 0.1));
+    for user in (0..1_000).map(|user| user.to_string()) {
+        meters.with_entry(&user, Who { user: &user, client_id: "" }, 1.0, |_| ());
     }
-    assert_eq!(book.count(), 21);
+    let mut count = 0;
+    meters.for_each(|_| count += 1);
+    assert_eq!(count, 21);
+    meters.sweep(11_000);
+    meters.with_entry("eve", Who { user: "", client_id: "late" }, 1.0, |entry| assert_eq!(&*entry.client_id, "late"));
+}
+
+#[test]
+fn one_request_locks_few_meters_of_other_clients() {
+    let meters = ShardedMeters::<Rate>::new(1_000, Windows::new(11, 1));
+    for id in 0..1_000 {
+        meters.with_entry("", Who { user: "", client_id: &id.to_string() }, 1.0, |_| ());
+    }
+    let unlocked = || meters.shards.iter().filter_map(|shard| Some(shard.0.try_lock()?.len())).sum::<usize>();
+    assert!(meters.with_entry("", Who { user: "", client_id: "0" }, 1.0, |_| unlocked()) > 900);
 }
