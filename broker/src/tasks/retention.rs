@@ -76,7 +76,9 @@ impl<'a> Round<'a> {
             // Groups that are not loaded yet may hold something: the next round is soon enough.
             let Some(mut committed) = self.broker.groups.committed(&topics) else { return };
             // A group whose coordinator does not answer is held as one that has read nothing.
-            let elsewhere = remote_offsets::committed(self.broker, &topics);
+            let partitions =
+                found.iter().map(|(partition, _)| (partition.topic().clone(), partition.index())).collect();
+            let elsewhere = remote_offsets::committed(self.broker, &partitions);
             add(&mut committed, tokio::runtime::Handle::current().block_on(elsewhere));
             for (partition, outlook) in &found {
                 let key = (partition.topic().clone(), partition.index());

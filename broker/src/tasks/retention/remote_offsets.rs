@@ -1,13 +1,13 @@
 //! Fetches the committed offsets of groups that other brokers coordinate, with ordinary client requests.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jackdaw_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use jackdaw_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use jackdaw_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
-use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest};
+use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest, StrBytes};
 
 use crate::broker::Broker;
 use crate::coordinator::{CommittedOffset, CommittedOffsets};
@@ -19,19 +19,29 @@ const LIST_GROUPS: i16 = 4;
 const OFFSET_FETCH: i16 = 8;
 /// Groups in one request.
 const GROUPS_AT_ONCE: usize = 100;
+/// The most partitions that a request names. The response has an entry for each named partition and each group, with or without a
+/// commit, so for more partitions it is cheaper to fetch all offsets that the groups have.
+const NAMED_PARTITIONS_MAX: usize = 100;
 /// How long one request may take. A round has time, and must not wait for ever for a broker that is stuck.
 const WITHIN: Duration = Duration::from_secs(5);
 /// A group of no members, in Kafka's words.
 const EMPTY: &str = "Empty";
 
-/// What the groups of all other brokers that serve have committed in these topics, as far as those brokers answer.
-pub(super) async fn committed(broker: &Broker, topics: &HashSet<Arc<str>>) -> CommittedOffsets {
+/// Topics and partition indexes.
+type Partitions = HashSet<(Arc<str>, i32)>;
+
+/// The offsets that the groups of all other unfenced brokers have committed in these partitions, as far as those brokers respond.
+pub(super) async fn committed(broker: &Broker, partitions: &Partitions) -> CommittedOffsets {
     let image = broker.topics.image();
     let others = image.brokers.iter().filter(|(id, known)| **id != broker.node_id() && !known.fenced);
-    let peers: Vec<(i32, Arc<Peer>)> =
-        others.filter_map(|(id, _)| Some((*id, broker.channel.broker(&image, *id)?))).collect();
-    let asked = peers.iter().map(|(id, peer)| async move {
-        ask(peer, topics).await.unwrap_or_else(|error| {
+    let addresses: Vec<_> =
+        others.filter_map(|(id, _)| Some((*id, broker.channel.broker_address(&image, *id)?))).collect();
+    let asked = addresses.into_iter().map(|(id, (host, port))| async move {
+        // Its own connection: on the shared one, the verification of transactions would wait for these large responses.
+        let peer = Peer::new(host, port, broker.channel.peer_config());
+        let fetched = ask(&peer, partitions).await;
+        peer.disconnect();
+        fetched.unwrap_or_else(|error| {
             tracing::debug!(broker = id, %error, "retention cannot fetch the committed offsets of the groups on another broker");
             CommittedOffsets::new()
         })
@@ -43,29 +53,51 @@ pub(super) async fn committed(broker: &Broker, topics: &HashSet<Arc<str>>) -> Co
     found
 }
 
-async fn ask(peer: &Peer, topics: &HashSet<Arc<str>>) -> Result<CommittedOffsets, PeerError> {
+/// The topics of a request; `None`, which means all, for many partitions.
+fn named_topics(partitions: &Partitions) -> Option<Vec<OffsetFetchRequestTopics>> {
+    if partitions.len() > NAMED_PARTITIONS_MAX {
+        return None;
+    }
+    let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for (topic, index) in partitions {
+        by_topic.entry(topic).or_default().push(*index);
+    }
+    let topic = |(name, indexes): (&str, Vec<i32>)| {
+        let name = StrBytes::from_string(name.to_owned());
+        OffsetFetchRequestTopics::default().with_name(name.into()).with_partition_indexes(indexes)
+    };
+    Some(by_topic.into_iter().map(topic).collect())
+}
+
+async fn ask(peer: &Peer, partitions: &Partitions) -> Result<CommittedOffsets, PeerError> {
+    let topics = named_topics(partitions);
     let listed = peer.call(&ListGroupsRequest::default(), LIST_GROUPS, WITHIN).await?;
     let mut found = CommittedOffsets::new();
     for groups in listed.groups.chunks(GROUPS_AT_ONCE) {
-        let group = |id: &GroupId| OffsetFetchRequestGroup::default().with_group_id(id.clone()).with_topics(None);
+        let group =
+            |id: &GroupId| OffsetFetchRequestGroup::default().with_group_id(id.clone()).with_topics(topics.clone());
         let request =
             OffsetFetchRequest::default().with_groups(groups.iter().map(|listed| group(&listed.group_id)).collect());
         let answer = peer.call(&request, OFFSET_FETCH, WITHIN).await?;
         for fetched in answer.groups.iter().filter(|fetched| fetched.error_code == 0) {
             let listed = groups.iter().find(|listed| listed.group_id == fetched.group_id);
-            note(&mut found, fetched, listed.is_some_and(|listed| listed.group_state.as_str() != EMPTY), topics);
+            note(&mut found, fetched, listed.is_some_and(|listed| listed.group_state.as_str() != EMPTY), partitions);
         }
     }
     Ok(found)
 }
 
-fn note(found: &mut CommittedOffsets, fetched: &OffsetFetchResponseGroup, is_active: bool, topics: &HashSet<Arc<str>>) {
+fn note(found: &mut CommittedOffsets, fetched: &OffsetFetchResponseGroup, is_active: bool, partitions: &Partitions) {
     let group: Arc<str> = fetched.group_id.as_str().into();
     for topic in &fetched.topics {
-        let Some(name) = topics.get(topic.name.as_str()) else { continue };
+        let name: Arc<str> = topic.name.as_str().into();
         for partition in topic.partitions.iter().filter(|it| it.error_code == 0 && it.committed_offset >= 0) {
+            let key = (name.clone(), partition.partition_index);
+            if !partitions.contains(&key) {
+                continue;
+            }
             let committed = CommittedOffset { group: group.clone(), offset: partition.committed_offset, is_active };
-            found.entry((name.clone(), partition.partition_index)).or_default().push(committed);
+            found.entry(key).or_default().push(committed);
         }
     }
 }
