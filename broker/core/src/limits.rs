@@ -12,8 +12,8 @@ pub const IN_FLIGHT_PER_CONNECTION: usize = 256;
 /// Size of a connection's read buffer while it has something to read; it grows only for a larger frame, as that arrives.
 pub const READ_BUFFER_BYTES: usize = 128 * 1024;
 
-/// Read buffers that are kept for connections that come to have something to read. Large enough for a few
-/// with frames of `message.max.bytes`: fresh memory costs more than the bytes that are read into it.
+/// Idle read buffers that are pooled, for every two cores. Large enough for a few
+/// frames of `message.max.bytes`: fresh memory costs more than the bytes that are read into it.
 pub const POOLED_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 /// Answers of one connection that are not written yet, also those that wait for their turn, and requests whose answers come
@@ -66,7 +66,7 @@ pub const RECORD_FAULTS: usize = 100;
 /// How often it is looked whether a segment lacks the sketch of its keys.
 pub const SKETCH_CHECK: Duration = Duration::from_secs(2);
 
-/// What is read of sealed segments, at most, to make sketches of their keys.
+/// The most that is read of the sealed segments of each log directory to build sketches of their keys.
 pub const SKETCH_BYTES_PER_SECOND: usize = 16 * 1024 * 1024;
 
 /// What one question for the facts of logs may read of segments that have no sketch yet.

@@ -1,4 +1,5 @@
-//! Builds the missing key sketches of sealed segments in the background, one segment at a time and at a bounded rate.
+//! Builds the missing key sketches of sealed segments in the background, one segment at a time and at a bounded rate
+//! for each log directory.
 //!
 //! Each log directory queues the logs that need work, so an idle pass only checks an empty queue.
 
@@ -6,7 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use jackdaw_broker_core::limits;
+use jackdaw_storage::LogDir;
 
 use crate::broker::Broker;
 
@@ -21,23 +24,38 @@ impl Drop for StopOnDrop {
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
+    let dirs: Vec<_> = broker.flushers().iter().map(|flusher| flusher.dir().clone()).collect();
+    run_in(&dirs, || broker.pause(limits::SKETCH_CHECK)).await;
+}
+
+/// The directories work concurrently, so one with a backlog or a slow disk delays no other.
+async fn run_in<Pause: Future<Output = ()>>(dirs: &[Arc<LogDir>], pause: impl Fn() -> Pause) {
     let stopping = Arc::new(AtomicBool::new(false));
     let _stop = StopOnDrop(stopping.clone());
-    loop {
-        broker.pause(limits::SKETCH_CHECK).await;
-        for flusher in broker.flushers() {
-            while let Some(log) = flusher.dir().take_unsketched() {
-                let stopping = stopping.clone();
-                let work = move || {
-                    if let Err(error) = log.make_sketches(&mut pace(&stopping)) {
-                        // The writers of a full or failing disk report it; a sketch can be made later.
-                        tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot build the key sketch");
-                    }
-                };
-                // A panic in there has been reported by the panic hook; that log is asked again after its next roll.
-                let _ = tokio::task::spawn_blocking(work).await;
+    let mut loops = Vec::new();
+    for dir in dirs {
+        loops.push(async {
+            loop {
+                pause().await;
+                build_queued(dir, &stopping).await;
             }
-        }
+        });
+    }
+    let _: Vec<()> = join_all(loops).await;
+    std::future::pending().await // a node without log directories has no loop
+}
+
+async fn build_queued(dir: &LogDir, stopping: &Arc<AtomicBool>) {
+    while let Some(log) = dir.take_unsketched() {
+        let stopping = stopping.clone();
+        let work = move || {
+            if let Err(error) = log.make_sketches(&mut pace(&stopping)) {
+                // The writers of a full or failing disk report it; a sketch can be built later.
+                tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot build the key sketch");
+            }
+        };
+        // The panic hook has reported a panic; that log is queued again by its next roll.
+        let _ = tokio::task::spawn_blocking(work).await;
     }
 }
 
@@ -53,3 +71,6 @@ fn pace(stopping: &AtomicBool) -> impl FnMut(usize) -> bool {
         !stopping.load(Ordering::Relaxed)
     }
 }
+
+#[cfg(test)]
+mod tests;
