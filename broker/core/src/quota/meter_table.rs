@@ -159,6 +159,12 @@ impl<M: Meter> ShardedMeters<M> {
         }
     }
 
+    /// The number of meters.
+    #[cfg(test)]
+    pub(super) fn count(&self) -> usize {
+        self.len.load(Ordering::Relaxed)
+    }
+
     /// Visits every meter, in no particular order.
     pub(super) fn for_each(&self, mut visit: impl FnMut(&mut Entry<M>)) {
         self.shards.iter().for_each(|shard| shard.0.lock().values_mut().for_each(&mut visit));

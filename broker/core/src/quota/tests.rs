@@ -27,7 +27,7 @@ fn without_quotas_nobody_waits_and_nothing_is_noted() {
     assert!(!quotas.is_on() && !quotas.has_mutations(ALICE));
     assert_eq!(quotas.produced(ALICE, usize::MAX, 0), 0);
     assert_eq!(quotas.most_fetched(ALICE), usize::MAX);
-    assert_eq!(quotas.produced.lock().count(), 0);
+    assert_eq!(quotas.produced.count(), 0);
     assert_eq!(quotas.connected("A", HERE, Rates::default(), 0), Door::Open);
 }
 
