@@ -372,6 +372,13 @@ impl<M: Machine> Cell<M> {
         }
     }
 
+    /// Whether the machine is served and satisfies `condition`. `None` if a slow append holds the lock: unlike an error of
+    /// [`Cell::ready`], that says nothing about the machine.
+    pub(crate) fn is_ready_and(&self, condition: impl FnOnce(&M) -> bool) -> Option<bool> {
+        let inner = self.lock_for_request().ok()?;
+        Some(inner.status == Status::Ready && condition(&inner.machine))
+    }
+
     /// Whether the partition has the replicas that a write needs.
     pub(crate) fn takes_writes(&self) -> Result<(), Unserved> {
         if self.partition.has_min_isr() {

@@ -48,9 +48,14 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
     let mut left: Vec<_> = ending.partitions.iter().cloned().map(TopicPartition::from).collect();
     let mut pause = PAUSE;
     loop {
-        // Another broker coordinates it now, or this one has read it again, and another task goes on with its end. A
-        // producer whose epoch stays may have begun its next transaction by then: a marker would end that one.
-        if !cell.ready().is_ok_and(|inner| inner.machine.is_ending(&ending)) {
+        let Some(is_ending) = cell.is_ready_and(|shard| shard.is_ending(&ending)) else {
+            // The disk is slow. No other task would send these markers.
+            rest(&mut pause).await;
+            continue;
+        };
+        // After a failover or a reload, another task completes the transaction. A producer that keeps its epoch may have
+        // begun its next transaction by then, and a marker would end that one.
+        if !is_ending {
             return;
         }
         let marker = Marker {

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 
+use futures_util::FutureExt;
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
@@ -14,6 +15,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::coordinator::verification_state::Question;
+use crate::partition::Flusher;
 use crate::testing::TestBroker;
 use crate::transactions::verification;
 
@@ -109,4 +111,31 @@ async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_sam
     let cell = transactions.shards.cell(&id).unwrap();
     end(transactions.shards.clone(), broker.clone(), Decided { ending, cell, until: 0 }).await;
     assert_eq!(partition.log().producers().remove(0).txn_start_offset, Some(0), "it is open");
+}
+
+/// Calls `run` while the most requests that may wait for the directory do so.
+fn with_all_waiters_busy(flusher: &Flusher, run: &mut dyn FnMut() -> bool) -> bool {
+    let result = flusher.queue().try_wait(|| with_all_waiters_busy(flusher, run));
+    result.unwrap_or_else(run)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn markers_are_not_abandoned_while_the_coordinators_disk_is_slow() {
+    let test = TestBroker::start(&[]).await;
+    test.create(TRANSACTION_STATE, 1, &[]);
+    let (broker, transactions) = (test.broker(), &test.broker().transactions);
+    let id: TransactionalId = "txn".into();
+    let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
+    let (producer_id, producer_epoch) = transactions.init(&id, init, async { Ok::<_, String>(7) }).await.unwrap();
+    let cell = transactions.shards.cell(&id).unwrap();
+    let (partitions, version) = (Vec::new(), TxnVersion::V0);
+    let ending = Ending { id, producer_id, producer_epoch, commit: true, partitions, version, number: 0 };
+    let decided = Decided { ending, cell: cell.clone(), until: 0 };
+    let mut task = pin!(end(transactions.shards.clone(), broker.clone(), decided));
+    let has_returned = {
+        let _appending = cell.ready().unwrap();
+        with_all_waiters_busy(&cell.partition.flusher(), &mut || task.as_mut().now_or_never().is_some())
+    };
+    assert!(!has_returned);
+    task.await;
 }
