@@ -43,7 +43,12 @@ impl Handler for DeleteRecordsRequest {
                 let error =
                     match allowed.and_then(|()| ctx.broker.topics.find(&topic.name, index).map_err(errors::find)) {
                         Ok(partition) => {
-                            pending.push(Pending { at: (topic_at, at), partition, start: asked.offset });
+                            // Resolved now: a deletion that waits for a disk must spare the records produced meanwhile.
+                            let start = match asked.offset {
+                                HIGH_WATERMARK => partition.log().high_watermark(),
+                                offset => offset,
+                            };
+                            pending.push(Pending { at: (topic_at, at), partition, start });
                             // Replaced by the result of the deletion.
                             ResponseError::UnknownServerError
                         }
@@ -102,7 +107,6 @@ fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
         return Err(ResponseError::PolicyViolation);
     }
     let log = partition.log();
-    let offset = if offset == HIGH_WATERMARK { log.high_watermark() } else { offset };
     if !(0..=log.high_watermark()).contains(&offset) {
         return Err(ResponseError::OffsetOutOfRange);
     }

@@ -11,12 +11,13 @@ use bytes::{BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::config::testing::config;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
+use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::{
-    ApiVersionsRequest, BrokerId, Decodable, GroupId, ListOffsetsRequest, OffsetCommitRequest, ProduceRequest, Request,
-    ResponseError, StrBytes,
+    ApiVersionsRequest, BrokerId, Decodable, DeleteRecordsRequest, GroupId, ListOffsetsRequest, OffsetCommitRequest,
+    ProduceRequest, Request, ResponseError, StrBytes,
 };
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_storage::{FileSystem, Operation};
@@ -27,7 +28,7 @@ use crate::broker::{Broker, Running};
 use crate::testing::topic;
 use crate::topics::log_dirs::tests::inject;
 
-/// The version of all requests but ApiVersions. None of them is flexible in it.
+/// The version of all requests but ApiVersions and DeleteRecords. None of them is flexible in it.
 const VERSION: i16 = 3;
 const CLIENTS: usize = 200;
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -277,5 +278,33 @@ fn commits_to_a_hung_coordinator_wait_or_get_a_retriable_error() {
         "{errors:?}"
     );
     assert_eq!(errors[0], 0);
+    scene.stop();
+}
+
+#[test]
+fn a_delayed_deletion_up_to_the_high_watermark_spares_later_records() {
+    let scene = Scene::new(2, &[]);
+    let release = Release(scene.disk.clone());
+    let _producers = scene.hang(Operation::Write, "slow-0", &produce("slow", 1));
+    let (mut admin, mut producer) = (scene.connect(), scene.connect());
+    let mut append = || {
+        producer.send(&produce("fast", -1), VERSION);
+        producer.base_offset()
+    };
+    assert_eq!([append(), append()], [0, 1]);
+    // The first deletion shows that the request has arrived, and the second delays the third.
+    let topics = [("fast", 1), ("slow", 0), ("fast", -1)].map(|(name, offset)| {
+        let partitions = vec![DeleteRecordsPartition::default().with_offset(offset)];
+        DeleteRecordsTopic::default().with_name(topic(name)).with_partitions(partitions)
+    });
+    admin.send(&DeleteRecordsRequest::default().with_topics(topics.into()).with_timeout_ms(10_000), 1);
+    let fast = scene.running.broker.topics.find("fast", 0).unwrap();
+    while fast.log().log_start_offset() == 0 {
+        std::thread::yield_now();
+    }
+    assert_eq!(append(), 2);
+    drop(release);
+    admin.receive::<DeleteRecordsRequest>(1);
+    assert_eq!(fast.log().log_start_offset(), 2);
     scene.stop();
 }
