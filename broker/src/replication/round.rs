@@ -300,6 +300,17 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
             return RoundResult::BackOff;
         }
     };
+    // A former leader may have truncated its file and appended to it while `sendfile` still had its pages queued. New batches
+    // after old ones would hide the divergence for good, because only the last epoch is compared (KAFKA-18723).
+    if let Some(later) = batches.iter().map(|batch| batch.header().leader_epoch()).find(|later| later > epoch) {
+        if is_news(followed, &"later leader epoch") {
+            tracing::warn!(
+                %topic, partition = index, epoch, batch_epoch = later,
+                "discarding a fetch response with records of a later leader epoch"
+            );
+        }
+        return RoundResult::BackOff;
+    }
     let end = if batches.is_empty() {
         Ok(partition.log().log_end_offset())
     } else {
@@ -340,7 +351,7 @@ fn has_disk(partition: &Partition) -> bool {
     flusher.dir().is_online() && !flusher.dir().is_closing()
 }
 
-/// Takes over the high watermark and the log start that came with records, once those are on the disk.
+/// Adopts the high watermark and the log start offset that came with records, which may not be synced yet.
 fn follow(followed: &Followed, high_watermark: i64, log_start: i64) {
     let Followed { partition, epoch, .. } = followed;
     if let Err(error) = partition.follow(*epoch, high_watermark, log_start) {

@@ -342,3 +342,17 @@ async fn other_partitions_are_fetched_while_one_is_truncated() {
     let offsets: Vec<_> = fetcher.prepare().await.partitions.iter().map(|(key, p)| (*key, p.fetch_offset)).collect();
     assert_eq!(offsets, [(key, 2)]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_of_a_later_leader_epoch_than_the_request_are_discarded() {
+    let (broker, key, own) = broker_with(&[]).await;
+    let mut fetcher = fetcher_of(&broker, [(key, own.clone())]);
+    for (epoch, end) in [(own.epoch + 1, 0), (own.epoch, 1)] {
+        let mut records = BatchBuilder::new(Codec::None).leader_epoch(epoch);
+        records.push(1, None, Some(b"x"), &[]);
+        let mut response = one_record(key.0);
+        response.responses[0].partitions[0].records = Some(records.build());
+        fetcher.take(response).await;
+        assert_eq!(own.partition.log().log_end_offset(), end);
+    }
+}
