@@ -95,8 +95,6 @@ pub fn beat(
         full.said(broker.clock.monotonic(), said.broker, &said.full);
         Ok::<_, BrokerEpochError>(reply)
     };
-    // A broker must not take the response for a lease while the record that fences it is in flight.
-    let is_being_fenced = members.fencing.lock().contains(&(said.broker, said.epoch));
     let mut reply = {
         // Locked before the catalog is read, so that the report of an earlier broker epoch cannot replace a later one.
         let mut offline = members.offline.lock();
@@ -115,10 +113,13 @@ pub fn beat(
         // Not the time of arrival: it may have waited for the command lock.
         let now = broker.clock.monotonic();
         let mut liveness = members.liveness.lock();
-        reply.is_sure = liveness.heard(now, said.broker, said.epoch, connection) && !is_being_fenced;
+        reply.is_sure = liveness.heard(now, said.broker, said.epoch, connection);
         if liveness.missed(now, said.broker, &said.missed) {
             broker.members.news.notify_one();
         }
+        // No lease while the record that fences the broker is in flight; once it is applied, the version in the response
+        // covers it. Checked last, because the session can time out while the heartbeat is handled.
+        reply.is_sure &= !members.fencing.lock().contains(&(said.broker, said.epoch));
     }
     Ok(reply)
 }
@@ -267,6 +268,8 @@ fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
         liveness.held_up(now, since);
     }
     let due = liveness.tick(now);
+    // Under the liveness lock, so that the next heartbeat of these brokers sees it.
+    broker.members.fencing.lock().extend(due.fence.iter().copied());
     (due, liveness.wait(now))
 }
 
@@ -282,7 +285,6 @@ fn unfenced(broker: &Broker) -> Vec<(i32, i64)> {
 fn act(broker: &Arc<Broker>, due: Due) {
     if !due.fence.is_empty() {
         let (broker, gone) = (broker.clone(), due.fence);
-        broker.members.fencing.lock().extend(gone.iter().copied());
         tokio::spawn(async move {
             fence(broker.clone(), gone.clone()).await;
             broker.members.fencing.lock().retain(|known| !gone.contains(known));

@@ -92,6 +92,24 @@ async fn a_heartbeat_that_changes_nothing_does_not_wait_for_the_command_lock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_heartbeat_that_fencing_overtakes_grants_no_lease() {
+    let test = TestBroker::start(&[]).await;
+    let here = test.broker();
+    let epoch = far_epoch(6);
+    here.topics.change(|_| (registered(6, registration(6, epoch)).to_vec(), ())).unwrap();
+    let said = Beat { broker: 6, epoch, applied: epoch, ..Beat::default() };
+    // The heartbeat stops at this lock, while it holds `offline`.
+    let (full, broker) = (here.members.full.lock(), here.clone());
+    let heartbeat = std::thread::spawn(move || beat(&broker, &said, Some(60)).unwrap().unwrap());
+    while !here.members.offline.is_locked() {
+        std::thread::yield_now();
+    }
+    here.members.fencing.lock().insert((6, epoch));
+    drop(full);
+    assert!(!heartbeat.join().unwrap().is_sure);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn fencing_and_producer_ids_do_not_wait_for_publication() {
     let test = TestBroker::start(&[("request.timeout.ms", "600000")]).await;
     let here = test.broker();
