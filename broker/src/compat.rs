@@ -2,6 +2,7 @@
 //!
 //! Each `pub(crate)` module here is re-exported, hidden from the documentation, by the module that it is named after.
 
+mod maps;
 mod methods;
 mod pairs;
 
@@ -26,6 +27,10 @@ pub(crate) mod authentication {
     pub mod upkeep {
         pub use crate::tasks::credential_upkeep::*;
     }
+}
+
+pub(crate) mod authentication_tokens {
+    pub use super::maps::Known;
 }
 
 pub(crate) mod cluster {

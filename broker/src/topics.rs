@@ -40,7 +40,6 @@ use std::time::Duration;
 use arc_swap::{ArcSwap, Guard};
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::metadata::access::Acls;
 use jackdaw_broker_core::metadata::image::Image;
 use uuid::Uuid;
 
@@ -162,11 +161,6 @@ impl Topics {
     /// The metadata as of now.
     pub fn image(&self) -> Arc<Image> {
         self.hosting.registry.load().image.clone()
-    }
-
-    /// Whether these are the published ACLs.
-    pub fn has_acls(&self, acls: &Arc<Acls>) -> bool {
-        Arc::ptr_eq(&self.hosting.registry.load().image.access.acls, acls)
     }
 
     /// Everything hosted as of now.

@@ -2,6 +2,7 @@
 //!
 //! Each `pub(crate)` module here is re-exported, hidden from the documentation, by the module that it is named after.
 
+mod maps;
 mod pairs;
 mod whole_session;
 

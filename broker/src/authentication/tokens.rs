@@ -13,8 +13,8 @@ use jackdaw_security::sasl::scram::{Credential, Hash, MIN_ITERATIONS};
 use jackdaw_security::sasl::token::{TokenKey, fresh_id};
 use parking_lot::Mutex;
 
-/// All tokens, by their ids.
-pub type Known = access::DelegationTokens;
+#[doc(hidden)]
+pub use crate::compat::authentication_tokens::*;
 
 /// What this node knows of them beyond the metadata.
 pub struct Tokens {
@@ -30,7 +30,7 @@ pub struct Tokens {
 #[derive(Default)]
 struct ByHmac {
     /// The tokens that `ids` is for.
-    tokens: Known,
+    tokens: access::DelegationTokens,
     ids: HashMap<Vec<u8>, String>,
 }
 
@@ -106,7 +106,11 @@ impl Tokens {
     }
 
     /// The token that `hmac` proves.
-    fn find<'a>(&self, tokens: &'a Known, hmac: &[u8]) -> Result<(&'a String, &'a DelegationToken), Refused> {
+    fn find<'a>(
+        &self,
+        tokens: &'a access::DelegationTokens,
+        hmac: &[u8],
+    ) -> Result<(&'a String, &'a DelegationToken), Refused> {
         let key = self.key()?;
         let mut by_hmac = self.by_hmac.lock();
         let before = std::mem::replace(&mut by_hmac.tokens, tokens.clone());
@@ -143,9 +147,9 @@ impl Tokens {
     }
 
     /// When the token expires from now on. A period of 0 or less is the usual one.
-    pub fn renew(
+    pub(crate) fn renew_in(
         &self,
-        tokens: &Known,
+        tokens: &access::DelegationTokens,
         who: &Principal,
         (hmac, period_ms): (&[u8], i64),
         now_ms: i64,
@@ -162,9 +166,9 @@ impl Tokens {
     }
 
     /// The same; a period below 0 ends the token at once.
-    pub fn expire(
+    pub(crate) fn expire_in(
         &self,
-        tokens: &Known,
+        tokens: &access::DelegationTokens,
         who: &Principal,
         (hmac, period_ms): (&[u8], i64),
         now_ms: i64,
@@ -183,9 +187,9 @@ impl Tokens {
     }
 
     /// The tokens of these owners, or all, of which `who` may know: his own, and those that `may_see` lets him.
-    pub fn describe(
+    pub(crate) fn describe_in(
         &self,
-        tokens: &Known,
+        tokens: &access::DelegationTokens,
         who: &Principal,
         owners: Option<&[Principal]>,
         may_see: impl Fn(&str, &Principal) -> bool,
@@ -200,7 +204,12 @@ impl Tokens {
     }
 
     /// What a login by the token of this id must prove to know. The first one costs some thousand hashes.
-    pub(super) fn credential(&self, tokens: &Known, mechanism: Mechanism, id: &str) -> Option<Credential> {
+    pub(super) fn credential(
+        &self,
+        tokens: &access::DelegationTokens,
+        mechanism: Mechanism,
+        id: &str,
+    ) -> Option<Credential> {
         let (key, hash) = (self.key.as_ref()?, mechanism.hash()?);
         let place = (id.to_owned(), mechanism);
         if let Some(known) = self.proven.lock().get(&place) {

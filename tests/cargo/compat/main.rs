@@ -263,6 +263,24 @@ fn released_methods_exist() {
     let _ = (View::duties, View::wishes, View::wishes_now);
 }
 
+#[test]
+fn released_functions_take_btree_maps() {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use jackdaw_broker::authentication::tokens::{Known, Tokens};
+    use jackdaw_broker::topics::Topics;
+    use jackdaw_security::Principal;
+
+    let _ = |topics: &Topics| topics.has_acls(&Arc::new(BTreeMap::new()));
+    let _ = |tokens: &Tokens, who: &Principal| {
+        let known: Known = BTreeMap::new();
+        tokens.renew(&known, who, (&[], 0), 0).is_ok()
+            && tokens.expire(&known, who, (&[], 0), 0).is_ok()
+            && tokens.describe(&known, who, None, |_, _| true).is_ok()
+    };
+}
+
 /// These fields were released as `Arc<BTreeMap>`.
 #[test]
 fn released_maps_read_like_btree_maps() {

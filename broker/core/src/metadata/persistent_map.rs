@@ -24,13 +24,13 @@ pub trait Summary<K, V>: Clone + Default {
 
 /// A sorted map with a [`Summary`] of its entries. It reads and serializes like a [`BTreeMap`].
 ///
-/// Earlier releases had a `BTreeMap` in the fields of this type, so it dereferences to one. That copies all entries, once for
-/// each version of the map. The broker uses only the methods below.
+/// Earlier releases had an `Arc<BTreeMap>` in the fields of this type, so it dereferences to one. That copies all entries, once
+/// for each version of the map. The broker uses only the methods below.
 pub struct PersistentMap<K, V, S> {
     /// A change copies a few nodes, and with them only pointers.
     entries: OrdMap<Arc<K>, Arc<V>>,
     summary: S,
-    copy: OnceLock<BTreeMap<K, V>>,
+    copy: OnceLock<Arc<BTreeMap<K, V>>>,
 }
 
 /// A borrowed form of a key, such as a `str` for a `String`.
@@ -124,7 +124,14 @@ impl<K: Ord, V, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// Sets the value of a key, and returns the previous one.
-    pub fn insert(&mut self, key: K, value: V) -> Option<Arc<V>> {
+    pub fn insert(&mut self, key: K, value: V) -> Option<V>
+    where
+        V: Clone,
+    {
+        self.put(key, value).map(Arc::unwrap_or_clone)
+    }
+
+    fn put(&mut self, key: K, value: V) -> Option<Arc<V>> {
         let (key, value) = (Arc::new(key), Arc::new(value));
         self.copy.take();
         let old = self.entries.insert(key.clone(), value.clone());
@@ -136,14 +143,15 @@ impl<K: Ord, V, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// Removes a key, and returns its value.
-    pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<Arc<V>>
+    pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
+        V: Clone,
     {
         let (key, old) = self.entries.remove_with_key(&Borrowed(key))?;
         self.copy.take();
         self.summary.remove(&key, &old);
-        Some(old)
+        Some(Arc::unwrap_or_clone(old))
     }
 }
 
@@ -163,10 +171,10 @@ impl<'a, K: Ord, V, S> IntoIterator for &'a PersistentMap<K, V, S> {
 }
 
 impl<K: Ord + Clone, V: Clone, S> Deref for PersistentMap<K, V, S> {
-    type Target = BTreeMap<K, V>;
+    type Target = Arc<BTreeMap<K, V>>;
 
-    fn deref(&self) -> &BTreeMap<K, V> {
-        self.copy.get_or_init(|| self.iter().map(|(key, value)| (key.clone(), value.clone())).collect())
+    fn deref(&self) -> &Arc<BTreeMap<K, V>> {
+        self.copy.get_or_init(|| Arc::new(self.iter().map(|(key, value)| (key.clone(), value.clone())).collect()))
     }
 }
 
@@ -214,7 +222,7 @@ impl<K: Ord, V, S: Summary<K, V>> FromIterator<(K, V)> for PersistentMap<K, V, S
     fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
         let mut map = Self::new();
         for (key, value) in entries {
-            map.insert(key, value);
+            map.put(key, value);
         }
         map
     }

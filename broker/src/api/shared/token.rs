@@ -1,12 +1,12 @@
 //! Code shared by the four delegation token APIs.
 
-use jackdaw_broker_core::metadata::access::AccessChange;
+use jackdaw_broker_core::metadata::access::{AccessChange, DelegationTokens};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::{ResponseError, StrBytes};
 use jackdaw_security::Principal;
 
 use crate::api::{Context, errors};
-use crate::authentication::tokens::{Known, Refused, Tokens};
+use crate::authentication::tokens::{Refused, Tokens};
 
 /// Kafka's time of what never was.
 pub(crate) const NEVER: i64 = -1;
@@ -28,7 +28,7 @@ pub(crate) fn error(refused: Refused) -> ResponseError {
 }
 
 /// Renews a token, or ends it: what is decided, and when the token expires from now on.
-type Decide = fn(&Tokens, &Known, &Principal, (&[u8], i64), i64) -> Result<(i64, Record), Refused>;
+type Decide = fn(&Tokens, &DelegationTokens, &Principal, (&[u8], i64), i64) -> Result<(i64, Record), Refused>;
 
 /// Has `decide` change the token that an HMAC proves, by a period in ms; when it expires from now on.
 pub(crate) fn change(ctx: &Context<'_>, decide: Decide, wish: (&[u8], i64)) -> Result<i64, ResponseError> {
@@ -57,7 +57,7 @@ pub(crate) fn change(ctx: &Context<'_>, decide: Decide, wish: (&[u8], i64)) -> R
 }
 
 /// The parts of the audit log's line for a changed token: the action, the token, and its owner.
-fn audited(record: &Record, known: &Known) -> Option<(&'static str, String, String)> {
+fn audited(record: &Record, known: &DelegationTokens) -> Option<(&'static str, String, String)> {
     let Record::AccessChanged { change: AccessChange::DelegationToken { id, token } } = record else { return None };
     let before = known.get(id)?;
     let verb = match token {

@@ -35,7 +35,7 @@ proptest! {
                     Some(value) => (map.insert(key, value), model.insert(key, value)),
                     None => (map.remove(&key), model.remove(&key)),
                 };
-                prop_assert_eq!(old.as_deref(), expected.as_ref());
+                prop_assert_eq!(old, expected);
             }
             prop_assert!(map == model && before == model_before);
             prop_assert_eq!(map.summary().0, model.values().copied().map(u64::from).sum::<u64>());
@@ -44,7 +44,7 @@ proptest! {
             prop_assert!(map.changes_since(&before).eq(expected.filter(|(_, old, new)| old != new)));
             prop_assert_eq!(serde_json::to_string(&map).unwrap(), serde_json::to_string(&model).unwrap());
             // The copy for callers of earlier releases is recreated after a change.
-            prop_assert_eq!(&*map, &model);
+            prop_assert_eq!(&**map, &model);
         }
     }
 }
