@@ -82,3 +82,4 @@ pub use index::AbortedTxn;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
 pub use retention::{Hold, Reason};
+pub use segment::SENDFILE_MIN;

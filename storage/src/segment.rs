@@ -37,6 +37,7 @@ pub(crate) use end::End;
 use end::{Published, relative};
 pub(crate) use readers::ExclusiveTail;
 use readers::Readers;
+pub use readers::SENDFILE_MIN;
 use txns::Txns;
 
 /// The map of a segment, and of its offset index once it is sealed.

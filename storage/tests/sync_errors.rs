@@ -1,7 +1,8 @@
 //! Write-back errors as Linux reports them: once per open file, and with the failed pages left in the cache as clean.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, IoSlice};
+use std::os::fd::{AsRawFd as _, RawFd};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use parking_lot::{Condvar, Mutex};
 use rustix::io::Errno;
 use uuid::Uuid;
 
+use crate::support::faulty::System;
 use crate::support::*;
 
 /// The first `syncfs` gets the error; a concurrent one succeeds, and returns earlier.
@@ -106,4 +108,45 @@ fn recovery_after_a_failed_sync_keeps_no_records_that_are_only_in_the_page_cache
     assert_eq!(values(&log), ["synced"]);
     append(&log, &failed).unwrap();
     assert_eq!(values(&log), ["synced", "failed"], "the retry is appended, not acknowledged as a duplicate");
+}
+
+/// The descriptors through which the first segment was last written and last synced.
+#[derive(Default)]
+struct Descriptors {
+    written: Mutex<Option<RawFd>>,
+    synced: Mutex<Option<RawFd>>,
+}
+
+const FIRST_SEGMENT: &str = "00000000000000000000.log";
+
+impl FileSystem for Descriptors {
+    fn write_at(&self, file: &File, path: &Path, parts: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+        if path.ends_with(FIRST_SEGMENT) {
+            *self.written.lock() = Some(file.as_raw_fd());
+        }
+        System.write_at(file, path, parts, position)
+    }
+
+    fn sync(&self, file: &File, path: &Path) -> io::Result<()> {
+        if path.ends_with(FIRST_SEGMENT) {
+            *self.synced.lock() = Some(file.as_raw_fd());
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn truncation_syncs_a_rolled_segment_through_the_descriptor_that_wrote_it() {
+    let (temp, disk) = (fast_temp(), Arc::new(Descriptors::default()));
+    let config = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
+    let dir = open_with(temp.path(), &config, |options| options.faults = Some(disk.clone()));
+    let log = create(&dir, &config);
+    // Two batches fit into a segment.
+    for _ in 0..3 {
+        append(&log, &batch(&[&"v".repeat(350)])).unwrap();
+    }
+    assert_eq!(data_files(&partition_path(temp.path())).len(), 2);
+    log.truncate_to(1).unwrap();
+    let written = disk.written.lock().unwrap();
+    assert_eq!(*disk.synced.lock(), Some(written));
 }

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
 use jackdaw_broker_core::limits;
-use jackdaw_storage::send_from_file;
+use jackdaw_storage::{SENDFILE_MIN, send_from_file};
 use rustix::net::{SendAncillaryBuffer, SendFlags, sendmsg};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
@@ -20,6 +20,9 @@ use super::tls::handshake_limit::{Next, Stranger};
 const AHEAD_BYTES: usize = 64 * 1024;
 /// What is read of an unknown side at a time, where no longer record has begun: most hellos are shorter.
 const HELLO_BYTES: usize = 2048;
+
+// A truncation protects only slices of `SENDFILE_MIN` bytes and more from being overwritten while a socket refers to them.
+const _: () = assert!(limits::SENT_FROM_FILE >= SENDFILE_MIN);
 
 /// One connection.
 pub(crate) enum Stream {

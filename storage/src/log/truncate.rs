@@ -291,7 +291,10 @@ impl Log {
         let (method, (index, times)) = match tail {
             Some(tail) => {
                 let indexes = old.indexes_below(end, below.last_position, self.config.load().index_interval_bytes)?;
-                (Method::InPlace(old.data_file()?, tail), indexes)
+                // A segment that was rolled but not synced has handed its descriptor to the writer.
+                let unsynced = writer.sealed.iter().find(|sealed| Arc::ptr_eq(&sealed.segment, &old));
+                let file = unsynced.and_then(|sealed| sealed.file.clone()).map_or_else(|| old.data_file(), Ok)?;
+                (Method::InPlace(file, tail), indexes)
             }
             None => {
                 let aside = old.path("log.cleaned");

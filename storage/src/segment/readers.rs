@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -16,7 +17,9 @@ use crate::error::StorageError;
 
 /// Slices of this size and more may be sent with `sendfile`. The socket then refers to the pages of the file until the
 /// peer has them, even after the slice is dropped.
-const SENDFILE_MIN: usize = 64 << 10;
+pub const SENDFILE_MIN: usize = 64 << 10;
+/// How often a truncation yields to reads before it sleeps. A read that takes longer probably waits for the disk.
+const YIELDS: u32 = 16;
 
 /// The readers of one segment.
 #[derive(Default)]
@@ -147,8 +150,14 @@ impl Segment {
 
     /// Waits for the reads that began before [`Segment::retire`].
     pub(crate) fn wait_for_reads(&self) {
+        let mut yields = 0;
         while self.readers.active.load(Ordering::SeqCst) > 0 {
-            std::thread::yield_now();
+            if yields < YIELDS {
+                yields += 1;
+                std::thread::yield_now();
+            } else {
+                std::thread::sleep(Duration::from_millis(1));
+            }
         }
     }
 }
