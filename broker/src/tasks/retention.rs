@@ -123,13 +123,12 @@ impl<'a> Round<'a> {
         let hold = hold(&config, committed, start_before);
         let retained = log.retain(self.now_ms, hold);
         if log.log_start_offset() != start_before {
+            // Also after an error, which may follow the move of the log start offset.
             partition.wake_fetches();
+            partition.notify_fetcher();
         }
         match retained {
             Ok(retained) => {
-                if log.log_start_offset() != start_before {
-                    partition.notify_fetcher();
-                }
                 self.dropped(partition, &retained.dropped, start_before, committed);
                 if retained.held_bytes > 0 {
                     self.held.push((partition.topic().clone(), partition.index(), retained.held_bytes));
