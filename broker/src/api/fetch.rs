@@ -204,7 +204,7 @@ impl Fetch {
     fn respond(&self, set: &mut FetchSet, mut round: Round) -> Response {
         let bytes = round.progress.bytes;
         let throttle_time_ms = self.quota.as_ref().map_or(0, |quota| quota.excess_ms(&self.broker, bytes));
-        let session_id = self.keep(set, throttle_time_ms == 0);
+        let session_id = self.keep(set, &round, throttle_time_ms == 0);
         let head = ResponseHead { throttle_time_ms, error_code: 0, session_id };
         if throttle_time_ms > 0 {
             // The client waits and repeats its request, so the partitions stay pending.
@@ -222,7 +222,7 @@ impl Fetch {
     }
 
     /// Keeps the set for the next request, in a session or else for the connection. Returns the session id.
-    fn keep(&self, set: &FetchSet, may_create: bool) -> i32 {
+    fn keep(&self, set: &FetchSet, round: &Round, may_create: bool) -> i32 {
         let (broker, size) = (&self.broker, set.partitions.len());
         match self.session {
             Session::Resumed(id) => return id,
@@ -237,7 +237,12 @@ impl Fetch {
             }
             Session::Requested | Session::None => {}
         }
-        broker.retained_fetches.put(self.connection.id, self.set.clone(), size);
+        let retain = |set, size| broker.retained_fetches.put(self.connection.id, set, size, broker.clock.coarse_ms());
+        // Rejected partitions are resolved again for each request, so retaining them saves nothing.
+        let is_retained = 2 * round.rejected() <= size && retain(self.set.clone(), size);
+        if !is_retained && matches!(self.client.follower, Some(Ok(_))) {
+            retain(Arc::new(FetchSet::after_dropped().into()), 0);
+        }
         NO_SESSION
     }
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_broker_core::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, JoinHandle};
 
 use super::{FetchWaiter, Flusher, Reader};
 
@@ -25,6 +25,11 @@ impl Permits {
         Permits { shared, reserved: Arc::new(Semaphore::new(RESERVED_FOR_FOLLOWERS)) }
     }
 
+    fn try_acquire(&self, reader: Reader) -> Option<OwnedSemaphorePermit> {
+        let reserved = if reader == Reader::Replica { self.reserved.clone().try_acquire_owned().ok() } else { None };
+        reserved.or_else(|| self.shared.clone().try_acquire_owned().ok())
+    }
+
     async fn acquire(self, reader: Reader) -> Option<OwnedSemaphorePermit> {
         tokio::select! {
             biased;
@@ -35,14 +40,16 @@ impl Permits {
 
     /// Runs `work` on a thread that may block, once a permit is free.
     pub(crate) async fn run(self, reader: Reader, work: impl FnOnce() + Send + 'static) {
-        let permit = self.acquire(reader).await;
-        // The thread holds the permit, because the caller may be canceled. The panic hook logs a panic.
-        let _ = tokio::task::spawn_blocking(move || {
-            work();
-            drop(permit);
-        })
-        .await;
+        let _ = spawn(self.acquire(reader).await, work).await;
     }
+}
+
+/// Runs `work` even if the handle is dropped, so the thread holds the permit. The panic hook logs a panic.
+fn spawn(permit: Option<OwnedSemaphorePermit>, work: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
+    tokio::task::spawn_blocking(move || {
+        work();
+        drop(permit);
+    })
 }
 
 /// The permits of all log directories.
@@ -63,7 +70,7 @@ impl ColdReads {
     }
 }
 
-/// A load in the background. Dropping it cancels the load, unless that already has a thread.
+/// A load in the background. Dropping it cancels the load only if that still waits for a permit.
 pub(super) struct Load {
     /// The fetch offset that it is for.
     pub(super) offset: i64,
@@ -82,8 +89,16 @@ impl Load {
     ) -> Load {
         let is_done = Arc::new(AtomicBool::new(false));
         let done = is_done.clone();
+        // Not left to the task: the response may be sent, and this load dropped, before the task is first polled.
+        let started = match permits.try_acquire(reader) {
+            Some(permit) => Ok(spawn(Some(permit), work)),
+            None => Err(work),
+        };
         let task = tokio::spawn(async move {
-            permits.run(reader, work).await;
+            match started {
+                Ok(thread) => drop(thread.await),
+                Err(work) => permits.run(reader, work).await,
+            }
             done.store(true, Ordering::Release);
             waiter.wake();
         });

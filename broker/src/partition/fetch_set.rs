@@ -2,7 +2,8 @@
 //! once, and read only when they have changed.
 //!
 //! A partition is *idle* when the client has everything that it may read, and was sent the current offsets. It is not
-//! visited again until the client changes its parameters, the partition notifies its [`Watch`], or the metadata changes.
+//! visited again until the client changes its parameters, the partition notifies its [`Watch`], or a metadata change
+//! revokes its authorization or removes it.
 //! Everything else stays pending: records, errors, redirects, cold and throttled partitions.
 
 use std::any::Any;
@@ -67,9 +68,8 @@ impl Drop for SessionLink {
 /// The state of one partition in a set.
 #[derive(Default)]
 pub(crate) struct Member {
+    /// Set if the partition was resolved and authorized under the current metadata.
     watch: Option<Watch>,
-    /// Whether `watch` was resolved and authorized under the current metadata.
-    is_resolved: bool,
     /// Why the current request cannot read it.
     failure: Option<Box<ReadFailure>>,
     link: Option<SessionLink>,
@@ -124,6 +124,13 @@ pub(crate) struct Round {
     pub(crate) progress: Progress,
 }
 
+impl Round {
+    /// The number of partitions that were not found or not authorized.
+    pub(crate) fn rejected(&self) -> usize {
+        self.visits.iter().filter(|visit| matches!(visit.result, Err(ReadFailure::Rejected(_)))).count()
+    }
+}
+
 /// The limits of a request, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
@@ -143,6 +150,8 @@ pub(crate) struct FetchSet {
     client: Option<Client>,
     metadata: Option<Identity>,
     activity: Arc<SessionActivity>,
+    /// The client's previous set was dropped, so the high watermarks that it was sent are unknown.
+    lacks_history: bool,
 }
 
 impl Default for FetchSet {
@@ -155,11 +164,18 @@ impl Default for FetchSet {
             client: None,
             metadata: None,
             activity: Arc::default(),
+            lacks_history: false,
         }
     }
 }
 
 impl FetchSet {
+    /// The next set of a follower whose set could not be kept. Its request does not respond early for a high watermark:
+    /// each would seem new, and the follower would poll.
+    pub(crate) fn after_dropped() -> FetchSet {
+        FetchSet { lacks_history: true, ..FetchSet::default() }
+    }
+
     pub(crate) fn waiter(&self) -> &Arc<FetchWaiter> {
         &self.waiter
     }
@@ -173,35 +189,37 @@ impl FetchSet {
         mut find: impl FnMut(&Wanted) -> Result<&'a Arc<Partition>, i16>,
     ) {
         let is_other_client = self.client.as_ref() != Some(client);
-        if is_other_client || !self.metadata.as_ref().is_some_and(|known| known.is(metadata)) {
-            for slot in 0..self.partitions.len() {
-                let (_, member) = self.partitions.entry_mut(slot);
-                member.is_resolved = false;
-                if is_other_client {
-                    *member = Member::default();
-                }
-                self.partitions.mark(slot);
-            }
+        let is_outdated = is_other_client || !self.metadata.as_ref().is_some_and(|known| known.is(metadata));
+        let slots: Vec<usize> = if is_outdated {
             (self.client, self.metadata) = (Some(client.clone()), Some(Identity::of(metadata)));
-        }
+            (0..self.partitions.len()).collect()
+        } else {
+            self.partitions.pending()
+        };
         let reader = if matches!(client.follower, Some(Ok(_))) { Reader::Replica } else { Reader::Consumer };
-        for slot in self.partitions.pending() {
+        for slot in slots {
             let (wanted, member) = self.partitions.entry_mut(slot);
-            if member.is_resolved {
+            if is_other_client {
+                *member = Member::default();
+            } else if !is_outdated && member.watch.is_some() {
                 continue;
             }
             match find(wanted) {
                 Ok(partition) if member.watch.as_ref().is_some_and(|watch| watch.is_of(partition)) => {
-                    member.is_resolved = true;
+                    // A change of its role or ISR notifies the watch. A change of the preferred read replica does not.
+                    if client.rack.is_none() {
+                        continue;
+                    }
                 }
                 Ok(partition) => {
                     let watch = Some(Watch::new(partition, self.waiter.clone(), reader, slot));
-                    *member = Member { watch, is_resolved: true, ..Member::default() };
+                    *member = Member { watch, ..Member::default() };
                 }
                 Err(code) => {
                     *member = Member { failure: Some(Box::new(ReadFailure::Rejected(code))), ..Member::default() };
                 }
             }
+            self.partitions.mark(slot);
         }
     }
 
@@ -230,7 +248,7 @@ impl FetchSet {
         let mut loadable = bounds.max_bytes.max(1);
         for slot in pending {
             self.reads += 1;
-            let reported = self.partitions.entry(slot).high_watermark();
+            let reported = if self.lacks_history { i64::MAX } else { self.partitions.entry(slot).high_watermark() };
             let (wanted, member) = self.partitions.entry_mut(slot);
             let (offset, progress) = (wanted.params.fetch_offset, &mut round.progress);
             let limit = Limit {
@@ -293,6 +311,7 @@ impl FetchSet {
 
     /// Records that a round is sent to the client. For an incremental response, it removes the partitions that have nothing new.
     pub(crate) fn report(&mut self, round: &mut Round, is_incremental: bool) {
+        self.lacks_history = false;
         round.visits.retain(|visit| {
             let read = visit.result.as_ref().ok();
             let summary = ReadSummary {

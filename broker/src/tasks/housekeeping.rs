@@ -1,4 +1,4 @@
-//! Periodic work: the coarse clock, checks for idle connections and full disks, and checkpoints.
+//! Periodic work: the coarse clock, checks for idle connections, idle fetch sets and full disks, and checkpoints.
 //!
 //! This task also removes files `file.delete.delay.ms` after their deletion; `retention` selects the files.
 
@@ -29,6 +29,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let idle_ms = broker.config().connections_max_idle_ms.unwrap_or(u64::MAX);
         broker.connections.check(broker.clock.coarse_ms(), idle_ms);
         broker.quotas.sweep(broker.clock.coarse_ms());
+        let idle_sets = broker.retained_fetches.take_idle(broker.clock.coarse_ms());
+        if !idle_sets.is_empty() {
+            tokio::task::spawn_blocking(move || drop(idle_sets));
+        }
         dirs.iter_mut().for_each(|dir| dir.tick(&broker));
         let still_online = broker.flushers().iter().filter(|flusher| flusher.dir().is_online()).count();
         if std::mem::replace(&mut online, still_online) != still_online {

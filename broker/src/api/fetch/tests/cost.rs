@@ -13,6 +13,8 @@ use jackdaw_security::acl::{Acl, PatternType, Permission, WILDCARD};
 use jackdaw_storage::Origin;
 
 use super::*;
+use crate::partition::retained_sets::PARTITIONS_PER_CONNECTION;
+use crate::testing::until;
 
 const TOPIC: Uuid = Uuid::from_u128(7_000);
 const PARTITIONS: i32 = 40;
@@ -76,7 +78,7 @@ fn listed(response: &FetchResponse) -> Vec<(i32, bool)> {
 fn retained(test: &TestBroker) -> SharedSet {
     let (sets, id) = (&test.broker().retained_fetches, test.context(17).connection.id);
     let set = sets.take(id).unwrap();
-    sets.put(id, set.clone(), 0);
+    sets.put(id, set.clone(), 0, u64::MAX);
     set
 }
 
@@ -112,7 +114,7 @@ impl InSession<'_> {
         let replica = if is_follower { follower } else { ReplicaState::default() };
         // The session takes over this set.
         let set = SharedSet::default();
-        test.broker().retained_fetches.put(test.context(17).connection.id, set.clone(), 0);
+        test.broker().retained_fetches.put(test.context(17).connection.id, set.clone(), 0, u64::MAX);
         let mut client = InSession { test, replica, id: NO_SESSION, epoch: INITIAL_EPOCH, set };
         client.id = client.fetch(&all_at_start()).await.session_id;
         assert_eq!(reads(&client.set), PARTITIONS as u64);
@@ -316,4 +318,58 @@ async fn a_session_is_authorized_again_for_another_principal_and_after_an_acl_ch
     assert_eq!(errors(&client.fetch(&[]).await), 0);
     add_acl(Permission::Deny);
     assert_eq!(errors(&client.fetch(&[]).await), PARTITIONS as usize);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_metadata_change_of_another_topic_leaves_partitions_idle() {
+    for is_follower in [false, true] {
+        let test = leader(is_follower).await;
+        let mut client = InSession::open(&test, is_follower).await;
+        let (id, assignments) = (Uuid::new_v4(), vec![vec![test.broker().node_id()]]);
+        let created = Record::TopicCreated { name: "other".to_owned(), id, assignments, configs: Configs::new() };
+        test.broker().topics.change(|_| (vec![created], ())).unwrap();
+        assert_eq!((listed(&client.fetch(&[]).await), reads(&client.set)), (vec![], 0));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_set_of_mostly_rejected_partitions_is_not_retained() {
+    let test = leader(false).await;
+    for (indexes, is_retained) in [([0, 1, PARTITIONS], true), ([0, PARTITIONS, PARTITIONS + 1], false)] {
+        test.serve(17, request(&indexes.map(|index| (index, 0)))).await;
+        assert_eq!(test.broker().retained_fetches.take(test.context(17).connection.id).is_some(), is_retained);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_whose_set_cannot_be_kept_does_not_poll() {
+    let test = leader(true).await;
+    let sets = &test.broker().retained_fetches;
+    assert!((100..110).all(|id| sets.put(id, SharedSet::default(), PARTITIONS_PER_CONNECTION, u64::MAX)));
+    let replica = ReplicaState::default().with_replica_id(BrokerId(FOLLOWER)).with_replica_epoch(far_epoch(FOLLOWER));
+    let request = request(&all_at_start()).with_replica_state(replica);
+    test.serve(17, request.clone()).await;
+    let next = Request::from_codec(17, request.with_max_wait_ms(LONG_MS));
+    let ControlFlow::Continue((_, progress)) = fetch(&next, &test.context(17)) else {
+        panic!("the fetch does not wait")
+    };
+    assert!(!progress.is_complete(Wakeup::Pause, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cold_partition_is_loaded_while_a_warm_one_is_served_from_a_set_that_is_not_retained() {
+    let settings = [("log.retention.ms", "-1")];
+    let test = leader_with(false, &settings).await;
+    // The second timestamp is more than `segment.ms` later, so the log rolls.
+    test.append("t", &[1]);
+    test.append("t", &[1 << 40]);
+    // After a restart, a sealed segment is cold until its indexes are validated.
+    let test = test.restart(&settings).await;
+    append(&test, 1);
+    let is_cold = || partition(&test, 0).log().probably_cold(0, 1 << 20);
+    assert!(is_cold());
+    let offsets = [0, 1, PARTITIONS, PARTITIONS + 1, PARTITIONS + 2].map(|index| (index, 0));
+    assert_eq!(listed(&test.serve(17, request(&offsets)).await)[..2], [(0, false), (1, true)]);
+    until("the cold partition is loaded", || !is_cold()).await;
+    assert_eq!(listed(&test.serve(17, request(&offsets)).await)[..2], [(0, true), (1, true)]);
 }
