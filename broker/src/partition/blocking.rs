@@ -47,14 +47,20 @@ impl Partition {
 
     /// Appends at once if that needs no wait, and otherwise through the queue of the log's directory. Must run on its own task.
     pub(crate) async fn append_queued(self: &Arc<Self>, records: Records<'_>, results: &mut Results) -> i32 {
-        let location = self.location.load_full();
-        let queue = location.flusher.queue();
-        if let Some(epoch) = self.try_append(records, queue.clock().now_ms(), results) {
+        let flusher = self.flusher();
+        let clock = flusher.queue().clock();
+        if let Some(epoch) = self.try_append(records, clock.now_ms(), results) {
             return epoch;
         }
+        self.in_append_queue(records, || self.append_blocking(records, clock.now_ms(), results)).await
+    }
+
+    /// Runs `append` off the workers when it is the turn of `records`. Must run on its own task.
+    pub(crate) async fn in_append_queue<T>(&self, records: Records<'_>, append: impl FnOnce() -> T) -> T {
+        let location = self.location.load_full();
         // One hung file takes only one of the directory's threads. Appends that sync run concurrently, to share their syncs.
         let _first = if self.will_flush(&location, records) { None } else { Some(location.queued.lock().await) };
-        queue.append(|| self.append_blocking(records, queue.clock().now_ms(), results)).await
+        location.flusher.queue().append(append).await
     }
 
     /// Whether `flush.messages` makes this append wait for a sync.

@@ -94,6 +94,11 @@ impl Log {
         self.writer.lock().producers.ticket(&batch.header(), is_first_of_epoch, fresh)
     }
 
+    /// Whether the log has state for this producer. It accepts any sequence number from one that it does not know.
+    pub fn knows_producer(&self, producer_id: i64) -> bool {
+        self.writer.lock().producers.knows(producer_id)
+    }
+
     /// [`Log::append`] of batches whose transactions are looked at too.
     pub fn append_checked(
         &self,

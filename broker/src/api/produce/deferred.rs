@@ -6,11 +6,14 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_protocol::messages::ResponseError;
 use jackdaw_storage::Origin;
 use tokio::sync::oneshot;
 
-use super::{Asker, ProduceRun, same_partition};
+use super::{Asker, ProduceRun, Turn, same_partition};
 use crate::api::ConnectionInfo;
 use crate::broker::Broker;
 use crate::net::Outgoing;
@@ -59,13 +62,14 @@ impl ProduceRun {
         let waits_for_disk = !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
         self.before = Some(Unfinished { appended, waits_for_disk });
         let (bytes, broker, connection) = (run.bytes, broker.clone(), connection.clone());
+        let deferred_at = broker.clock.monotonic();
         let task = tokio::spawn(async move {
             if let Some(before) = before {
                 // It ends by being dropped.
                 let _ = before.appended.await;
                 run.append(broker.clock.now_ms());
             }
-            run.append_queued().await;
+            run.append_queued(&broker.clock, deferred_at).await;
             run.begin_transactions(&broker).await;
             // The response may wait for long, and does not need them.
             run.batches.clear();
@@ -82,15 +86,62 @@ impl ProduceRun {
         answers.later_to(Box::pin(answer), bytes);
     }
 
-    /// Appends the items that wait for a disk.
-    async fn append_queued(&mut self) {
+    /// Appends the items that wait for a disk. One whose request has timed out by its turn, counted from `deferred_at`, gets
+    /// REQUEST_TIMED_OUT instead.
+    pub(super) async fn append_queued(&mut self, clock: &Clock, deferred_at: Duration) {
         let (queued, mut results) = (std::mem::take(&mut self.queued), Vec::new());
+        let deadlines = self.deadlines(deferred_at);
         for group in queued.chunk_by(same_partition) {
-            let batches = self.batches_of(group);
+            let (partition, batches) = (&self.items[group[0].1].partition, self.batches_of(group));
             let records = Records { batches: &batches, origin: Origin::Client, check: self.txn_check() };
-            let epoch = self.items[group[0].1].partition.append_queued(records, &mut results).await;
+            let is_overdue = |turn: &Turn| deadlines[self.items[turn.1].outcome] <= clock.monotonic();
+            let at_once = if group.iter().any(is_overdue) {
+                None
+            } else {
+                partition.try_append(records, clock.now_ms(), &mut results)
+            };
+            let append = || {
+                let (expired, due): (Vec<Turn>, Vec<Turn>) =
+                    group.iter().partition(|turn| is_overdue(turn) && self.may_be_skipped(turn.1));
+                if due.is_empty() {
+                    return (-1, due, expired);
+                }
+                let epoch = partition.append_blocking(
+                    Records { batches: &self.batches_of(&due), ..records },
+                    clock.now_ms(),
+                    &mut results,
+                );
+                (epoch, due, expired)
+            };
+            let (epoch, due, expired) = match at_once {
+                Some(epoch) => (epoch, group.to_vec(), Vec::new()),
+                None => partition.in_append_queue(records, append).await,
+            };
             drop(batches);
-            self.settle_together(group, epoch, &mut results);
+            self.settle_together(&due, epoch, &mut results);
+            for (_, item) in expired {
+                self.settle(item, Err(ResponseError::RequestTimedOut.into()));
+            }
         }
+    }
+
+    /// The deadline of each outcome. There is none without a timeout, or with acks=0, whose client does not retry.
+    fn deadlines(&self, deferred_at: Duration) -> Vec<Duration> {
+        let mut deadlines = Vec::with_capacity(self.outcomes.len());
+        for request in &self.requests {
+            let deadline = match u64::try_from(request.timeout_ms) {
+                Ok(timeout_ms @ 1..) if request.acks != 0 => deferred_at + Duration::from_millis(timeout_ms),
+                _ => Duration::MAX,
+            };
+            deadlines.extend(std::iter::repeat_n(deadline, request.outcomes));
+        }
+        deadlines
+    }
+
+    /// Whether skipping an item cannot reorder an idempotent producer's batches. A log accepts any sequence number from a
+    /// producer that it does not know, so the next batch would overtake the retry. May wait for the disk.
+    fn may_be_skipped(&self, item: usize) -> bool {
+        let producer_id = self.batches[item].header().producer_id();
+        producer_id < 0 || self.items[item].partition.log().knows_producer(producer_id)
     }
 }

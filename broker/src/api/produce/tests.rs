@@ -70,3 +70,41 @@ async fn a_large_request_is_not_kept_in_memory_while_its_answer_waits() {
     assert_eq!(answers.waiting(), 1);
     assert!(body.is_unique());
 }
+
+/// Queues one request for each acks, timeout, producer id and sequence number. Returns their error codes after a wait of 2 ms.
+async fn append_late(test: &TestBroker, requests: &[(i16, i32, i64, i32)]) -> Vec<i16> {
+    let (ctx, clock, mut run) = (test.context(9), &test.broker().clock, ProduceRun::default());
+    for &(acks, timeout_ms, producer_id, sequence) in requests {
+        let mut batch = BatchBuilder::new(Codec::None);
+        if producer_id >= 0 {
+            batch = batch.producer(producer_id, 0, sequence);
+        }
+        batch.push(0, None, Some(b"v"), &[]);
+        let data = PartitionProduceData::default().with_records(Some(batch.build()));
+        let data = TopicProduceData::default().with_name(topic("t")).with_partition_data(vec![data]);
+        let request = ProduceRequest::default().with_acks(acks).with_timeout_ms(timeout_ms).with_topic_data(vec![data]);
+        let mut body = bytes::BytesMut::new();
+        request.encode(&mut body, 9).unwrap();
+        run.add(&ctx, 1, body.freeze()).unwrap();
+    }
+    run.append(clock.now_ms());
+    assert_eq!(run.queued.len(), requests.len());
+    let deferred_at = clock.monotonic();
+    tokio::time::sleep(Duration::from_millis(2)).await;
+    run.append_queued(clock, deferred_at).await;
+    run.outcomes.iter().map(|outcome| outcome.error_code).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_queued_batch_times_out_without_an_append_and_is_not_overtaken() {
+    let test = TestBroker::start(&[]).await;
+    // Appends that sync are always queued.
+    test.create("t", 1, &[("flush.messages", "1")]);
+    let (timed_out, out_of_order) = (ResponseError::RequestTimedOut, ResponseError::OutOfOrderSequenceNumber);
+    let plain = [(1, 1, -1, -1), (0, 1, -1, -1), (1, 0, -1, -1), (ALL, 60_000, -1, -1)];
+    assert_eq!(append_late(&test, &plain).await, [timed_out.code(), 0, 0, 0]);
+    assert_eq!(append_late(&test, &[(ALL, 1, 7, 0), (ALL, 60_000, 7, 1)]).await, [0, 0], "an unknown producer");
+    assert_eq!(append_late(&test, &[(ALL, 1, 7, 2)]).await, [timed_out.code()]);
+    assert_eq!(append_late(&test, &[(ALL, 60_000, 7, 3)]).await, [out_of_order.code()]);
+    assert_eq!(test.broker().topics.find("t", 0).unwrap().log().log_end_offset(), 5);
+}
