@@ -40,6 +40,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ("tests/run", "", "runs this very test, or writes where its logs are"),
     ("AGAINST=", "", "the same"),
     ("CHAOS_SECONDS=", "", "the same"),
+    ("JACKDAW_UPDATE_DOCS=", "", "builds the tests; `reference` checks the pages that it writes"),
     ("JACKDAW_FIXTURES=", "", "builds the tests; `upgrade` opens what it has written"),
     (
         "kcat -b 127.0.0.1:9092 -G my-group",

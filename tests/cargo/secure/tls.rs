@@ -96,7 +96,7 @@ fn where_a_certificate_is_required_whoever_has_no_good_one_is_refused_and_that_i
         (Some(expired), "the peer's certificate has expired"),
         (Some(Authority::new("test").issue("alice")), unvouched),
         (Some(self_signed), unvouched),
-        (Some(issue("bob")), "fits CN=bob"),
+        (Some(issue("bob")), "matches CN=bob"),
     ] {
         for _ in 0..3 {
             handshake(address, &authority.client(identity.as_ref())).unwrap_err();
@@ -350,7 +350,7 @@ fn alter_configs_rejects_unusable_tls_settings_on_the_controller_and_on_other_br
 
 #[test]
 fn keystores_of_java_are_read_and_their_passwords_are_told_to_nobody() {
-    let stores = repository().join("security/src/tls/stores");
+    let stores = repository().join("security/tests/fixtures/tls");
     let path = |name: &str| stores.join(name).to_str().unwrap().to_owned();
     for (keystore, key_password) in [("k.jks", "keypass1"), ("k.p12", "storepass")] {
         let (keystore, truststore) = (path(keystore), path("t.jks"));
@@ -381,7 +381,7 @@ fn a_listener_without_a_usable_key_is_refused_at_start_with_the_setting_to_corre
     let (files, authority) = (Files::new(), Authority::new("test"));
     let (one, other) = (authority.issue("broker"), authority.issue("broker"));
     let mixed = files.write("mixed.pem", Identity { key: other.key, ..one }.pem());
-    let java = repository().join("security/src/tls/stores/k.p12").to_str().unwrap().to_owned();
+    let java = repository().join("security/tests/fixtures/tls/k.p12").to_str().unwrap().to_owned();
     for (settings, words) in [
         (&[][..], "no private key is configured: set ssl.keystore.location"),
         (&[("ssl.keystore.location", mixed.as_str())], "the private key does not match the first certificate"),

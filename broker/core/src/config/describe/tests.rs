@@ -43,6 +43,7 @@ const OWN: &[&str] = &[
     "group.state.max.bytes",
     "log.check.compressed.records",
     "log.cleaner.replica.wait.ms",
+    "replica.stall.time.max.ms",
     "log.journal.max.bytes",
     "log.write.caching",
     "max.partitions.per.broker",
