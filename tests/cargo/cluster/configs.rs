@@ -80,7 +80,12 @@ fn a_broker_that_comes_with_a_file_that_contradicts_a_setting_of_all_says_so_and
     assert_eq!(of_broker(&cluster, 4, LEAST).as_deref(), Some("0"));
     cluster.wait_for("the broker to say which setting it does not take", |cluster| {
         let said = cluster.said(4);
-        let parts = ["ignoring a dynamic setting", "for all brokers", "min.compaction.lag.ms=2000", "max.compaction.lag.ms=1000"];
+        let parts = [
+            "ignoring a dynamic setting",
+            "for all brokers",
+            "min.compaction.lag.ms=2000",
+            "max.compaction.lag.ms=1000",
+        ];
         parts.iter().all(|part| said.contains(part)).then_some(())
     });
 }
