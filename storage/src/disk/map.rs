@@ -50,7 +50,7 @@ impl Map {
     ///
     /// Unlike a read with `RWF_NOWAIT`, this starts no readahead, which would bring in exactly the pages that are probed.
     pub(crate) fn is_cached(&self, position: usize) -> bool {
-        let page = position - position % rustix::param::page_size();
+        let page = position - position % page_size();
         let Some(bytes) = self.as_ref().get(page..=page) else { return true };
         let mut state = 0u8;
         #[expect(unsafe_code, reason = "neither rustix nor memmap2 wraps mincore")]
@@ -88,3 +88,11 @@ const PAGE: usize = 4096;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 mod tests;
+
+/// The kernel's page size. rustix's function for it reads the vDSO, and crashes under valgrind, which unmaps that.
+fn page_size() -> usize {
+    #[expect(unsafe_code, reason = "libc has no safe wrapper")]
+    // SAFETY: `sysconf` takes no pointer and has no precondition.
+    let size = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+    usize::try_from(size).unwrap_or(PAGE)
+}
