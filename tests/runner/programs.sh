@@ -27,7 +27,10 @@ execute() { # NAME ARGUMENT...: the executable that has these tests, against the
   IFS=$'\t' read -r _ directory executable < <(awk -v name="${program%% *}" '$1 == name' "$scratch/programs")
   [[ -n $executable ]] || { echo "FAIL $1 is not a test program; the programs are: $(all_programs | sort | xargs)"; return 1; }
   echo "JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
-  local command=(in_own_session env -C "$directory" "$executable" "${@:2}")
+  local command=(in_own_session)
+  # A chaos run in another lane copies the mounts that it sees, and would keep a loop device attached across a power cut.
+  [[ $1 != disks ]] || command+=(unshare --mount)
+  command+=(env -C "$directory" "$executable" "${@:2}")
   if is_one_of "$1" "${release_subsets[@]}"; then on_release "${command[@]}"; else "${command[@]}"; fi
 }
 
