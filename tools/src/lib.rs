@@ -26,6 +26,7 @@ mod timestamp;
 mod topic;
 mod txn;
 mod user;
+mod zookeeper_bridge;
 
 use std::process::ExitCode;
 
@@ -56,6 +57,7 @@ enum Command {
     Broker(broker::BrokerArgs),
     Cluster(cluster::ClusterArgs),
     Log(log::LogArgs),
+    ZookeeperBridge(zookeeper_bridge::BridgeArgs),
     Bench(bench::BenchArgs),
     Chaos(chaos::ChaosArgs),
 }
@@ -79,6 +81,10 @@ pub fn run() -> ExitCode {
         Command::Broker(args) => talk(broker::run(args)),
         Command::Cluster(args) => talk(cluster::run(args)),
         Command::Log(args) => log::run(args),
+        Command::ZookeeperBridge(args) => {
+            init_log();
+            talk(zookeeper_bridge::run(args))
+        }
         Command::Chaos(args) => chaos::run(args),
         Command::Bench(args) => match bench::run(&args) {
             Ok(()) => ExitCode::SUCCESS,
@@ -107,7 +113,7 @@ fn talk(command: impl Future<Output = Result<(), CliError>>) -> ExitCode {
 
 fn init_log() {
     let filter = tracing_subscriber::EnvFilter::try_from_env("JACKDAW_LOG")
-        .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new("info,openraft=off"));
+        .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new("info,openraft=off,zookeeper_client=off"));
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_target(false)

@@ -40,9 +40,13 @@ pub(crate) struct ConnectArgs {
 impl ConnectArgs {
     /// Connects.
     pub(crate) async fn client(&self) -> Result<Client, CliError> {
-        let entrance =
-            self.command_config.as_deref().map(client::read_entrance).transpose().map_err(CliError::Usage)?;
-        Ok(Client::connect_by(&self.bootstrap_server, entrance.unwrap_or_default()).await?)
+        Ok(Client::connect_by(&self.bootstrap_server, self.entrance()?).await?)
+    }
+
+    /// The TLS and SASL settings of `--command-config`.
+    pub(crate) fn entrance(&self) -> Result<client::Entrance, CliError> {
+        let entrance = self.command_config.as_deref().map(client::read_entrance).transpose();
+        Ok(entrance.map_err(CliError::Usage)?.unwrap_or_default())
     }
 }
 

@@ -21,11 +21,11 @@ use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 use crate::pattern;
 use crate::report::Report;
 
-const TIMEOUT_MS: i32 = 30_000;
+pub(crate) const TIMEOUT_MS: i32 = 30_000;
 /// Kafka's number for a value set on the topic itself.
-const SOURCE_TOPIC: i8 = 1;
-const OP_SET: i8 = 0;
-const OP_DELETE: i8 = 1;
+pub(crate) const SOURCE_TOPIC: i8 = 1;
+pub(crate) const OP_SET: i8 = 0;
+pub(crate) const OP_DELETE: i8 = 1;
 
 /// Create, list, describe, alter, reassign, trim and delete topics
 ///
@@ -234,7 +234,7 @@ fn id_list(ids: &[i32]) -> String {
 }
 
 /// Kafka shows ids as unpadded base64url of their 16 bytes.
-fn topic_id_text(id: uuid::Uuid) -> String {
+pub(crate) fn topic_id_text(id: uuid::Uuid) -> String {
     use base64::Engine;
     base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(id.as_bytes())
 }

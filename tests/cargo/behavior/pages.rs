@@ -65,6 +65,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ("sudo jackdaw chaos run", "", "takes minutes: tests/run chaos types it"),
     ("jackdaw chaos run --loopback", "", "the same"),
     ("kafka-", "", "would start Java each time: tests/scenarios types it"),
+    ("jackdaw zookeeper-bridge", "", "needs ZooKeeper: tools/tests/zookeeper_bridge.rs runs it"),
     ("jackdaw user add alice", "echo alice-secret | jackdaw user add alice", "asks for the password"),
     ("jackdaw chaos check HISTORY", "jackdaw chaos check history.jsonl", "has a word to fill in"),
     ("jackdaw log verify DIR", "jackdaw log verify jackdaw-data", "the same"),
