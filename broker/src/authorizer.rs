@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::Guard;
 use jackdaw_broker_core::config::{Config, authorization};
-use jackdaw_protocol::messages::ApiKey;
+use jackdaw_protocol::guard;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, CLUSTER, Index, Operation, Permission, ResourceType};
 
@@ -184,7 +184,7 @@ impl Said<'_> {
 impl fmt::Display for Said<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Asker { principal, host, api_key } = self.asker;
-        let api = ApiKey::try_from(api_key).map_or_else(|_| api_key.to_string(), |key| format!("{key:?}"));
+        let api = guard::api(api_key).map_or_else(|| api_key.to_string(), |api| api.name.to_owned());
         let Action { operation, resource_type, name } = self.action;
         let (is_allowed, basis) = self.result;
         let result = if is_allowed { "Allowed" } else { "Denied" };

@@ -40,6 +40,12 @@ pub fn apis() -> impl Iterator<Item = &'static Api> {
     tables::all()
 }
 
+/// The shape and name of the API with this key, if a codec knows it.
+#[inline]
+pub fn api(api_key: i16) -> Option<&'static Api> {
+    tables::find(api_key)
+}
+
 /// The shape of a consumer's subscription, for tests and tools.
 pub fn consumer_subscription() -> &'static Message {
     &tables::CONSUMER_SUBSCRIPTION

@@ -1,6 +1,7 @@
-//! Kafka's messages: the one door to the `kafka-protocol` crate, which encodes and decodes them.
+//! Kafka's messages. Most come from the `kafka-protocol` crate, which is used only through this module. An API of which
+//! that crate lacks a version is described here instead ([`crate::codec`]), and its types shadow the crate's.
 //!
-//! Its decoders trust the counts that a body claims, so bytes from outside go through [`crate::guard`] first, and
+//! The crate's decoders trust the counts that a body claims, so untrusted bytes go through [`crate::guard`] first, and
 //! always as [`bytes::Bytes`]: strings and records are then slices of the frame, not copies. They keep the whole
 //! frame alive; values that outlive a request must be copied out.
 
@@ -10,6 +11,36 @@ pub use kafka_protocol::error::ResponseError;
 pub use kafka_protocol::messages::*;
 pub use kafka_protocol::protocol::buf::{ByteBuf, ByteBufMut};
 pub use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes, VersionRange};
+
+use crate::guard::{self, shape};
+
+mod acls;
+mod groups;
+mod log_dirs;
+mod partitions;
+mod tokens;
+mod topics;
+
+/// Exports the described APIs under the names that `kafka-protocol` uses, and lists their shapes for the guard.
+macro_rules! described {
+    ($($file:ident: $($api:ident),*;)*) => { pastey::paste! {
+        $($(pub use $file::{
+            [<$api:snake _request>], [<$api:snake _request>]::[<$api Request>],
+            [<$api:snake _response>], [<$api:snake _response>]::[<$api Response>],
+        };)*)*
+
+        pub(crate) const SHAPES: &[shape::Api] = &[$($($file::[<$api:snake:upper>],)*)*];
+    }};
+}
+
+described! {
+    acls: DescribeAcls, CreateAcls, DeleteAcls;
+    groups: OffsetCommit, OffsetFetch;
+    log_dirs: AlterReplicaLogDirs, DescribeLogDirs;
+    partitions: ListOffsets, OffsetForLeaderEpoch;
+    tokens: CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken;
+    topics: CreateTopics, DeleteTopics, DescribeConfigs;
+}
 
 /// The versions of request `R` that the codec can decode.
 ///
@@ -22,16 +53,14 @@ pub const fn request_versions<R: Request>() -> RangeInclusive<i16> {
 /// Whether version `version` of a request carries tagged fields, in its header too (header version 2, KIP-482).
 /// `None` for an API that the codec does not know.
 pub fn is_flexible(api_key: i16, version: i16) -> Option<bool> {
-    let api = ApiKey::try_from(api_key).ok()?;
-    Some(api.request_header_version(version) >= 2)
+    Some(guard::api(api_key)?.request_header_version(version) >= 2)
 }
 
 /// The header version of the response to version `version` of a request: 1 (tagged fields) or 0. ApiVersions
 /// answers with 0 always, since its client does not know yet what the broker speaks (KIP-511).
 /// `None` for an API that the codec does not know.
 pub fn response_header_version(api_key: i16, version: i16) -> Option<i16> {
-    let api = ApiKey::try_from(api_key).ok()?;
-    Some(api.response_header_version(version))
+    Some(guard::api(api_key)?.response_header_version(version))
 }
 
 #[cfg(test)]

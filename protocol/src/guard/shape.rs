@@ -19,6 +19,21 @@ pub struct Api {
     pub response: Message,
 }
 
+impl Api {
+    /// The header version of a request: 2 has tagged fields, 1 has none.
+    #[inline]
+    pub const fn request_header_version(&self, version: i16) -> i16 {
+        if version >= self.request.flexible { 2 } else { 1 }
+    }
+
+    /// The header version of a response: 1 has tagged fields, 0 has none. ApiVersions always uses 0 (KIP-511).
+    #[inline]
+    pub const fn response_header_version(&self, version: i16) -> i16 {
+        const API_VERSIONS: i16 = 18;
+        if version >= self.response.flexible && self.key != API_VERSIONS { 1 } else { 0 }
+    }
+}
+
 /// The body of a request or response, or a structure that clients put into a bytes field.
 #[derive(Debug)]
 pub struct Message {
@@ -165,7 +180,7 @@ impl Field {
     }
 
     /// The fields of an object, or of the elements of an array: comes after `since` and `until`.
-    pub(super) const fn of(mut self, fields: &'static [Field]) -> Self {
+    pub(crate) const fn of(mut self, fields: &'static [Field]) -> Self {
         self.holds = match self.holds {
             Holds::Array { .. } => Holds::Array { fields, least: least_element(fields, self.since, self.until) },
             _ => Holds::Object(fields),

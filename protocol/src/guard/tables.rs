@@ -1,4 +1,5 @@
-//! Every message that the codec decodes, after Kafka's message schemas, in the versions of the codec.
+//! The shapes of the messages that `kafka-protocol` decodes, after Kafka's message schemas, in that crate's versions.
+//! The APIs that are described in [`crate::messages`] have no row here: their shapes are generated.
 //!
 //! The codec is the referee: `tests/guard/` makes bodies from these tables and has it decode and encode them, so a
 //! wrong line fails a test. Only where null is allowed it does not say: its types are nullable in all versions or in
@@ -19,7 +20,8 @@ use super::shape::Api;
 
 pub(super) use groups::{CONSUMER_ASSIGNMENT, CONSUMER_SUBSCRIPTION};
 
-const GROUPS: [&[Api]; 8] = [
+const GROUPS: [&[Api]; 9] = [
+    crate::messages::SHAPES,
     data::APIS,
     groups::APIS,
     transactions::APIS,
@@ -30,7 +32,8 @@ const GROUPS: [&[Api]; 8] = [
     share::APIS,
 ];
 
-const KEYS: usize = 93;
+/// More than the highest API key.
+const KEYS: usize = 128;
 
 static BY_KEY: [Option<&Api>; KEYS] = by_key();
 

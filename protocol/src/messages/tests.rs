@@ -20,7 +20,7 @@ fn headers_follow_the_first_flexible_version() {
 
 #[test]
 fn versions_are_those_the_request_decoder_takes() {
-    assert_eq!(request_versions::<OffsetCommitRequest>(), 2..=9);
-    assert_eq!(request_versions::<OffsetFetchRequest>(), 1..=9);
+    assert_eq!(request_versions::<OffsetCommitRequest>(), 0..=9);
+    assert_eq!(request_versions::<OffsetFetchRequest>(), 0..=9);
     assert_eq!(request_versions::<InitProducerIdRequest>(), 0..=5);
 }

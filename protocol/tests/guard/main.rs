@@ -9,4 +9,5 @@ mod bodies;
 mod bombs;
 mod codecs;
 mod mutations;
+mod referee;
 mod shapes;

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use jackdaw_protocol::guard::shape::{Field, Holds};
 use jackdaw_protocol::guard::{self, Fault};
+use jackdaw_protocol::messages::{ApiKey, is_flexible};
 
 use super::bodies::{self, Lie, Place};
 use super::codecs::{self, Subject};
@@ -24,8 +25,11 @@ fn every_message_has_a_shape_with_the_versions_of_the_codec() {
 fn a_request_is_flexible_exactly_when_its_header_is() {
     for api in guard::apis() {
         for version in api.request.oldest..=api.request.newest {
-            let flexible = jackdaw_protocol::messages::is_flexible(api.key, version);
-            assert_eq!(flexible, Some(version >= api.request.flexible), "{} version {version}", api.name);
+            let at = format!("{} version {version}", api.name);
+            assert_eq!(is_flexible(api.key, version), Some(version >= api.request.flexible), "{at}");
+            let Ok(key) = ApiKey::try_from(api.key) else { continue };
+            assert_eq!(api.request_header_version(version), key.request_header_version(version), "{at}");
+            assert_eq!(api.response_header_version(version), key.response_header_version(version), "{at}");
         }
     }
 }

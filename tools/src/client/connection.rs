@@ -429,6 +429,10 @@ fn usable<R: Request>() -> RangeInclusive<i16> {
         // Before version 2, all topics of a group could not be asked for.
         Ok(ApiKey::OffsetFetch) => (2, 9),
         Ok(ApiKey::OffsetCommit) => (2, 9),
+        // Older versions lack fields that the commands depend on.
+        Ok(ApiKey::ListOffsets | ApiKey::DescribeConfigs) => (1, i16::MAX),
+        Ok(ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls) => (1, i16::MAX),
+        Ok(ApiKey::CreateTopics | ApiKey::OffsetForLeaderEpoch) => (2, i16::MAX),
         Ok(ApiKey::JoinGroup) => (5, 9),
         Ok(ApiKey::ApiVersions) => (0, 3),
         _ => (i16::MIN, i16::MAX),
@@ -437,7 +441,7 @@ fn usable<R: Request>() -> RangeInclusive<i16> {
 }
 
 fn api_name(key: i16) -> &'static str {
-    guard::apis().find(|api| api.key == key).map_or("an unknown API", |api| api.name)
+    guard::api(key).map_or("an unknown API", |api| api.name)
 }
 
 #[cfg(test)]

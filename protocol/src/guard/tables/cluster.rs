@@ -1,48 +1,10 @@
 //! Shapes: brokers, log directories, features and telemetry.
 
 use crate::guard::shape::{
-    Api, array, bool, bytes, int8, int8s, int16, int32, int32s, int64, message, string, strings, uint16, uuid, uuids,
+    Api, array, bool, bytes, int8, int8s, int16, int32, int64, message, string, strings, uint16, uuid, uuids,
 };
 
 pub(super) const APIS: &[Api] = &[
-    Api {
-        key: 34,
-        name: "AlterReplicaLogDirs",
-        request: message(1..=2)
-            .flexible(2)
-            .of(&[array("dirs").of(&[string("path"), array("topics").of(&[string("name"), int32s("partitions")])])]),
-        response: message(1..=2).flexible(2).of(&[
-            int32("throttle_time_ms"),
-            array("results")
-                .of(&[string("topic_name"), array("partitions").of(&[int32("partition_index"), int16("error_code")])]),
-        ]),
-    },
-    Api {
-        key: 35,
-        name: "DescribeLogDirs",
-        request: message(1..=4)
-            .flexible(2)
-            .of(&[array("topics").nullable().of(&[string("topic"), int32s("partitions")])]),
-        response: message(1..=4).flexible(2).of(&[
-            int32("throttle_time_ms"),
-            int16("error_code").since(3),
-            array("results").of(&[
-                int16("error_code"),
-                string("log_dir"),
-                array("topics").of(&[
-                    string("name"),
-                    array("partitions").of(&[
-                        int32("partition_index"),
-                        int64("partition_size"),
-                        int64("offset_lag"),
-                        bool("is_future_key"),
-                    ]),
-                ]),
-                int64("total_bytes").since(4),
-                int64("usable_bytes").since(4),
-            ]),
-        ]),
-    },
     Api {
         key: 57,
         name: "UpdateFeatures",

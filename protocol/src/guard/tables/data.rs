@@ -106,36 +106,6 @@ pub(super) const APIS: &[Api] = &[
         ]),
     },
     Api {
-        key: 2,
-        name: "ListOffsets",
-        request: message(1..=10).flexible(6).of(&[
-            int32("replica_id"),
-            int8("isolation_level").since(2),
-            array("topics").of(&[
-                string("name"),
-                array("partitions").of(&[
-                    int32("partition_index"),
-                    int32("current_leader_epoch").since(4),
-                    int64("timestamp"),
-                ]),
-            ]),
-            int32("timeout_ms").since(10),
-        ]),
-        response: message(1..=10).flexible(6).of(&[
-            int32("throttle_time_ms").since(2),
-            array("topics").of(&[
-                string("name"),
-                array("partitions").of(&[
-                    int32("partition_index"),
-                    int16("error_code"),
-                    int64("timestamp"),
-                    int64("offset"),
-                    int32("leader_epoch").since(4),
-                ]),
-            ]),
-        ]),
-    },
-    Api {
         key: 3,
         name: "Metadata",
         request: message(0..=13).flexible(9).of(&[
@@ -205,29 +175,6 @@ pub(super) const APIS: &[Api] = &[
             array("topics").of(&[
                 string("name"),
                 array("partitions").of(&[int32("partition_index"), int64("low_watermark"), int16("error_code")]),
-            ]),
-        ]),
-    },
-    Api {
-        key: 23,
-        name: "OffsetForLeaderEpoch",
-        request: message(2..=4).flexible(4).of(&[
-            int32("replica_id").since(3),
-            array("topics").of(&[
-                string("topic"),
-                array("partitions").of(&[int32("partition"), int32("current_leader_epoch"), int32("leader_epoch")]),
-            ]),
-        ]),
-        response: message(2..=4).flexible(4).of(&[
-            int32("throttle_time_ms"),
-            array("topics").of(&[
-                string("topic"),
-                array("partitions").of(&[
-                    int16("error_code"),
-                    int32("partition"),
-                    int32("leader_epoch"),
-                    int64("end_offset"),
-                ]),
             ]),
         ]),
     },

@@ -1,82 +1,10 @@
 //! Shapes: classic and new consumer groups and their offsets.
 
 use crate::guard::shape::{
-    Api, Message, array, bool, bytes, int8, int16, int32, int32s, int64, message, object, string, strings, uuid,
+    Api, Message, array, bool, bytes, int8, int16, int32, int32s, message, object, string, strings, uuid,
 };
 
 pub(super) const APIS: &[Api] = &[
-    Api {
-        key: 8,
-        name: "OffsetCommit",
-        request: message(2..=9).flexible(8).of(&[
-            string("group_id"),
-            int32("generation_id_or_member_epoch"),
-            string("member_id"),
-            string("group_instance_id").since(7).nullable(),
-            int64("retention_time_ms").until(4),
-            array("topics").of(&[
-                string("name"),
-                array("partitions").of(&[
-                    int32("partition_index"),
-                    int64("committed_offset"),
-                    int32("committed_leader_epoch").since(6),
-                    string("committed_metadata").nullable(),
-                ]),
-            ]),
-        ]),
-        response: message(2..=10).flexible(8).of(&[
-            int32("throttle_time_ms").since(3),
-            array("topics").of(&[
-                string("name").until(9),
-                uuid("topic_id").since(10),
-                array("partitions").of(&[int32("partition_index"), int16("error_code")]),
-            ]),
-        ]),
-    },
-    Api {
-        key: 9,
-        name: "OffsetFetch",
-        request: message(1..=9).flexible(6).of(&[
-            string("group_id").until(7),
-            array("topics").until(7).nullable_since(2).of(&[string("name"), int32s("partition_indexes")]),
-            array("groups").since(8).of(&[
-                string("group_id"),
-                string("member_id").since(9).nullable(),
-                int32("member_epoch").since(9),
-                array("topics").nullable().of(&[string("name"), int32s("partition_indexes")]),
-            ]),
-            bool("require_stable").since(7),
-        ]),
-        response: message(1..=10).flexible(6).of(&[
-            int32("throttle_time_ms").since(3),
-            array("topics").until(7).of(&[
-                string("name"),
-                array("partitions").of(&[
-                    int32("partition_index"),
-                    int64("committed_offset"),
-                    int32("committed_leader_epoch").since(5),
-                    string("metadata").nullable(),
-                    int16("error_code"),
-                ]),
-            ]),
-            int16("error_code").since(2).until(7),
-            array("groups").since(8).of(&[
-                string("group_id"),
-                array("topics").of(&[
-                    string("name").until(9),
-                    uuid("topic_id").since(10),
-                    array("partitions").of(&[
-                        int32("partition_index"),
-                        int64("committed_offset"),
-                        int32("committed_leader_epoch"),
-                        string("metadata").nullable(),
-                        int16("error_code"),
-                    ]),
-                ]),
-                int16("error_code"),
-            ]),
-        ]),
-    },
     Api {
         key: 10,
         name: "FindCoordinator",
