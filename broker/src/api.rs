@@ -440,6 +440,12 @@ impl Row {
         Row { rights: Some(rights), ..self }
     }
 
+    /// Whether later requests of the connection have to wait for the response to a request of this version.
+    pub(crate) fn is_exclusive_in(&self, version: i16) -> bool {
+        // The future of OffsetCommit 0 may relay the commit to the coordinator.
+        self.is_exclusive || version == 0 && self.key == OffsetCommitRequest::KEY
+    }
+
     /// What guards, decodes and handles one request body; none for requests that are collected in a
     /// [`produce::ProduceRun`].
     pub fn each(&self) -> Option<Serve> {

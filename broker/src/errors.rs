@@ -22,6 +22,10 @@ use crate::partition::validation::IntakeError;
 use crate::partition::{NotDurable, NotServed};
 use crate::topics::{ChangeError, DeleteTopicError, FindError, MoveError};
 
+mod releases;
+
+pub(crate) use releases::Release;
+
 /// A wire error, and where the API has room for it what the client should know.
 #[derive(Debug, Clone)]
 pub struct Failure {

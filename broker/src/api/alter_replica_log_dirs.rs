@@ -1,4 +1,4 @@
-//! AlterReplicaLogDirs, 1 and 2: moves partitions between the log directories of this broker (KIP-113).
+//! AlterReplicaLogDirs, 0 to 2: moves partitions between the log directories of this broker (KIP-113).
 //!
 //! The answer says that a move has begun; DescribeLogDirs shows how far it is. A partition that does not exist is refused,
 //! but its directory is remembered for when it is made.
@@ -16,8 +16,6 @@ use super::{Context, Handler, Reply, errors};
 use crate::topics::MoveError;
 
 impl Handler for AlterReplicaLogDirsRequest {
-    const MIN: i16 = 1;
-
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterReplicaLogDirsResponse> {
         let mut wanted: BTreeMap<TopicName, BTreeMap<i32, StrBytes>> = BTreeMap::new();
         for dir in self.dirs {

@@ -1,4 +1,4 @@
-//! CreateAcls, 1 to 3: access rules. A faulty rule gets an error of its own; the others become one change of the metadata. A
+//! CreateAcls, 0 to 3: access rules. A faulty rule gets an error of its own; the others become one change of the metadata. A
 //! rule that is there already is not made again.
 //!
 //! Version notes: 1 adds prefixed patterns, 2 is flexible, 3 names users as resources.

@@ -1,4 +1,4 @@
-//! CreateDelegationToken, 1 to 3 (KIP-48): a token by which others log in as whom it is for. Version 3 may name another owner
+//! CreateDelegationToken, 0 to 3 (KIP-48): a token by which others log in as whom it is for. Version 3 may name another owner
 //! than who asks (KIP-373).
 
 use bytes::Bytes;

@@ -1,6 +1,7 @@
-//! CreateTopics, 2 to 7.
+//! CreateTopics, 0 to 7.
 //!
-//! Version notes: 4 takes -1 for the default number of partitions and replicas (KIP-464), 5 returns what was made with
+//! Version notes: 1 adds `validate_only` and error messages.
+//! Version 4 takes -1 for the default number of partitions and replicas (KIP-464), 5 returns what was made with
 //! its configs (KIP-525), 6 may be refused for a quota (KIP-599), 7 has the topic's id.
 
 use std::collections::HashMap;
@@ -12,7 +13,7 @@ use jackdaw_protocol::messages::create_topics_response::{CreatableTopicConfigs, 
 use jackdaw_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::errors::{self, Failure};
+use super::errors::{self, Failure, Release};
 use super::shared::response_budget::Room;
 use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
@@ -55,6 +56,13 @@ impl Handler for CreateTopicsRequest {
         topics.extend(denied.into_iter().map(|topic| failed(topic.name, errors::denied(ResourceType::Topic))));
         topics.extend(over_quota.into_iter().map(|topic| failed(topic.name, MutationQuota::failure())));
         topics.extend(duplicates(twice));
+        for topic in &mut topics {
+            match ctx.api_version {
+                0 => topic.error_code = Release::V0_10_1.code(topic.error_code),
+                1 => topic.error_code = Release::V0_10_2.code(topic.error_code),
+                _ => {}
+            }
+        }
         Reply::Now(CreateTopicsResponse::default().with_topics(topics).with_throttle_time_ms(quota.throttle_ms))
     }
 }

@@ -1,4 +1,4 @@
-//! DeleteAcls, 1 to 3: removes the rules that filters find, all in one change of the metadata. Each filter is told what it found.
+//! DeleteAcls, 0 to 3: removes the rules that filters find, all in one change of the metadata. Each filter is told what it found.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! DeleteTopics, 1 to 6: by name, from version 6 on by name or id (KIP-516).
+//! DeleteTopics, 0 to 6: by name, from version 6 on by name or id (KIP-516).
 //!
 //! Version 5 adds messages. Where `delete.topic.enable` is false all is refused: with 73 from version 3 on.
 
@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, Resp
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 use uuid::Uuid;
 
-use super::errors::{self, Failure};
+use super::errors::{self, Failure, Release};
 use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::topics::{DeleteTopicError, Registry};
@@ -53,6 +53,9 @@ impl Handler for DeleteTopicsRequest {
         // offsets.
         for (named, outcome) in resolved.into_iter().zip(deleted) {
             responses.push(result(named, outcome.err().map(|error| errors::delete_topic(&error))));
+        }
+        if ctx.api_version == 0 {
+            responses.iter_mut().for_each(|topic| topic.error_code = Release::V0_10_1.code(topic.error_code));
         }
         Reply::Now(DeleteTopicsResponse::default().with_responses(responses).with_throttle_time_ms(quota.throttle_ms))
     }

@@ -1,4 +1,4 @@
-//! DescribeAcls, 1 to 3: the rules that a filter finds, by the resources that they are about.
+//! DescribeAcls, 0 to 3: the rules that a filter finds, by the resources that they are about.
 
 use std::collections::BTreeMap;
 

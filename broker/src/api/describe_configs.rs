@@ -1,9 +1,9 @@
-//! DescribeConfigs, 1 to 4.
+//! DescribeConfigs, 0 to 4.
 //!
 //! Version notes: 1 adds sources and synonyms (KIP-226), 3 adds types and documentation (KIP-569), 4 is flexible.
-//! Version 0, of before Kafka 1.1, is gone from Kafka 4 too (KIP-896).
+//! Version 0 reports only whether a value is the default.
 
-use jackdaw_broker_core::config::describe::{self, Entry};
+use jackdaw_broker_core::config::describe::{self, Entry, Source};
 use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -34,7 +34,8 @@ impl Handler for DescribeConfigsRequest {
                     let wanted =
                         |entry: &Entry| keys.as_ref().is_none_or(|keys| keys.iter().any(|key| **key == entry.name));
                     let entries = entries.into_iter().filter(wanted);
-                    result.configs = entries.map(|entry| wire(entry, synonyms, documentation)).collect();
+                    result.configs =
+                        entries.map(|entry| wire(entry, synonyms, documentation, ctx.api_version)).collect();
                 }
                 Err(failure) => {
                     result.error_code = failure.error.code();
@@ -130,7 +131,7 @@ fn text(value: Option<String>) -> Option<StrBytes> {
     value.filter(|value| value.len() <= i16::MAX as usize).map(StrBytes::from_string)
 }
 
-fn wire(entry: Entry, synonyms: bool, documentation: bool) -> DescribeConfigsResourceResult {
+fn wire(entry: Entry, synonyms: bool, documentation: bool, version: i16) -> DescribeConfigsResourceResult {
     let kind = entry.kind();
     let doc = entry.def.filter(|_| documentation).map(|def| StrBytes::from_string(def.documentation()));
     let synonym = |synonym: describe::Synonym| {
@@ -143,6 +144,7 @@ fn wire(entry: Entry, synonyms: bool, documentation: bool) -> DescribeConfigsRes
         .with_name(StrBytes::from_string(entry.name))
         .with_value(text(entry.value))
         .with_read_only(entry.read_only)
+        .with_is_default(version == 0 && entry.source == Source::Default)
         .with_config_source(entry.source as i8)
         .with_is_sensitive(entry.sensitive)
         .with_synonyms(if synonyms { entry.synonyms.into_iter().map(synonym).collect() } else { Vec::new() })

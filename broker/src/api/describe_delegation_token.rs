@@ -1,4 +1,4 @@
-//! DescribeDelegationToken, 1 to 3 (KIP-48): the tokens of who asks, and those that he may know. Version 3 names who asked for
+//! DescribeDelegationToken, 0 to 3 (KIP-48): the tokens of who asks, and those that he may know. Version 3 names who asked for
 //! each (KIP-373).
 
 use bytes::Bytes;

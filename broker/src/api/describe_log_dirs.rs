@@ -1,4 +1,4 @@
-//! DescribeLogDirs, 1 to 4: what each log directory holds, and how much room it has.
+//! DescribeLogDirs, 0 to 4: what each log directory holds, and how much room it has.
 //!
 //! Version 3 adds a top-level error (for ACLs), 4 the size of the disk (KIP-827). Null topics mean all.
 //! A request with the tagged field of [`log_facts`] gets the facts of each log beside.

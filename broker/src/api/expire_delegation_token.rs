@@ -1,4 +1,4 @@
-//! ExpireDelegationToken, 1 and 2 (KIP-48): lets a token end sooner, or at once.
+//! ExpireDelegationToken, 0 to 2 (KIP-48): lets a token end sooner, or at once.
 
 use jackdaw_protocol::messages::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse, ResponseError};
 

@@ -77,7 +77,7 @@ fn response(joined: Joined, version: i16) -> JoinGroupResponse {
 
 fn refused(error: ResponseError, member_id: &str, version: i16) -> JoinGroupResponse {
     JoinGroupResponse::default()
-        .with_error_code(error.code())
+        .with_error_code(if version == 0 { errors::Release::V0_9.code(error.code()) } else { error.code() })
         .with_generation_id(-1)
         .with_protocol_name(if version >= PROTOCOL_TYPE_SINCE { None } else { Some(StrBytes::new()) })
         .with_member_id(wire(member_id))

@@ -1,7 +1,9 @@
-//! ListOffsets, 1 to 10: the offset of a point in time, or of an end of the log.
+//! ListOffsets, 0 to 10: the offset of a point in time, or of an end of the log.
 //!
 //! Version notes: 2 adds the isolation level, 4 leader epochs, 7 the largest timestamp (-3), 8 the local log start (-4),
 //! 9 the end of tiered storage (-5), 10 a timeout for tiered storage, which there is none of.
+//!
+//! Version 0 returns a list instead: the segment boundaries up to that time, newest first, by the files' modification times.
 //!
 //! An offset that is looked for and not found is -1 with timestamp -1 and no error.
 
@@ -14,7 +16,7 @@ use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, Respon
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::TimestampOffset;
 
-use super::errors;
+use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
 
@@ -26,6 +28,7 @@ const LATEST_TIERED: i64 = -5;
 
 const CONSUMER: i32 = -1;
 const READ_COMMITTED: i8 = 1;
+const STORAGE_ERROR_SINCE: i16 = 3;
 const LEADER_EPOCH_SINCE: i16 = 4;
 const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
 const UNKNOWN: i64 = -1;
@@ -38,6 +41,13 @@ enum Visible {
     HighWatermark,
     /// Followers and tools see everything.
     LogEnd,
+}
+
+/// The result of a lookup.
+enum Found {
+    Offset(Option<TimestampOffset>),
+    /// For version 0.
+    Boundaries(Vec<i64>),
 }
 
 /// A lookup that may wait for the disk.
@@ -62,13 +72,14 @@ impl Handler for ListOffsetsRequest {
         if searches.is_empty() {
             return Reply::Now(assemble(responses));
         }
+        let now_ms = ctx.broker.clock.now_ms();
         let searching = tokio::spawn(async move {
             let mut found = Vec::with_capacity(searches.len());
             for Search { topic, partition, request } in searches {
                 // The leader may have changed while the lookup was queued.
                 let search = || {
                     check(&partition, &request, visible, version)
-                        .and_then(|()| offset(&partition, request.timestamp, visible))
+                        .and_then(|()| look_up(&partition, &request, visible, version, now_ms))
                 };
                 let result = partition.on_disk_thread(search).await;
                 found.push((topic, response(&request, result, version)));
@@ -100,20 +111,24 @@ fn respond_from_memory(
             }
         }
     }
-    let mut answers = Responses::new();
+    let (mut answers, version, now_ms) = (Responses::new(), ctx.api_version, ctx.broker.clock.now_ms());
     for topic in topics {
         let answers = answers.entry(topic.name.clone()).or_default();
         let allowed = ctx.check(Operation::Describe, ResourceType::Topic, &topic.name).map_err(|denied| denied.error);
         for asked in topic.partitions {
+            // Version 0 tolerates duplicates; the first one counts.
+            if version == 0 && answers.contains_key(&asked.partition_index) {
+                continue;
+            }
             let result = if let Err(denied) = allowed {
                 Err(denied)
-            } else if twice.contains(&(topic.name.clone(), asked.partition_index)) {
+            } else if version > 0 && twice.contains(&(topic.name.clone(), asked.partition_index)) {
                 Err(ResponseError::InvalidRequest)
             } else {
                 find(&topic.name, &asked, ctx).and_then(|partition| {
                     check(&partition, &asked, visible, ctx.api_version)?;
                     if !needs_disk(&partition, asked.timestamp) {
-                        return offset(&partition, asked.timestamp, visible);
+                        return look_up(&partition, &asked, visible, version, now_ms);
                     }
                     searches.push(Search { topic: topic.name.clone(), partition, request: asked.clone() });
                     Err(ResponseError::UnknownServerError)
@@ -143,7 +158,7 @@ fn needs_disk(partition: &Partition, timestamp: i64) -> bool {
 }
 
 fn find(topic: &str, asked: &ListOffsetsPartition, ctx: &Context<'_>) -> Result<Arc<Partition>, ResponseError> {
-    if !is_known(asked.timestamp, ctx.api_version) {
+    if ctx.api_version > 0 && !is_known(asked.timestamp, ctx.api_version) {
         return Err(ResponseError::UnsupportedVersion);
     }
     ctx.broker.topics.find(topic, asked.partition_index).map_err(errors::find)
@@ -171,13 +186,49 @@ fn check(
     Ok(())
 }
 
-fn offset(partition: &Partition, timestamp: i64, visible: Visible) -> Result<Option<TimestampOffset>, ResponseError> {
+fn look_up(
+    partition: &Partition,
+    request: &ListOffsetsPartition,
+    visible: Visible,
+    version: i16,
+    now_ms: i64,
+) -> Result<Found, ResponseError> {
     let log = partition.log();
     let end = match visible {
         Visible::Stable => log.last_stable_offset(),
         Visible::HighWatermark => log.high_watermark(),
         Visible::LogEnd => log.log_end_offset(),
     };
+    match version {
+        0 => boundaries(partition, request, end, now_ms).map(Found::Boundaries),
+        _ => offset(partition, request.timestamp, end).map(Found::Offset),
+    }
+}
+
+/// The segment boundaries up to the requested time, descending. `end` replaces those that the client cannot fetch yet.
+fn boundaries(
+    partition: &Partition,
+    request: &ListOffsetsPartition,
+    end: i64,
+    now_ms: i64,
+) -> Result<Vec<i64>, ResponseError> {
+    let log = partition.log();
+    let newest = match request.timestamp {
+        LATEST => Some(end),
+        EARLIEST => Some(log.log_start_offset()),
+        ..0 => None,
+        time_ms if time_ms >= now_ms => Some(end),
+        time_ms => log.last_segment_modified_by(time_ms).map_err(|error| errors::storage(&error).error)?,
+    };
+    let Some(newest) = newest.map(|offset| offset.min(end)) else { return Ok(Vec::new()) };
+    let count = usize::try_from(request.max_num_offsets).unwrap_or(0);
+    let older = if count > 1 { log.segment_boundaries() } else { Vec::new() };
+    let older = older.into_iter().rev().filter(|offset| *offset < newest);
+    Ok(std::iter::once(newest).chain(older).take(count).collect())
+}
+
+fn offset(partition: &Partition, timestamp: i64, end: i64) -> Result<Option<TimestampOffset>, ResponseError> {
+    let log = partition.log();
     let at = |offset, leader_epoch| TimestampOffset { offset, timestamp: UNKNOWN, leader_epoch };
     let found = match timestamp {
         LATEST => return Ok(Some(at(end, partition.leader_epoch()))),
@@ -209,7 +260,7 @@ fn is_known(timestamp: i64, version: i16) -> bool {
 
 fn response(
     asked: &ListOffsetsPartition,
-    result: Result<Option<TimestampOffset>, ResponseError>,
+    result: Result<Found, ResponseError>,
     version: i16,
 ) -> ListOffsetsPartitionResponse {
     let response = ListOffsetsPartitionResponse::default()
@@ -217,9 +268,15 @@ fn response(
         .with_timestamp(UNKNOWN)
         .with_offset(UNKNOWN);
     match result {
+        // Clients before Kafka 1.0 do not know the code; after this one they refresh their metadata and retry.
+        Err(ResponseError::KafkaStorageError) if version < STORAGE_ERROR_SINCE => {
+            response.with_error_code(ResponseError::NotLeaderOrFollower.code())
+        }
+        Err(error) if version == 0 => response.with_error_code(Release::V0_8_1.code(error.code())),
         Err(error) => response.with_error_code(error.code()),
-        Ok(None) => response,
-        Ok(Some(found)) => response
+        Ok(Found::Boundaries(offsets)) => response.with_old_style_offsets(offsets),
+        Ok(Found::Offset(None)) => response,
+        Ok(Found::Offset(Some(found))) => response
             .with_timestamp(found.timestamp)
             .with_offset(found.offset)
             .with_leader_epoch(if version >= LEADER_EPOCH_SINCE { found.leader_epoch } else { -1 }),

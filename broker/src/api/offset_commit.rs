@@ -1,5 +1,7 @@
-//! OffsetCommit, 2 to 9: where a group has read to. The answer waits until the offsets are durable.
+//! OffsetCommit, 0 to 9: stores a group's offsets. The response waits until they are durable.
 //!
+//! Version 0 has no member and goes to any broker (`shared/group_relay.rs`). The commit time of version 1 is ignored: it
+//! would only move the expiry, and a client that sends 0 or seconds would lose its offsets.
 //! Versions 2 to 4 may name a retention time. Version 6 adds the leader epoch, 7 static members, 9 the error
 //! `GROUP_ID_NOT_FOUND` for a generation of an unknown group, which is `ILLEGAL_GENERATION` before.
 
@@ -8,12 +10,14 @@ use std::sync::Arc;
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::classic::Committer;
 use jackdaw_broker_core::group::shard::{Commit, CommitOffset};
+use jackdaw_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use jackdaw_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use jackdaw_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, ResponseError};
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::errors;
+use super::errors::{self, Release};
 use super::shared::group::{ensure_open, owned, owned_or_none, reply};
+use super::shared::group_relay;
 use super::{Context, Handler, Reply};
 use crate::topics::FindError;
 
@@ -28,7 +32,11 @@ impl Handler for OffsetCommitRequest {
         if offsets.is_empty() {
             return Reply::Now(response);
         }
-        if let Err(error) = ensure_open(ctx) {
+        let opened = ensure_open(ctx);
+        if group_relay::is_needed(ctx, &self.group_id) {
+            return relay(self, response, places, ctx);
+        }
+        if let Err(error) = opened {
             return Reply::Now(with_verdicts(response, &places, &vec![Err(error); places.len()], version));
         }
         let commit = Commit {
@@ -46,6 +54,35 @@ impl Handler for OffsetCommitRequest {
             with_verdicts(response, &places, &verdicts, version)
         })
     }
+}
+
+/// Commits the offsets at `places` on the coordinator, and adds its error codes to `response`.
+#[cold]
+fn relay(
+    mut request: OffsetCommitRequest,
+    mut response: OffsetCommitResponse,
+    places: Vec<Place>,
+    ctx: &Context<'_>,
+) -> Reply<OffsetCommitResponse> {
+    fn codes(response: &OffsetCommitResponse) -> impl Iterator<Item = i16> {
+        response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code)
+    }
+    let allowed = |places: &[Place]| {
+        let topic = &request.topics[places[0].0];
+        let partitions = places.iter().map(|(_, partition)| topic.partitions[*partition].clone()).collect();
+        OffsetCommitRequestTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
+    };
+    request.topics = places.chunk_by(|a, b| a.0 == b.0).map(allowed).collect();
+    let broker = ctx.broker.clone();
+    Reply::later(async move {
+        let is_final = |response: &OffsetCommitResponse| !codes(response).any(group_relay::is_coordinator_error);
+        let relayed = group_relay::call(&broker, &request.group_id, &request, is_final).await.unwrap_or_default();
+        let codes = codes(&relayed).chain(std::iter::repeat(ResponseError::RequestTimedOut.code()));
+        for ((topic, partition), code) in places.into_iter().zip(codes) {
+            response.topics[topic].partitions[partition].error_code = Release::V0_8_1.code(code);
+        }
+        response
+    })
 }
 
 /// Where in the answer the verdict on an offset goes: topic and partition by position.
@@ -107,5 +144,9 @@ fn code(error: &GroupError, version: i16) -> i16 {
         GroupError::RecordTooLarge { .. } => ResponseError::InvalidCommitOffsetSize,
         other => errors::group(other).error,
     };
-    error.code()
+    match version {
+        0 => Release::V0_8_1.code(error.code()),
+        1 => Release::V0_9.code(error.code()),
+        _ => error.code(),
+    }
 }

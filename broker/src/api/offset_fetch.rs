@@ -1,6 +1,7 @@
-//! OffsetFetch, 1 to 9: what groups have committed.
+//! OffsetFetch, 0 to 9: what groups have committed.
 //!
-//! Version 1 has no error of its own, so each partition carries it. From version 2 null topics mean all. Version 5 adds
+//! Version 0 goes to any broker (`shared/group_relay.rs`), and reports a missing offset as `UNKNOWN_TOPIC_OR_PARTITION`.
+//! Versions 0 and 1 have no top-level error, so each partition carries it. From version 2 null topics mean all. Version 5 adds
 //! the leader epoch, 7 `require_stable`, 8 asks for many groups and leaves the old fields empty, 9 adds member id and
 //! epoch, which only mean something in groups of the newer protocol.
 
@@ -8,6 +9,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::records::OffsetValue;
 use jackdaw_broker_core::group::shard::FetchedOffset;
 use jackdaw_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -19,9 +21,11 @@ use jackdaw_protocol::messages::offset_fetch_response::{
 use jackdaw_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
 use parking_lot::Mutex;
+use uuid::Uuid;
 
-use super::errors;
-use super::shared::group::{owned, reply, wire};
+use super::errors::{self, Release};
+use super::shared::group::{ensure_open, owned, reply, wire};
+use super::shared::group_relay;
 use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
@@ -118,12 +122,19 @@ fn one_group(request: &OffsetFetchRequest, ctx: &Context<'_>) -> Reply<OffsetFet
 /// `error_code` is that of the whole group, for the version that has no other place for it.
 fn topics(fetched: Told, version: i16, error_code: i16) -> Vec<OffsetFetchResponseTopic> {
     let partition = |index, answer: PartitionAnswer| {
+        let code = if error_code == 0 { answer.error_code } else { error_code };
+        let code = match version {
+            0 if code == 0 && answer.offset == -1 => ResponseError::UnknownTopicOrPartition.code(),
+            0 => Release::V0_8_1.code(code),
+            1 => Release::V0_9.code(code),
+            _ => code,
+        };
         OffsetFetchResponsePartition::default()
             .with_partition_index(index)
             .with_committed_offset(answer.offset)
             .with_committed_leader_epoch(if version >= LEADER_EPOCH_SINCE { answer.leader_epoch } else { -1 })
             .with_metadata(Some(answer.metadata))
-            .with_error_code(if error_code == 0 { answer.error_code } else { error_code })
+            .with_error_code(code)
     };
     let topic = |name: &str, partitions| {
         OffsetFetchResponseTopic::default().with_name(wire(name).into()).with_partitions(partitions)
@@ -192,6 +203,11 @@ fn look_up(
     wanted: Option<Asked>,
     require_stable: bool,
 ) -> Outcome<Result<Fetched, GroupError>> {
+    if group_relay::is_needed(ctx, group) {
+        // No FindCoordinator has created the offsets topic. If this fails, the relayed request times out.
+        let _ = ensure_open(ctx);
+        return Outcome::Later(Box::pin(relay(ctx.broker.clone(), group.clone(), wanted.unwrap_or_default())));
+    }
     if !ctx.broker.groups.is_unconfirmed(group) {
         return read(ctx.broker, group, wanted, require_stable);
     }
@@ -200,6 +216,41 @@ fn look_up(
         confirm_coordinator::coordinator(&broker, &group).await;
         read(&broker, &group, wanted, require_stable).wait().await
     }))
+}
+
+/// Reads the offsets from the coordinator.
+async fn relay(broker: Arc<Broker>, group: Arc<str>, wanted: Asked) -> Result<Fetched, GroupError> {
+    fn codes(response: &OffsetFetchResponse) -> impl Iterator<Item = i16> {
+        response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code)
+    }
+    let topic = |partitions: &[TopicPartition]| {
+        OffsetFetchRequestTopic::default()
+            .with_name(wire(&partitions[0].topic).into())
+            .with_partition_indexes(partitions.iter().map(|wanted| wanted.partition).collect())
+    };
+    let topics = wanted.chunk_by(|a, b| a.topic == b.topic).map(topic).collect();
+    let request = OffsetFetchRequest::default().with_group_id(wire(&group).into()).with_topics(Some(topics));
+    let is_final = |response: &OffsetFetchResponse| !codes(response).any(group_relay::is_coordinator_error);
+    let response = group_relay::call(&broker, &group, &request, is_final).await.ok_or(GroupError::NotCoordinator)?;
+    if let Some(code) = codes(&response).find(|code| *code != 0) {
+        return Err(GroupError::NotAvailable(format!("the coordinator responded with error code {code}")));
+    }
+    let mut fetched = Fetched::new();
+    for topic in response.topics {
+        let name = owned(&topic.name);
+        fetched.extend(topic.partitions.into_iter().map(|partition| {
+            let value = OffsetValue {
+                offset: partition.committed_offset,
+                leader_epoch: partition.committed_leader_epoch,
+                metadata: partition.metadata.as_ref().map(owned).unwrap_or_default(),
+                commit_timestamp_ms: -1,
+                expire_timestamp_ms: None,
+                topic_id: Uuid::nil(),
+            };
+            (name.clone(), partition.partition_index, FetchedOffset::Committed(value))
+        }));
+    }
+    Ok(fetched)
 }
 
 fn read(

@@ -1,5 +1,5 @@
-//! OffsetForLeaderEpoch, 2 to 4: where an epoch of leadership ended in the log, by which a consumer notices that what it
-//! has read was lost (KIP-320). Version 3 adds the replica id.
+//! OffsetForLeaderEpoch, 0 to 4: where an epoch of leadership ended in the log, by which a consumer notices that what it
+//! has read was lost (KIP-320). Version 1 returns the epoch too, 2 adds the current leader epoch, 3 the replica id.
 
 use jackdaw_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use jackdaw_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
@@ -21,6 +21,10 @@ impl Handler for OffsetForLeaderEpochRequest {
                 match allowed.and_then(|()| end_offset(&topic.topic, asked, ctx)) {
                     Ok(Some((epoch, end))) => answer.with_leader_epoch(epoch).with_end_offset(end),
                     Ok(None) => answer.with_leader_epoch(-1).with_end_offset(-1),
+                    // Only Kafka 0.11 and 1.x send version 0, and the former does not know this code.
+                    Err(ResponseError::KafkaStorageError) if ctx.api_version == 0 => {
+                        answer.with_error_code(ResponseError::NotLeaderOrFollower.code())
+                    }
                     Err(error) => answer.with_error_code(error.code()).with_leader_epoch(-1).with_end_offset(-1),
                 }
             });

@@ -1,4 +1,4 @@
-//! RenewDelegationToken, 1 and 2 (KIP-48): lets a token hold for longer, up to its greatest age.
+//! RenewDelegationToken, 0 to 2 (KIP-48): lets a token hold for longer, up to its greatest age.
 
 use jackdaw_protocol::messages::{RenewDelegationTokenRequest, RenewDelegationTokenResponse, ResponseError};
 

@@ -3,6 +3,7 @@
 //! - `context`, `authorization`, `throttle`, `response_budget`: the state, ACL checks, quotas and size limits of a
 //!   request.
 //! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
+//! - `group_relay`: offset requests of version 0, which clients send to any broker.
 //! - `admission`: bounds the requests that wait to change the metadata.
 //! - `topology`, `leader_hints`: brokers, partitions and leaders in responses.
 //! - `group`, `txn`, `token`: code common to the group, transaction and delegation token APIs.
@@ -12,6 +13,7 @@ pub(super) mod authorization;
 pub(super) mod context;
 pub(crate) mod forward;
 pub(super) mod group;
+pub(super) mod group_relay;
 pub(super) mod leader_hints;
 pub(crate) mod local_dispatch;
 pub(super) mod response_budget;

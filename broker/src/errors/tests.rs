@@ -34,3 +34,15 @@ fn a_refusal_is_final_only_if_no_other_node_and_no_second_attempt_can_change_it(
     let ended = MembershipError::Fatal("it was stopped".to_owned());
     assert_eq!(membership(&ended).error, ResponseError::NotLeaderOrFollower);
 }
+
+#[test]
+fn an_old_release_gets_only_codes_that_it_knows() {
+    for release in [Release::V0_8_1, Release::V0_9, Release::V0_10_1, Release::V0_10_2] {
+        for code in (-1..140).filter(|code| ![29, 30].contains(code)) {
+            let known = release.code(code);
+            assert!(known <= release as i16 && (known == 0) == (code == 0), "{code} became {known}");
+            assert!(known == code || code > release as i16, "{code} became {known}");
+        }
+    }
+    assert_eq!([16, 28, 29].map(|code| Release::V0_8_1.code(code)), [7, 12, 29]);
+}

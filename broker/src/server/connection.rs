@@ -289,7 +289,9 @@ impl Connection {
         match serve(&ctx, frame.correlation_id, frame.body, self.answers.place()) {
             Served::Answered => self.take_pause(),
             Served::Silent => {}
-            Served::Later(answer) if row.is_exclusive => self.answers.later_exclusive(answer, frame.size),
+            Served::Later(answer) if row.is_exclusive_in(frame.api_version) => {
+                self.answers.later_exclusive(answer, frame.size)
+            }
             Served::Later(answer) => self.answers.later_to(answer, frame.size),
             Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
         }

@@ -26,6 +26,27 @@ impl Log {
         self.with_segments(|segments| max_timestamp(segments, log_start))
     }
 
+    /// The first offset of each segment and then the log end offset, ascending, without those below the log start offset.
+    pub fn segment_boundaries(&self) -> Vec<i64> {
+        let (segments, start) = (self.segments.load(), self.log_start_offset());
+        let offsets = segments.iter().map(|segment| segment.base()).chain([self.log_end_offset()]);
+        let mut offsets: Vec<i64> = offsets.map(|offset| offset.max(start)).collect();
+        offsets.dedup();
+        offsets
+    }
+
+    /// The first offset of the last segment whose file was not modified after `time_ms`; `None` if all were.
+    pub fn last_segment_modified_by(&self, time_ms: i64) -> Result<Option<i64>, StorageError> {
+        self.with_segments(|segments| {
+            for segment in segments.iter().rev() {
+                if self.disk.modified_ms(&segment.path("log"))? <= time_ms {
+                    return Ok(Some(segment.base().max(self.log_start_offset())));
+                }
+            }
+            Ok(None)
+        })
+    }
+
     /// The first offset from which on no time index lacks a batch, as far as is known.
     pub(crate) fn times_known_from(&self) -> Option<i64> {
         let segments = self.segments.load();

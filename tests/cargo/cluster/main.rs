@@ -12,6 +12,7 @@ mod failover;
 mod formation;
 mod groups;
 mod moves;
+mod old_versions;
 mod reading;
 mod replication;
 mod size_rule;

@@ -14,6 +14,7 @@ mod list_offsets;
 mod log_dirs;
 mod metadata;
 mod nothing_there;
+mod old_versions;
 mod produce;
 mod timestamps;
 mod topics;

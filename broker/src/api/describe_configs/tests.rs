@@ -11,7 +11,7 @@ use crate::testing::TestBroker;
 fn timeout(synonyms: bool, documentation: bool) -> DescribeConfigsResourceResult {
     let entries = describe::broker(&Config::default(), 0);
     let entry = entries.into_iter().find(|entry| entry.name == "request.timeout.ms").expect("a known setting");
-    wire(entry, synonyms, documentation)
+    wire(entry, synonyms, documentation, 4)
 }
 
 #[test]

@@ -23,6 +23,8 @@ use crate::control_plane::auto_create;
 use crate::topics::{Registry, Topic};
 
 const TOPICS_BY_ID_SINCE: i16 = 12;
+/// Clients of older versions give up on a topic that is unknown, and retry only after `LEADER_NOT_AVAILABLE`.
+const RETRIES_UNKNOWN_TOPIC_SINCE: i16 = 2;
 /// The cluster's allowed operations moved to DescribeCluster in version 11.
 pub(super) const CLUSTER_OPERATIONS_IN: std::ops::RangeInclusive<i16> = 8..=10;
 
@@ -132,8 +134,10 @@ fn by_name(
         missing.into_iter().filter(|name| !names::is_internal(name)).map(|name| name.to_string()).collect();
     let mut created = if may_create && !missing.is_empty() { auto_create(missing, ctx) } else { HashMap::new() };
     let known = |name: &str| registry.topic(name).or(coordinators.as_ref().filter(|topic| **topic.name() == *name));
+    let is_old_client = ctx.api_version < RETRIES_UNKNOWN_TOPIC_SINCE;
     let answer = |name: TopicName| match (known(&name), created.remove(name.as_str())) {
         (Some(topic), _) => found(topic),
+        (None, Some(Ok(topic))) if is_old_client => found(&topic),
         // Clients have come to count on it: rust-rdkafka tests that a first message can time out meanwhile.
         (None, Some(Ok(_))) => failed(name, ResponseError::UnknownTopicOrPartition),
         (None, _) if names::check(&name).is_err() => failed(name, ResponseError::InvalidTopicException),
@@ -141,6 +145,10 @@ fn by_name(
             // Clients ask again after this code, and give up on others, though brokers may come, or room.
             auto_create::tell_not_made(ctx.broker, &name, &error);
             failed(name, ResponseError::UnknownTopicOrPartition)
+        }
+        // Another node is creating it.
+        (None, None) if is_old_client && may_create && !names::is_internal(&name) => {
+            failed(name, ResponseError::LeaderNotAvailable)
         }
         (None, None) => failed(name, ResponseError::UnknownTopicOrPartition),
     };

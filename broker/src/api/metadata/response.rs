@@ -59,7 +59,13 @@ fn found(brokers: &Brokers, topic: &Topic, takes_writes: bool, version: i16) -> 
         Some(error) => error.code(),
     };
     let partition = |(index, image)| {
-        let view = topology::view(brokers, topic, index, image, takes_writes);
+        let mut view = topology::view(brokers, topic, index, image, takes_writes);
+        if version == 0 && !view.offline.is_empty() {
+            // Clients of Kafka 0.8 look each replica up in the list of brokers, and fail if it is missing.
+            view.replicas.retain(|id| !view.offline.contains(id));
+            view.isr.retain(|id| !view.offline.contains(id));
+            view.error.get_or_insert(ResponseError::ReplicaNotAvailable);
+        }
         MetadataResponsePartition::default()
             .with_error_code(error(view.error))
             .with_partition_index(index as i32)

@@ -295,9 +295,11 @@ fn replicas(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
 }
 
 fn access(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
+    // ANY, or LITERAL in the version that has no other.
+    let pattern = if version == 0 { 3 } else { 1 };
     match key {
         ApiKey::DescribeAcls => {
-            let any = DescribeAclsRequest::default().with_resource_type_filter(1).with_pattern_type_filter(1);
+            let any = DescribeAclsRequest::default().with_resource_type_filter(1).with_pattern_type_filter(pattern);
             body(version, any.with_operation(1).with_permission_type(1))
         }
         ApiKey::CreateAcls => {
@@ -308,7 +310,7 @@ fn access(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
         }
         ApiKey::DeleteAcls => {
             let filter = delete_acls_request::DeleteAclsFilter::default().with_resource_type_filter(2);
-            let filter = filter.with_resource_name_filter(Some(it.text())).with_pattern_type_filter(1);
+            let filter = filter.with_resource_name_filter(Some(it.text())).with_pattern_type_filter(pattern);
             let filters = vec![filter.with_operation(1).with_permission_type(1)];
             body(version, DeleteAclsRequest::default().with_filters(filters))
         }

@@ -24,6 +24,7 @@ pub mod broker;
 pub mod cluster;
 pub mod commands;
 pub mod fake;
+pub mod fields;
 pub mod kafka;
 mod ledger;
 pub mod log_dirs;
