@@ -10,7 +10,8 @@ use jackdaw_broker_core::metadata::catalog::{AddPartitionsError, CreateTopicErro
 use jackdaw_broker_core::metadata::{NotChanged, NotChangedCause};
 use jackdaw_broker_core::txn::TxnError;
 use jackdaw_protocol::messages::ResponseError;
-use jackdaw_protocol::records::BatchError;
+use jackdaw_protocol::records::legacy::LegacyError;
+use jackdaw_protocol::records::{BatchError, CompressionError};
 use jackdaw_quorum::MembershipError;
 use jackdaw_security::acl::ResourceType;
 use jackdaw_storage::{AppendError, DeleteRecordsError, ReadError, StorageError};
@@ -19,6 +20,7 @@ use crate::coordinator::NotAdded;
 use crate::partition::leader::FetchRefused;
 use crate::partition::read::ReadFailure;
 use crate::partition::validation::IntakeError;
+use crate::partition::validation::legacy::SetError;
 use crate::partition::{NotDurable, NotServed};
 use crate::topics::{ChangeError, DeleteTopicError, FindError, MoveError};
 
@@ -93,6 +95,44 @@ pub fn intake(error: &IntakeError) -> Failure {
         failure.records = faults.iter().map(|fault| (fault.index as i32, fault.reason.clone())).collect();
     }
     failure
+}
+
+/// Why a produced message set is rejected.
+pub(crate) fn message_set(error: &SetError) -> Failure {
+    let code = match error {
+        SetError::Intake(error) => return intake(error),
+        SetError::LogAppendTime => ResponseError::InvalidTimestamp,
+        SetError::TooLarge { .. } => ResponseError::MessageTooLarge,
+        SetError::Conversion(error) => match error {
+            LegacyError::TooLarge { .. } | LegacyError::Compression(CompressionError::TooLarge { .. }) => {
+                ResponseError::MessageTooLarge
+            }
+            LegacyError::Compression(CompressionError::Failed { .. }) => ResponseError::UnknownServerError,
+            LegacyError::Truncated(_)
+            | LegacyError::BadSize(_)
+            | LegacyError::BadMagic(_)
+            | LegacyError::MixedMagic
+            | LegacyError::BadCrc { .. }
+            | LegacyError::UnknownCodec(_)
+            | LegacyError::Nested
+            | LegacyError::Empty
+            | LegacyError::BadOffset { .. }
+            | LegacyError::Compression(CompressionError::Corrupt { .. }) => ResponseError::CorruptMessage,
+        },
+    };
+    Failure::with(code, error.to_string())
+}
+
+/// The error code for a client of Produce 0 to 2 or Fetch 0 to 3, which knows none that came after Kafka 0.10.0.
+pub(crate) fn for_message_set_client(code: i16) -> i16 {
+    use ResponseError::*;
+    let known = match ResponseError::try_from_code(code) {
+        _ if code <= UnsupportedVersion.code() => return code,
+        Some(InvalidRecord | UnsupportedCompressionType) => CorruptMessage,
+        Some(KafkaStorageError | OffsetNotAvailable | StaleBrokerEpoch) => NotLeaderOrFollower,
+        _ => UnknownServerError,
+    };
+    known.code()
 }
 
 /// Why a batch was not appended.

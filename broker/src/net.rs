@@ -21,7 +21,7 @@ pub use hosts::{is_at, is_known};
 pub use outgoing::Outgoing;
 pub use request_budget::RequestBudget;
 pub use tls::{Dial, NoTls, Tls};
-pub(crate) use unsent::{unsent_below, unsent_bytes};
+pub(crate) use unsent::{counted, unsent_below, unsent_bytes};
 
 #[doc(hidden)]
 pub use crate::compat::net::*;

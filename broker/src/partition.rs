@@ -3,6 +3,7 @@
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
+//! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
@@ -20,6 +21,7 @@ mod ack_waiters;
 mod blocking;
 pub(crate) mod cold_reads;
 mod disk_queue;
+pub(crate) mod down_conversion;
 pub(crate) mod fetch_set;
 pub(crate) mod fetch_wait;
 mod fetch_waiters;

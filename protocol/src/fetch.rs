@@ -1,4 +1,4 @@
-//! Fetch by hand, versions 4 to 18. A client without a session names all its partitions in every request, and every
+//! Fetch by hand, versions 0 to 18. A client without a session names all its partitions in every request, and every
 //! response lists them, so the cost for each partition matters.
 //!
 //! As in [`crate::produce`], a request of the ordinary shape is checked and read in one pass; any other is left to
@@ -12,6 +12,11 @@ use crate::produce::{Node, Reader, Topic, put_count, put_no_tags, put_nodes, put
 use crate::splice::SPLICE_MIN;
 use crate::wire::put_varint;
 
+const THROTTLE_TIME_SINCE: i16 = 1;
+/// From this version on, a request limits the whole response, whose first message may exceed all limits (KIP-74).
+pub const MAX_BYTES_SINCE: i16 = 3;
+/// From this version on, a response has batches instead of message sets, and the fields for transactions.
+pub const BATCHES_SINCE: i16 = 4;
 const LOG_START_OFFSET_SINCE: i16 = 5;
 const SESSIONS_SINCE: i16 = 7;
 const LEADER_EPOCH_SINCE: i16 = 9;
@@ -112,8 +117,17 @@ fn partition(version: i16, reader: &mut Reader<'_>) -> Option<PartitionRequest> 
     Some(partition)
 }
 
+/// A request body of version 0 to 3 as one of version 4, without a response limit if it has none, and read_uncommitted.
+pub fn with_current_fields(version: i16, body: &[u8]) -> Bytes {
+    let (at, missing): (usize, &[u8]) =
+        if version >= MAX_BYTES_SINCE { (16, &[0]) } else { (12, &[0x7f, 0xff, 0xff, 0xff, 0]) };
+    // A body that ends before that stays too short.
+    let Some((head, topics)) = body.split_at_checked(at) else { return Bytes::copy_from_slice(body) };
+    [head, missing, topics].concat().into()
+}
+
 impl Request {
-    /// Reads a body, if it has the ordinary shape. Bytes after the last field are ignored, as the guard ignores them.
+    /// Reads a body of version 4 or later, if it has the ordinary shape. Bytes after the last field are ignored, as the guard ignores them.
     pub fn read(version: i16, body: &Bytes) -> Option<Request> {
         if body.len() > ORDINARY_BYTES {
             return None;
@@ -220,7 +234,7 @@ pub struct PartitionBody {
     pub aborted: Option<Vec<(i64, i64)>>,
     /// The replica that the consumer should read from.
     pub preferred_replica: Option<i32>,
-    /// Whole record batches.
+    /// Whole record batches, or a message set below version 4.
     pub records: Bytes,
     /// The leader epoch and end offset at which the client's log diverges.
     pub diverging_epoch: Option<(i32, i64)>,
@@ -255,7 +269,9 @@ impl ResponseWriter {
     /// Begins a response of `topics` topics. `partitions` is their total, for the size of the buffer.
     pub fn new(version: i16, head: ResponseHead, topics: usize, partitions: usize) -> ResponseWriter {
         let mut bytes = Vec::with_capacity(SPLICE_MIN + 32 * topics + EMPTY_PARTITION_BYTES * partitions);
-        bytes.put_i32(head.throttle_time_ms);
+        if version >= THROTTLE_TIME_SINCE {
+            bytes.put_i32(head.throttle_time_ms);
+        }
         if version >= SESSIONS_SINCE {
             bytes.put_i16(head.error_code);
             bytes.put_i32(head.session_id);
@@ -288,7 +304,8 @@ impl ResponseWriter {
         fixed[22..].copy_from_slice(&head.log_start_offset.to_be_bytes());
         self.bytes.extend_from_slice(&fixed);
         if self.version < LOG_START_OFFSET_SINCE {
-            self.bytes.truncate(self.bytes.len() - size_of::<i64>());
+            let absent = if self.version < BATCHES_SINCE { 2 } else { 1 };
+            self.bytes.truncate(self.bytes.len() - absent * size_of::<i64>());
         }
     }
 
@@ -301,7 +318,9 @@ impl ResponseWriter {
             self.bytes.extend_from_slice(&[u8::from(lists_aborted), 0xff, 0xff, 0xff, 0xff, 1, 0]);
             return;
         }
-        self.bytes.extend_from_slice(&[if lists_aborted { 0 } else { 0xff }; 4]);
+        if self.version >= BATCHES_SINCE {
+            self.bytes.extend_from_slice(&[if lists_aborted { 0 } else { 0xff }; 4]);
+        }
         if self.version >= RACK_SINCE {
             self.bytes.extend_from_slice(&[0xff; 4]);
         }
@@ -315,6 +334,7 @@ impl ResponseWriter {
         match &body.aborted {
             Some(aborted) => put_count(aborted.len(), flexible, out),
             None if flexible => out.put_u8(0),
+            None if self.version < BATCHES_SINCE => {}
             None => out.put_i32(-1),
         }
         for (producer_id, first_offset) in body.aborted.iter().flatten() {

@@ -14,6 +14,11 @@ use crate::wire::put_varint;
 #[doc(hidden)]
 pub use crate::compat::produce::*;
 
+const THROTTLE_TIME_SINCE: i16 = 1;
+/// From this version on, messages have timestamps and a response has the log append time.
+pub const TIMESTAMPS_SINCE: i16 = 2;
+/// From this version on, a request has a transactional id, and its records are batches instead of message sets.
+pub const BATCHES_SINCE: i16 = 3;
 const FLEXIBLE_SINCE: i16 = 9;
 const LOG_START_OFFSET_SINCE: i16 = 5;
 const ERROR_MESSAGE_SINCE: i16 = 8;
@@ -68,7 +73,7 @@ impl Request {
         self.data.clear();
     }
 
-    /// Reads a body of version 3 to 13, if it has the ordinary shape; on `false` the content is undefined.
+    /// Reads a body of version 0 to 13, if it has the ordinary shape; on `false` the content is undefined.
     pub fn read(&mut self, version: i16, body: &Bytes) -> bool {
         self.clear();
         let mut reader = Reader { body, at: 0, flexible: version >= FLEXIBLE_SINCE };
@@ -76,7 +81,7 @@ impl Request {
     }
 
     fn read_fields(&mut self, version: i16, reader: &mut Reader<'_>) -> Option<()> {
-        if !reader.null_string()? {
+        if version >= BATCHES_SINCE && !reader.null_string()? {
             return None; // transactions need not be that fast
         }
         self.acks = i16::from_be_bytes(reader.take()?);
@@ -106,6 +111,11 @@ impl Request {
         }
         reader.no_tags()
     }
+}
+
+/// A request body of version 0 to 2 as one of version 3, which the guard and the codec know: it gains a null transactional id.
+pub fn with_current_fields(body: &[u8]) -> Bytes {
+    [&[0xff, 0xff], body].concat().into()
 }
 
 /// Takes fields off a body; `None` where the body is not as usual.
@@ -210,7 +220,7 @@ pub struct Node {
     pub rack: Option<StrBytes>,
 }
 
-/// Appends the body of an answer of version 3 to 13. `outcomes` are those of the topics, in their order.
+/// Appends the body of a response of version 0 to 13. `outcomes` are those of the topics, in their order.
 pub fn write_answer(
     version: i16,
     topics: &[Topic],
@@ -249,7 +259,9 @@ pub fn write_answer(
         }
         put_no_tags(flexible, out);
     }
-    out.put_i32(throttle_ms);
+    if version >= THROTTLE_TIME_SINCE {
+        out.put_i32(throttle_ms);
+    }
     if version >= LEADER_HINTS_SINCE && !leaders.nodes.is_empty() {
         put_nodes(&leaders.nodes, out);
     } else {
@@ -309,7 +321,11 @@ fn fixed_fields(outcome: &PartitionResponse) -> [u8; 30] {
 fn put_outcome(version: i16, outcome: &PartitionResponse, out: &mut impl BufMut) {
     let flexible = version >= FLEXIBLE_SINCE;
     let fixed = fixed_fields(outcome);
-    out.put_slice(if version >= LOG_START_OFFSET_SINCE { &fixed } else { &fixed[..22] });
+    out.put_slice(match version {
+        LOG_START_OFFSET_SINCE.. => &fixed,
+        TIMESTAMPS_SINCE.. => &fixed[..22],
+        _ => &fixed[..14],
+    });
     if version >= ERROR_MESSAGE_SINCE {
         put_count(outcome.record_errors.len(), flexible, out);
         for (index, message) in &outcome.record_errors {

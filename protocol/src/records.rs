@@ -2,13 +2,14 @@
 //!
 //! The broker treats a batch as opaque bytes behind a 61-byte header: [`Batch`] is the proof that header, length and
 //! checksum are right. Whether its records can be read, [`visit_records`] finds out without unpacking them as a whole;
-//! they are taken out ([`records()`]) only where semantics demand it.
+//! they are taken out ([`records()`]) only where semantics demand it. [`legacy`] converts from and to magic 0 and 1.
 
 mod batch;
 mod builder;
 mod compression;
 mod control;
 mod decode;
+pub mod legacy;
 mod lz4;
 mod record;
 mod remains;

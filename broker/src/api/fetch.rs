@@ -1,4 +1,4 @@
-//! Fetch, 4 to 18.
+//! Fetch, 0 to 18. [`legacy`] serves 0 to 3.
 //!
 //! Version notes: 5 adds the log start offset, 7 sessions (KIP-227), 9 leader epochs (KIP-320), 10 zstd, 11 the rack
 //! (KIP-392), 12 is flexible and finds divergence, 13 names topics by id, 15 moves the replica id to a tagged field,
@@ -8,6 +8,7 @@
 //! partitions, until [`fetch_wait`] decides to respond. The first partition with records always returns one whole batch,
 //! however small the limits (KIP-74).
 
+mod legacy;
 mod replica;
 mod response;
 
@@ -17,7 +18,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use jackdaw_broker_core::fetch::session::{FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, Params, SessionError, TopicKey};
-use jackdaw_protocol::fetch::{PartitionRequest, RACK_SINCE, Request, ResponseHead, TOPIC_ID_SINCE};
+use jackdaw_protocol::fetch::{BATCHES_SINCE, PartitionRequest, RACK_SINCE, Request, ResponseHead, TOPIC_ID_SINCE};
 use jackdaw_protocol::messages::{Decodable, FetchRequest, FetchResponse, ResponseError};
 use jackdaw_protocol::produce::Topic;
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -39,12 +40,12 @@ const READ_COMMITTED: i8 = 1;
 /// Handles one request body. Unlike other APIs, it decodes and encodes without the codec where it can.
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Served {
     let version = ctx.api_version;
-    let request = match Request::read(version, &body) {
-        Some(request) => request,
-        None => match super::decode(version, body) {
-            Ok(decoded) => Request::from_codec(version, decoded),
-            Err(reason) => return Served::Close(reason),
-        },
+    if version < BATCHES_SINCE {
+        return legacy::serve(ctx, correlation_id, &body, out);
+    }
+    let request = match decode(version, body) {
+        Ok(request) => request,
+        Err(reason) => return Served::Close(reason),
     };
     match fetch(&request, ctx) {
         ControlFlow::Break(response) => {
@@ -59,8 +60,17 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
     }
 }
 
-/// For callers that have the codec's types. Connections use [`serve`].
+#[inline]
+fn decode(version: i16, body: Bytes) -> Result<Request, String> {
+    match Request::read(version, &body) {
+        Some(request) => Ok(request),
+        None => super::decode(version, body).map(|decoded| Request::from_codec(version, decoded)),
+    }
+}
+
+/// For callers that have the codec's types. Connections use [`serve`], which alone has versions 0 to 3.
 impl Handler for FetchRequest {
+    const MIN: i16 = 0;
     const ASKS_QUOTAS: bool = true;
 
     fn handle(self, ctx: &Context<'_>) -> Reply<FetchResponse> {
@@ -151,7 +161,7 @@ impl Fetch {
             session,
             set: shared,
             number,
-            bounds: Bounds { min_bytes: min_bytes.min(fits).max(1), max_bytes },
+            bounds: Bounds { min_bytes: min_bytes.min(fits).max(1), max_bytes, each_gets_a_batch: false },
             max_wait: Duration::from_millis(max_wait_ms),
             quota,
         })

@@ -1,7 +1,7 @@
-//! Produce, 3 to 13 (0 to 2 are named in ApiVersions but not served, as Kafka 4 does: old librdkafka looks for them to
-//! learn which codecs it may use, KAFKA-18659).
+//! Produce, 0 to 13.
 //!
-//! Version notes: 4 knows the code for a failed disk, 5 adds the log start offset, 7 allows zstd, 8 explains errors
+//! Version notes: 1 adds the throttle time, 2 timestamps, 3 replaces message sets (see [`legacy`]) with batches,
+//! 4 knows the code for a failed disk, 5 adds the log start offset, 7 allows zstd, 8 explains errors
 //! (KIP-467), 9 is flexible, 10 names the new leader (KIP-951), 13 names topics by id (KIP-516).
 //!
 //! Requests that one connection sent together are one [`ProduceRun`]: each partition is appended to once per run, with
@@ -18,7 +18,8 @@ use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_protocol::messages::{
     HeaderVersion, Message, ProduceRequest, ProduceResponse, Request as _, ResponseError, StrBytes, VersionRange,
 };
-use jackdaw_protocol::produce::{self, Data, Leaders, PartitionResponse, Request, Topic, write_answer};
+use jackdaw_protocol::produce::{self, BATCHES_SINCE, Data, Leaders, PartitionResponse, Request, Topic, write_answer};
+use jackdaw_protocol::records::legacy::is_message_set;
 use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::{AppendError, Appended, Origin, Ticket, TxnCheck};
@@ -33,6 +34,7 @@ use crate::net::response_queue::Answers;
 use crate::partition::{NotDurable, Partition, Records, validation};
 
 mod deferred;
+mod legacy;
 mod transactions;
 
 use deferred::Unfinished;
@@ -41,7 +43,7 @@ use transactions::{ADDS_SINCE, InTransaction};
 /// API key.
 pub const KEY: i16 = ProduceRequest::KEY;
 /// Versions served.
-pub const VERSIONS: VersionRange = ProduceRequest::VERSIONS;
+pub const VERSIONS: VersionRange = VersionRange { min: 0, max: ProduceRequest::VERSIONS.max };
 /// Lowest version named in ApiVersions.
 pub const ADVERTISED_MIN: i16 = 0;
 
@@ -398,6 +400,11 @@ fn admit(
     let records = records
         .filter(|records| !records.is_empty())
         .ok_or_else(|| invalid("the request has no record batch for the partition"))?;
+    if ctx.api_version < BATCHES_SINCE && is_message_set(&records) {
+        // Other connections may append during the conversion.
+        *now_ms = None;
+        return legacy::admit(ctx, partition, &records);
+    }
     let size = records.len();
     let batch = Batch::check(records).map_err(|error| errors::batch(&error))?;
     let header = batch.header();
@@ -475,16 +482,15 @@ fn close_on_error(outcomes: &[PartitionResponse]) -> Result<(), String> {
     }
 }
 
-/// The same in codes that producers of the version know. Those of before Kafka 1.0 have none for a failed or full disk,
-/// and give up a record for a code that they do not know; after "not the leader" they look who leads, and try again.
+/// The outcomes with error codes that producers of the version know: they drop their records after any other code.
+#[inline]
 fn known(version: i16, outcomes: &[PartitionResponse]) -> Cow<'_, [PartitionResponse]> {
-    let (unknown, retried) = (ResponseError::KafkaStorageError.code(), ResponseError::NotLeaderOrFollower.code());
-    if version >= STORAGE_ERROR_SINCE || outcomes.iter().all(|outcome| outcome.error_code != unknown) {
+    if version >= STORAGE_ERROR_SINCE || outcomes.iter().all(|outcome| outcome.error_code == 0) {
         return Cow::Borrowed(outcomes);
     }
     let mut known = outcomes.to_vec();
-    for outcome in known.iter_mut().filter(|outcome| outcome.error_code == unknown) {
-        outcome.error_code = retried;
+    for outcome in &mut known {
+        outcome.error_code = legacy::known_code(version, outcome.error_code);
     }
     Cow::Owned(known)
 }
@@ -532,9 +538,13 @@ impl Asker<'_> {
     }
 }
 
-/// Decodes a request that has not the ordinary shape.
+/// Decodes a request that does not have the ordinary shape.
 fn decode(version: i16, body: Bytes, into: &mut Request) -> Result<(), String> {
-    let decoded: ProduceRequest = decode_request(version, body)?;
+    let decoded: ProduceRequest = match version {
+        BATCHES_SINCE.. => decode_request(version, body)?,
+        _ => decode_request(BATCHES_SINCE, produce::with_current_fields(&body))
+            .map_err(|reason| format!("version {version}, read as version {BATCHES_SINCE}: {reason}"))?,
+    };
     into.clear();
     into.transactional_id = decoded.transactional_id.map(|id| id.0);
     into.acks = decoded.acks;

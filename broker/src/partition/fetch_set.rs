@@ -136,6 +136,8 @@ impl Round {
 pub(crate) struct Bounds {
     pub(crate) min_bytes: usize,
     pub(crate) max_bytes: usize,
+    /// Every partition returns a batch whatever the limits, not only the first: down-conversion applies them afterwards.
+    pub(crate) each_gets_a_batch: bool,
 }
 
 /// The partitions of one client.
@@ -253,7 +255,7 @@ impl FetchSet {
             let (offset, progress) = (wanted.params.fetch_offset, &mut round.progress);
             let limit = Limit {
                 max_bytes: bounds.max_bytes.saturating_sub(progress.bytes),
-                at_least_one: progress.bytes == 0,
+                at_least_one: progress.bytes == 0 || bounds.each_gets_a_batch,
                 cache: member.cache(offset),
             };
             let result = match (&member.failure, member.watch.as_ref().and_then(Watch::rearm)) {
@@ -331,6 +333,11 @@ impl FetchSet {
             }
             self.partitions.report(visit.slot, &summary, visit.is_idle) || !is_incremental
         });
+    }
+
+    /// The partition in a slot, if it was resolved and still exists.
+    pub(super) fn partition(&self, slot: usize) -> Option<Arc<Partition>> {
+        self.partitions.entry(slot).state.watch.as_ref().and_then(Watch::partition)
     }
 
     /// The offsets of an idle partition.

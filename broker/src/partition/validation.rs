@@ -15,6 +15,8 @@ use jackdaw_protocol::records::{
 use jackdaw_storage::TimestampType;
 use parking_lot::Mutex;
 
+pub(crate) mod legacy;
+
 /// Why the records of a batch are not taken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IntakeError {
@@ -69,7 +71,7 @@ pub struct RecordFault {
 }
 
 /// Large batches are unpacked one at a time, so that many of them at once cannot take all memory.
-static LARGE: Mutex<()> = Mutex::new(());
+pub(super) static LARGE: Mutex<()> = Mutex::new(());
 
 /// The batch as the topic stores it, its records checked; `None` if that takes so long, or so much memory, that it is
 /// better done by [`take_in`] where nobody else waits.

@@ -177,11 +177,13 @@ impl BatchBuilder {
     }
 }
 
-fn sized_len(field: Option<&[u8]>) -> usize {
+#[inline]
+pub(super) fn sized_len(field: Option<&[u8]>) -> usize {
     field.map_or(len_i32(-1), |bytes| len_i32(bytes.len() as i32) + bytes.len())
 }
 
-fn write_sized(out: &mut Vec<u8>, field: Option<&[u8]>) {
+#[inline]
+pub(super) fn write_sized(out: &mut Vec<u8>, field: Option<&[u8]>) {
     match field {
         None => write_i32(out, -1),
         Some(bytes) => {

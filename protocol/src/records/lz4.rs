@@ -124,6 +124,25 @@ pub(super) fn unpack_plain(data: &[u8], cap: usize, out: &mut Vec<u8>) -> Option
     None
 }
 
+/// What the checksum of a frame header covers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum HeaderChecksum {
+    /// The frame descriptor.
+    Standard,
+    /// The frame's magic number too, as Kafka's clients compute it for message format 0 (KIP-57).
+    WithMagic,
+}
+
+/// Replaces the checksum in the header of `frame`, unless that is truncated.
+pub(super) fn set_header_checksum(frame: &mut [u8], covers: HeaderChecksum) {
+    let has_size = frame.get(MAGIC.len()).is_some_and(|flags| flags & CONTENT_SIZE != 0);
+    let at = MAGIC.len() + if has_size { 10 } else { 2 };
+    let from = if covers == HeaderChecksum::Standard { MAGIC.len() } else { 0 };
+    if at < frame.len() {
+        frame[at] = (xxh32(&frame[from..at]) >> 8) as u8;
+    }
+}
+
 fn xxh32(bytes: &[u8]) -> u32 {
     let mut hasher = XxHash32::with_seed(0);
     hasher.write(bytes);

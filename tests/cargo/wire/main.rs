@@ -12,6 +12,7 @@ mod fetch;
 mod groups;
 mod list_offsets;
 mod log_dirs;
+mod message_sets;
 mod metadata;
 mod nothing_there;
 mod old_versions;

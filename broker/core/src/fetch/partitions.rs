@@ -148,7 +148,7 @@ impl<T: Default> Partitions<T> {
         }
     }
 
-    /// The slots in the order of the last [`Partitions::replace`]. Valid until a partition is put or forgotten.
+    /// The slots in the order of the last [`Partitions::replace`]. Valid until a partition is added or forgotten.
     pub fn listing(&self) -> &[usize] {
         &self.listing
     }

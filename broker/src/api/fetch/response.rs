@@ -4,7 +4,7 @@ use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::{NO_SESSION, SessionError, TopicKey};
 use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
 use jackdaw_protocol::fetch::{
-    FLEXIBLE_SINCE, LEADER_HINTS_SINCE, PartitionBody, PartitionHead, ResponseHead, ResponseWriter,
+    BATCHES_SINCE, FLEXIBLE_SINCE, LEADER_HINTS_SINCE, PartitionBody, PartitionHead, ResponseHead, ResponseWriter,
 };
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::produce::Node;
@@ -115,6 +115,9 @@ impl Encoder<'_> {
         let mut error_code = errors::read_failure(failure);
         if error_code == ResponseError::KafkaStorageError.code() && self.version < STORAGE_ERROR_SINCE {
             error_code = ResponseError::NotLeaderOrFollower.code();
+        }
+        if self.version < BATCHES_SINCE {
+            error_code = errors::for_message_set_client(error_code);
         }
         let log_start_offset = match failure {
             ReadFailure::OutOfRange { log_start_offset: Some(offset) } => *offset,

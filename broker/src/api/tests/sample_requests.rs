@@ -53,6 +53,13 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
 fn data(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
     let (name, id) = if version >= 13 { (TopicName::default(), it.id) } else { (it.topic(), Uuid::nil()) };
     match key {
+        // Older versions lack the transactional id.
+        ApiKey::Produce if version < 3 => Some(data(key, 3, it)?.slice(2..)),
+        // Older versions lack the isolation level, and below 3 the response limit.
+        ApiKey::Fetch if version < 4 => {
+            let body = data(key, 4, it)?;
+            Some([&body[..if version == 3 { 16 } else { 12 }], &body[17..]].concat().into())
+        }
         ApiKey::Produce => {
             let mut batch = BatchBuilder::new(Codec::None);
             batch.push(0, None, Some(b"x"), &[]);

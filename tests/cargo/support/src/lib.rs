@@ -6,6 +6,7 @@
 //! - [`fake`]: a broker that answers as a test tells it.
 //! - [`wire`]: a blocking client that sends and receives frames, valid or not.
 //! - [`batch`]: record batches made and read byte by byte, independently of the codec under test.
+//! - [`message_set`]: the same for message formats 0 and 1, with their Produce and Fetch versions.
 //! - [`kafka`]: a real Apache Kafka, to compare with.
 //! - [`Ledger`]: a producer that remembers what was acknowledged, and compares it with what is there later.
 //! - [`log_dirs`]: where partitions are, and moving them.
@@ -28,6 +29,7 @@ pub mod fields;
 pub mod kafka;
 mod ledger;
 pub mod log_dirs;
+pub mod message_set;
 pub mod producer;
 pub mod requests;
 pub mod shared;
