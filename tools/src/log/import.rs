@@ -1,5 +1,6 @@
 //! `jackdaw log import`: topics from the log directories of a stopped Apache Kafka.
 
+mod legacy;
 mod target;
 mod transactions;
 
@@ -31,7 +32,8 @@ use target::Target;
 /// the committed offsets in __consumer_offsets. The metadata is read from __cluster_metadata-0
 /// (@metadata-0 in the KRaft preview of 2.8). The log directories of a ZooKeeper cluster contain no
 /// metadata: topics are then derived from the partition directories, keep the ids stored there or get
-/// new ones, and have default configs.
+/// new ones, and have default configs. Messages in the formats of Kafka 0.8 to 0.10 are converted
+/// and keep their offsets.
 ///
 /// 1. Shut down the Kafka brokers cleanly.
 /// 2. jackdaw log import --from KAFKA_LOG_DIR --data-dir DIR [--dry-run]
@@ -111,10 +113,11 @@ enum ImportError {
     #[error("{} changed while it was being copied: another process is modifying the source", .0.display())]
     Changed(PathBuf),
     #[error(
-        "found messages in a format older than Kafka 0.11, which Jackdaw does not support, in {0}: select \
-         other topics with --topic, and copy these with a client while Kafka is running"
+        "cannot convert the old message format in {} at byte {position}: {reason}; import another replica, or select \
+         other topics with --topic",
+        path.display()
     )]
-    OldMessages(String),
+    Unconvertible { path: PathBuf, position: u64, reason: String },
     #[error("{CORRUPT_COPIES}\n{}", .0.join("\n"))]
     Damaged(Vec<String>),
     #[error(
@@ -145,6 +148,7 @@ impl ImportError {
             | ImportError::Storage(_)
             | ImportError::Store(_)
             | ImportError::Changed(_)
+            | ImportError::Unconvertible { .. }
             | ImportError::Damaged(_)
             | ImportError::Undecided(_)
             | ImportError::Print(_) => DAMAGED,
@@ -157,7 +161,6 @@ impl ImportError {
             | ImportError::TargetRuns(_)
             | ImportError::NoMetadata(_)
             | ImportError::TopicsExist(_)
-            | ImportError::OldMessages(_)
             | ImportError::NotConfirmed => CANNOT,
         }
     }
@@ -180,7 +183,6 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     let (create_missing, unclean) = (args.create_missing, args.unclean);
     let wishes = Wishes { patterns: &args.topic, create_missing, unclean, new_id: &new_topic_id };
     let mut plan = plan::plan(&sources, &wishes)?;
-    refuse_old_messages(&plan.topics)?;
     leave_out_refused_configs(&mut plan);
     target::node_of(&args.data_dir)?;
     target::check_names(&args.data_dir, &plan.topics)?;
@@ -204,17 +206,6 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     staged.ended.iter().for_each(|ended| output::complain(ended));
     target.publish(&plan, &staged, now_ms())?;
     say(args, &format!("imported {} topics into {}", plan.topics.len(), args.data_dir.display()))
-}
-
-/// They would be copied, and read by nobody.
-fn refuse_old_messages(topics: &[PlannedTopic<'_>]) -> Result<(), ImportError> {
-    let mut old = Vec::new();
-    for found in topics.iter().flat_map(|topic| topic.partitions.iter().flatten()) {
-        if source::has_old_messages(found)? {
-            old.push(format!("{}-{}", found.topic, found.partition));
-        }
-    }
-    if old.is_empty() { Ok(()) } else { Err(ImportError::OldMessages(old.join(", "))) }
 }
 
 /// Settings that this broker does not have are named and left out: the data matters more.

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 use jackdaw_storage::inspect::{
-    DirectoryMeta, FileKind, Item, abort_flag_base, checkpoint_entries, directory_meta, epoch_starts, partition_dir,
+    DirectoryMeta, FileKind, abort_flag_base, checkpoint_entries, directory_meta, epoch_starts, partition_dir,
     topic_id_of,
 };
 use thiserror::Error;
@@ -184,17 +184,6 @@ fn end_of(found: &FoundPartition) -> Result<i64, FileError> {
     let mut reader = files::segment(path, base)?;
     while reader.next().map_err(FileError::new("read", path))?.is_some() {}
     Ok(reader.next_offset())
-}
-
-/// Whether a partition has messages of before Kafka 0.11. They come before all others: only its first one is looked at.
-pub(super) fn has_old_messages(found: &FoundPartition) -> Result<bool, FileError> {
-    let segments = found.files.iter().filter_map(|file| match FileKind::of(&file.name) {
-        FileKind::Segment { base } if file.len > 0 => Some((base, &file.path)),
-        _ => None,
-    });
-    let Some((base, path)) = segments.min() else { return Ok(false) };
-    let first = files::segment(path, base)?.next().map_err(FileError::new("read", path))?;
-    Ok(matches!(first, Some(Item::Legacy(_))))
 }
 
 /// Kafka's quorum keeps its state beside its log; ours has none.

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::batch::{Batch, Record};
 use jackdaw_test_support::commands::Ended;
+use jackdaw_test_support::message_set::{GZIP, LOG_APPEND_TIME, LZ4, Message, SNAPPY};
 use jackdaw_test_support::requests::{
     commit, coordinator, create_topic_with, fetch_request, produce, producer_id, read_all, topic_id,
 };
@@ -179,23 +180,71 @@ fn a_source_that_runs_or_was_not_stopped_in_order_is_refused() {
 }
 
 #[test]
-fn messages_that_nobody_could_read_here_are_refused_by_name() {
+fn old_message_formats_are_converted_and_keep_their_offsets() {
     let (scratch, source, _) = without_metadata("aged");
-    // Format 1, sealed: a start after a stop in order does not look at it.
-    let message = [
-        &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 25][..], // offset, size
-        &[0xe8, 0x31, 0x6b, 0xfa, 1, 0],            // checksum, format, no codec
-        &[0, 0, 0, 0, 0, 0, 4, 210, 255, 255, 255, 255, 0, 0, 0, 3],
-        b"old",
+    let plain = |magic, offset: i64, base: i64| Message::of(magic, offset - base, offset.to_string()).bytes();
+    let stamped =
+        |message: Message| Message { attributes: message.attributes | LOG_APPEND_TIME, timestamp: 5, ..message };
+    let mut current = BatchBuilder::new(Codec::None).base_offset(30).leader_epoch(2);
+    current.push(jackdaw_test_support::batch::now_ms(), None, Some(b"30"), &[]);
+    let first = [
+        plain(0, 0, 0),
+        plain(0, 3, 0),
+        Message::wrapping(0, 7, LZ4, &[plain(0, 5, 0), plain(0, 7, 0)].concat()).bytes(),
+    ];
+    let second = [
+        Message::wrapping(1, 24, SNAPPY, &[plain(1, 21, 20), plain(1, 24, 20)].concat()).bytes(),
+        stamped(Message::wrapping(1, 25, GZIP, &plain(1, 25, 25))).bytes(),
+        plain(1, 29, 0),
+        current.build().to_vec(),
     ];
     let partition = source.join("aged-2");
     std::fs::create_dir(&partition).unwrap();
-    std::fs::write(partition.join("00000000000000000000.log"), message.concat()).unwrap();
-    std::fs::write(partition.join("00000000000000000001.log"), "").unwrap();
+    let sealed = partition.join("00000000000000000000.log");
+    std::fs::write(&sealed, first.concat()).unwrap();
+    std::fs::write(partition.join("00000000000000000020.log"), second.concat()).unwrap();
+    std::fs::write(partition.join("00000000000000000031.log"), "").unwrap();
+    std::fs::write(partition.join("leader-epoch-checkpoint"), "0\n1\n2 30\n").unwrap();
+    std::fs::write(source.join("recovery-point-offset-checkpoint"), "0\n1\naged 2 31\n").unwrap();
+
     let target = scratch.path().join("ours");
-    let refused = import(&source, &target, &[]).expect(2);
-    assert!(refused.err.contains("older than Kafka 0.11") && refused.err.contains("aged-2"), "{}", refused.err);
+    import(&source, &target, &[]).expect(0);
+    let modified = |path: &Path| std::fs::metadata(path).unwrap().modified().unwrap();
+    assert_eq!(modified(&target.join("aged-2/00000000000000000000.log")), modified(&sealed));
+    log(&["verify", target.to_str().unwrap()]).expect(0);
+    let broker = Options::new().data_dir(&target).set("log.retention.ms", -1).start();
+    let records = read_all(&mut broker.client(), "aged", 2);
+    assert_eq!(values(&records), [0, 3, 5, 7, 21, 24, 25, 29, 30].map(|offset| (offset, offset.to_string())));
+    assert_eq!((records[0].timestamp, records[6].timestamp), (-1, 5));
+
+    let mut corrupt = first.concat();
+    corrupt[53] ^= 1;
+    std::fs::write(&sealed, corrupt).unwrap();
+    let target = scratch.path().join("corrupt");
+    let rejected = import(&source, &target, &[]).expect(1);
+    assert!(rejected.err.contains("aged-2/00000000000000000000.log at byte 27"), "{}", rejected.err);
     assert!(!target.exists());
+}
+
+#[test]
+fn every_format_and_codec_that_kafka_wrote_is_imported_and_a_torn_write_is_truncated() {
+    let (scratch, source, _) = without_metadata("mixed");
+    let (partition, segment) = (source.join("mixed-2"), include_bytes!("old_formats/segment.bin"));
+    std::fs::create_dir(&partition).unwrap();
+    std::fs::write(partition.join("00000000000000000000.log"), [&segment[..], &segment[..20]].concat()).unwrap();
+    let target = scratch.path().join("ours");
+    import(&source, &target, &[]).expect(1);
+    std::fs::remove_file(source.join(".kafka_cleanshutdown")).unwrap();
+    let imported = import(&source, &target, &["--unclean"]).expect(0);
+    assert!(imported.err.contains("mixed-2: truncated a torn write of 20 bytes"), "{}", imported.err);
+    let broker = Options::new().data_dir(&target).set("log.retention.ms", -1).start();
+    let records = read_all(&mut broker.client(), "mixed", 2);
+    let offsets = (0..12).flat_map(|batch| [4 * batch, 4 * batch + 3]);
+    assert_eq!(values(&records), offsets.map(|offset: i64| (offset, offset.to_string())).collect::<Vec<_>>());
+    assert!(
+        records.iter().all(|record| record.timestamp == if record.offset < 16 { -1 } else { 1000 + record.offset })
+    );
+    log(&["verify", target.to_str().unwrap()]).expect(0);
 }
 
 #[test]

@@ -18,8 +18,8 @@ use jackdaw_storage::inspect::{
 use jackdaw_storage::{Log, LogConfig, LogDir, LogDirOptions, UNFINISHED_IMPORT};
 use serde::{Deserialize, Serialize};
 
-use super::ImportError;
 use super::transactions::Decisions;
+use super::{ImportError, legacy};
 use crate::log::copy;
 use crate::log::files::{self, FileError};
 use crate::log::plan::{Plan, PlannedTopic};
@@ -168,7 +168,10 @@ impl Target {
             for copy in topic.partitions.iter().flatten() {
                 let folder = staging.join(format!("{}-{}", copy.topic, copy.partition));
                 std::fs::create_dir(&folder).map_err(FileError::new("create", &folder))?;
-                for file in &copy.files {
+                let last_old = legacy::convert_partition(copy, &folder, plan.is_clean, done)?;
+                for file in
+                    copy.files.iter().filter(|file| !last_old.is_some_and(|last| legacy::is_replaced(file, last)))
+                {
                     let copied = copy::file(&file.path, &folder.join(&file.name), &mut *done);
                     let copied = copied.map_err(FileError::new("copy", &file.path))?;
                     if copied != file.len {

@@ -207,7 +207,7 @@ impl Walk<'_> {
         }
         if legacy > 0 {
             let text =
-                format!("{legacy} messages in formats older than Kafka 0.11, which brokers since 4.0 cannot read");
+                format!("{legacy} messages in formats older than Kafka 0.11, which `jackdaw log import` converts");
             self.report.note(path, text);
         }
         indexes.finish(size, next_base.is_some(), self.context.is_settled, self.report)?;
