@@ -153,7 +153,7 @@ class Baseline(Server):
 class Broker(Server):
     """A single broker, "jackdaw" or "kafka", with all its files in `directory`. It can be restarted.
 
-    `wrapper` is a command that runs Jackdaw, such as valgrind.
+    `wrapper` is a command that runs Jackdaw, such as valgrind. `kafka_version` overrides the release of `peers/kafka`.
     """
 
     def __init__(
@@ -164,10 +164,11 @@ class Broker(Server):
         settings: Sequence[str] = (),
         protocols: Sequence[str] = ("PLAINTEXT",),
         wrapper: Sequence[str] = (),
+        kafka_version: str | None = None,
     ) -> None:
         super().__init__(system, directory / ("1/err.log" if system == "kafka" else "log"))
         self.directory, self.binary, self.settings = directory, binary, settings
-        self.protocols, self.wrapper = protocols, wrapper
+        self.protocols, self.wrapper, self.kafka_version = protocols, wrapper, kafka_version
         # Jackdaw binds port 0 and prints the port that it was given.
         self.port = free_ports() if system == "kafka" else 0
         self.started_at = self.startup_seconds = 0.0
@@ -195,7 +196,8 @@ class Broker(Server):
             *self.settings,
         ]
         SERVERS.append(self)
-        command = [PEER, "start", str(self.directory), "--port", str(self.port), *settings]
+        version = ["--version", self.kafka_version] if self.kafka_version else []
+        command = [PEER, "start", str(self.directory), "--port", str(self.port), *version, *settings]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT_S)
         self.pid = int((self.directory / "pids").read_text().split()[0])
 

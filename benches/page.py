@@ -1,4 +1,4 @@
-"""The generated parts of docs/benchmarks.md: four tables, and the chart docs/benchmarks.svg."""
+"""The generated parts of docs/benchmarks.md: its tables, and the chart docs/benchmarks.svg."""
 
 from __future__ import annotations
 
