@@ -125,7 +125,7 @@ fn records_that_are_null_are_refused() {
 }
 
 #[test]
-fn old_message_formats_are_refused_until_they_are_served() {
+fn old_message_formats_are_rejected_from_produce_3_on() {
     // Magic 0 and 1: offset, size, then CRC-32, magic, attributes, key and value.
     let mut broker = Broker::start();
     let mut client = broker.client();

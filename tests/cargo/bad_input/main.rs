@@ -7,6 +7,7 @@ mod batches;
 mod connections;
 mod counts;
 mod memory;
+mod message_sets;
 mod metadata_limits;
 mod state_limits;
 
