@@ -40,6 +40,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
   case $part in
     cargo) (($#)) && [[ ! " $* " =~ \ (format|pages|kafka)\  ]] || printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
     kafka) printf '%s\n' "$tools" 'benches/peers/kafka install '{4.3.1,3.9.1,2.8.2} ;;
+    zookeeper) printf '%s\n' 'tests/clients/zookeeper install' 'benches/peers/kafka install 2.8.2' ;;
     clients | suites)
       (($#)) || mapfile -t names < <(names "$part")
       for name in "${@:-${names[@]}}"; do echo "tests/$part/$name/run install"; done ;;
@@ -52,7 +53,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     chaos) echo 'tests/clients/confluent-kafka/run install' ;;
     basic) installers clients "${basic_clients[@]}" ;;
     # The suites, and the client that one of them builds, take long to compile: the compile lane installs them.
-    extended) for part in kafka chaos clients secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka ;;
+    extended) for part in zookeeper kafka chaos clients secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka ;;
     compiled) echo 'tests/clients/rust-rdkafka-0.39.0/workload install'; installers suites ;;
     soak) for part in chaos benchmarks scenarios; do installers $part; done ;;
   esac

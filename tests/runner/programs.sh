@@ -11,6 +11,7 @@ declare -gA subsets=(
   [memory]='bad_input memory::'
   [secure-memory]='secure little_memory'
   [pipes]='commands faults:: pipe:: bench::'
+  [zookeeper]='commands zookeeper_bridge::'
 )
 release_subsets=(idle memory secure-memory) # they measure the broker's memory
 # For programs that mostly wait; the others run one test for each core.

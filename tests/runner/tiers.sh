@@ -8,7 +8,7 @@
 
 basic_clients=(confluent-kafka java-4.3.1 kafkajs)
 basic_broker_programs=(crash behavior wire bad_input commands)
-extended_cluster_programs=(cluster secure disks pipes)
+extended_cluster_programs=(cluster secure disks pipes zookeeper)
 extended_java_programs=(dump_log pages)
 
 lanes() { # FUNCTION...

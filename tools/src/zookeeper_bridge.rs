@@ -10,10 +10,13 @@ mod plan;
 mod poller;
 mod requests;
 mod session;
+#[cfg(test)]
+mod testing;
 mod tree;
 mod view;
 mod znodes;
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -163,6 +166,7 @@ impl Bridge {
         let mut admin = Admin::new(permissions);
         // Whether the tree may differ from the cluster, and whether it ever matched in this session.
         let (mut outdated, mut announced) = (true, false);
+        let mut pending_before = BTreeSet::new();
         loop {
             // The tree is read first, so the view is at least as recent as every request in it.
             outdated |= session.refresh().await?;
@@ -190,6 +194,12 @@ impl Bridge {
                 } else {
                     let (brokers, topics) = (view.brokers.len(), view.topics.len());
                     info!(brokers, topics, "ready: published cluster {}", visible(&view.cluster_id));
+                }
+                // A requested topic has no leaders until its result is published, so the next round begins at once.
+                let has_new_requests = !pending.is_subset(&pending_before);
+                pending_before = pending;
+                if has_new_requests {
+                    continue;
                 }
             }
             session.wait(self.args.interval).await;

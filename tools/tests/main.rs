@@ -8,3 +8,4 @@ mod cli;
 mod faults;
 mod log;
 mod pipe;
+mod zookeeper_bridge;

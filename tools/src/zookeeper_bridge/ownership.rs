@@ -55,3 +55,6 @@ pub(super) fn claim(tree: &Tree, view: &View, registration: &Registration) -> Ve
     writes.extend(tree.put(CLUSTER_ID, znodes::cluster_id(&view.cluster_id)));
     writes
 }
+
+#[cfg(test)]
+mod tests;

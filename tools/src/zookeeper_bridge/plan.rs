@@ -185,3 +185,6 @@ impl Plan {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

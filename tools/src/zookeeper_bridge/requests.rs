@@ -82,3 +82,6 @@ fn deletion(tree: &Tree, name: &str, topic: &Topic) -> Result<Option<Request>, S
         marker => Ok(marker.map(|_| Request::Delete(topic.id))),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -307,3 +307,6 @@ fn existing<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
         result => result.map(Some),
     }
 }
+
+#[cfg(test)]
+mod tests;

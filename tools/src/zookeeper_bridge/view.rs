@@ -120,3 +120,6 @@ impl View {
         self
     }
 }
+
+#[cfg(test)]
+mod tests;
