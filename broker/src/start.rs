@@ -25,7 +25,7 @@ use crate::cluster::liveness_runtime::LivenessRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{join, lifecycle, members};
+use crate::control_plane::{growth, join, lifecycle, members};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::server as metrics_listener;
@@ -350,6 +350,7 @@ impl Running {
             tasks.push(tokio::spawn(metrics_listener::serve(bound, broker.clone())));
         }
         tasks.push(self.liveness.spawn(members::run(broker.clone())));
+        tasks.push(tokio::spawn(growth::run(broker.clone())));
         tasks.push(tokio::spawn(credential_upkeep::run(broker.clone())));
         if broker.cluster.roles().broker {
             // This opens the connection for heartbeats, whose task stays on the runtime that opened it.

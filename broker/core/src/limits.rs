@@ -105,8 +105,8 @@ pub const LAST_ANSWERS: Duration = Duration::from_secs(2);
 /// How long it then waits for the peer to read them and to close its side.
 pub const LINGER: Duration = Duration::from_millis(250);
 
-/// A follower that waits for records, and lacks the newest high watermark, gets it after this time without records, and
-/// each time that the pause, doubled, is over: records that come sooner bring it along.
+/// Where consumers fetch from followers, a follower gets a new high watermark after this time without records, which
+/// would have carried it. The pause doubles while the high watermark does not advance.
 pub const HIGH_WATERMARK_PAUSE: Duration = Duration::from_millis(10);
 
 /// A peer that takes no byte of its answers for this long is disconnected.

@@ -19,7 +19,6 @@ use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
 
-use super::growth;
 use crate::broker::Broker;
 use crate::cluster::state::Observer;
 use crate::peer::{Peer, PeerConfig, PeerError};
@@ -199,12 +198,8 @@ pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpoc
     Ok(done)
 }
 
-/// Looks after the cluster's members while this node is the active controller. Runs until its task is dropped.
+/// Checks the liveness of the brokers while this node is the active controller. Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    tokio::join!(watch_brokers(broker.clone()), growth::run(broker));
-}
-
-async fn watch_brokers(broker: Arc<Broker>) {
     let mut leadership = broker.cluster.leadership();
     let (mut term, mut led_before) = (None, None);
     loop {
@@ -221,9 +216,10 @@ async fn watch_brokers(broker: Arc<Broker>) {
                 broker.members.liveness.lock().deposed(now, before, unheard);
             }
         }
+        // A registration ends the wait.
         let (due, wait) = match term {
-            Some(_) => look(&broker, now),
-            None => (Due::default(), Duration::from_secs(3600)),
+            Some(_) if has_other_brokers(&broker) => look(&broker, now),
+            _ => (Due::default(), Duration::from_secs(3600)),
         };
         act(&broker, due);
         let changed = async {
@@ -237,6 +233,10 @@ async fn watch_brokers(broker: Arc<Broker>) {
             () = changed => {}
         }
     }
+}
+
+fn has_other_brokers(broker: &Broker) -> bool {
+    broker.topics.quorum().catalog().image().brokers.keys().any(|id| *id != broker.node_id())
 }
 
 fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {

@@ -281,7 +281,9 @@ impl FetchSet {
                     (Reader::Consumer, consumer.read_committed)
                 }
                 ReadFor::Follower(follower) => {
-                    progress.lacks_high_watermark |= reported < read.bound;
+                    if reported < read.bound {
+                        progress.high_watermark_pause = Some(follower.view.high_watermark_pause());
+                    }
                     progress.has_high_watermark |= reported < read.offsets.high_watermark;
                     // Its requests advance the high watermark and let it rejoin the ISR, so until then they are recorded.
                     is_idle = is_idle

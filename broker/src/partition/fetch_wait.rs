@@ -4,7 +4,6 @@ use std::ops::ControlFlow;
 use std::pin::pin;
 use std::time::Duration;
 
-use jackdaw_broker_core::limits;
 use tokio::time::sleep;
 
 use super::FetchWaiter;
@@ -23,8 +22,9 @@ pub(crate) struct Progress {
     pub(super) leaves_records: bool,
     /// A consumer's records are being loaded. A follower does not wait longer for that: it would report its leader as silent.
     pub(super) awaits_disk: bool,
-    /// The high watermark that a follower knows is below the end of some log, so it has advanced or soon will.
-    pub(super) lacks_high_watermark: bool,
+    /// How long to wait for records before a follower gets only the high watermark. Set if the one that it knows is below
+    /// the end of some log, so it has advanced or soon will.
+    pub(super) high_watermark_pause: Option<Duration>,
     /// A response would give a follower a newer high watermark.
     pub(super) has_high_watermark: bool,
 }
@@ -68,11 +68,12 @@ pub(crate) async fn wait<T>(
 ) -> T {
     let mut is_overdue = max_wait.is_zero();
     let mut deadline = pin!(sleep(if is_overdue { COLD_READ_GRACE } else { max_wait }));
-    let (mut stopping, mut pause) = (pin!(stopping), limits::HIGH_WATERMARK_PAUSE);
+    let (mut stopping, mut backoff) = (pin!(stopping), 1);
     loop {
+        let pause = progress.high_watermark_pause.map(|pause| pause.saturating_mul(backoff));
         let wakeup = tokio::select! {
             () = waiter.satisfied() => if is_overdue { Wakeup::Deadline } else { Wakeup::Change },
-            () = async move { sleep(pause).await }, if progress.lacks_high_watermark => Wakeup::Pause,
+            () = async move { sleep(pause.unwrap_or_default()).await }, if pause.is_some() => Wakeup::Pause,
             () = &mut deadline => if is_overdue { Wakeup::Final } else { Wakeup::Deadline },
             () = &mut stopping => Wakeup::Final,
         };
@@ -81,7 +82,7 @@ pub(crate) async fn wait<T>(
             ControlFlow::Continue(progress) => progress,
         };
         if wakeup == Wakeup::Pause {
-            pause *= 2;
+            backoff = backoff.saturating_mul(2);
         } else if wakeup == Wakeup::Deadline && !is_overdue {
             is_overdue = true;
             deadline.set(sleep(COLD_READ_GRACE));

@@ -20,6 +20,10 @@ use super::leader::Proposal;
 use super::throttle::Throttle;
 use crate::partition::{Partition, RoleTask};
 
+/// [`limits::HIGH_WATERMARK_PAUSE`] where consumers fetch from leaders only. A follower then needs the high watermark only
+/// if it becomes the leader, and a response for each one would double the replication requests of a quiet cluster.
+const LONG_HIGH_WATERMARK_PAUSE: Duration = Duration::from_millis(100);
+
 /// A controller that does not answer a heartbeat for so long is silent.
 const SILENT_AFTER: Duration = Duration::from_millis(500);
 
@@ -224,6 +228,11 @@ impl View {
     /// Whether consumers are sent to replicas of their own rack (KIP-392).
     pub fn selects_by_rack(&self) -> bool {
         self.selects_by_rack
+    }
+
+    /// How long a follower's fetch waits for records before it responds with only a new high watermark.
+    pub(super) fn high_watermark_pause(&self) -> Duration {
+        if self.selects_by_rack { limits::HIGH_WATERMARK_PAUSE } else { LONG_HIGH_WATERMARK_PAUSE }
     }
 
     /// The largest batch that any broker takes for a topic that has no `max.message.bytes` of its own.

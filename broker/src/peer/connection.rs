@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -43,8 +44,6 @@ struct Pending {
 struct Flight {
     address: String,
     pending: Mutex<VecDeque<Pending>>,
-    /// Something was written, so an answer is due.
-    asked: Notify,
 }
 
 /// One connection; it ends when it is dropped, or with the first fault.
@@ -66,15 +65,18 @@ impl Link {
         let (first_answer, answered) = watch::channel(false);
         let places = Arc::new(Semaphore::new(config.max_in_flight.max(1)));
         let (client_id, timeout, limit) = (config.client_id.clone(), config.request_timeout, config.max_answer_bytes);
-        let flight = Flight { address: address.clone(), pending: Mutex::new(VecDeque::new()), asked: Notify::new() };
+        let flight = Flight { address: address.clone(), pending: Mutex::new(VecDeque::new()) };
         let close = Arc::new(Notify::new());
         let link = Link { requests, places, ended, close: close.clone(), answered, address };
         tokio::spawn(async move {
             let (from, to) = stream.split();
             let why = tokio::select! {
+                // The reader is polled after the writer, so it sees each new request without a wakeup. A task that wakes
+                // itself would also wake another worker.
+                biased;
+                () = close.notified() => flight.closed("this node closed it"),
                 why = write_requests(&flight, to, queue, &client_id) => why,
                 why = read_answers(&flight, from, Splitter::new(limit), timeout, &first_answer) => why,
-                () = close.notified() => flight.closed("this node closed it"),
             };
             // First the reason, then the senders of those who wait: they look for it when theirs is dropped.
             end.send_replace(Some(why));
@@ -189,7 +191,6 @@ async fn write_requests(
             answer: request.answer,
             _place: request.place,
         });
-        flight.asked.notify_one();
         let mut bytes = head.chain(request.body);
         let sent = async {
             to.write_all_buf(&mut bytes).await?;
@@ -253,8 +254,8 @@ async fn read_answers(
     }
 }
 
-/// Reads what comes. While an answer is due, something must come within the request timeout: a peer that was cut off
-/// without a word is noticed by that, and the next connection finds out what is the matter.
+/// Reads the next bytes. While a response is due, they must arrive within the request timeout, which detects a peer
+/// that has silently become unreachable.
 async fn read_some(
     flight: &Flight,
     from: &mut (impl AsyncRead + Unpin),
@@ -265,11 +266,12 @@ async fn read_some(
     let mut target = input.limit(at_most);
     let mut reading = std::pin::pin!(from.read_buf(&mut target));
     let failed = |error: io::Error| flight.failed(&error);
-    while flight.pending.lock().is_empty() {
-        tokio::select! {
-            read = &mut reading => return read.map_err(failed),
-            () = flight.asked.notified() => {}
-        }
+    let until_response_is_due = std::future::poll_fn(|cx| {
+        let is_idle = flight.pending.lock().is_empty();
+        if is_idle { reading.as_mut().poll(cx).map(Some) } else { Poll::Ready(None) }
+    });
+    if let Some(read) = until_response_is_due.await {
+        return read.map_err(failed);
     }
     match tokio::time::timeout(timeout, reading).await {
         Ok(read) => read.map_err(failed),
