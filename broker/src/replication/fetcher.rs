@@ -4,7 +4,7 @@
 //! means that this broker's disk has everything below it. A round touches only the partitions that changed (`replicas`).
 //! A partition that has failed, is being truncated or waits for a slow disk leaves the fetch session and delays no other.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
@@ -76,6 +76,10 @@ pub(super) struct Fetcher {
     has_deferred: bool,
     pause: Pause,
     peer: Option<((String, u16), Peer)>,
+    /// The metadata version at which the peer's address was last checked.
+    peer_checked_at: u64,
+    /// `replica.socket.timeout.ms`
+    socket_timeout: Duration,
     /// The last request was interrupted.
     gave_up: bool,
     progress: Progress,
@@ -92,7 +96,9 @@ enum Answered {
 impl Fetcher {
     /// A fetcher of partitions that `leader` leads.
     pub(super) fn new(broker: Arc<Broker>, leader: i32, assigned: Arc<Assigned>, throttle: Arc<Throttle>) -> Fetcher {
+        let timeout_ms = broker.config().get("replica.socket.timeout.ms").and_then(|ms| ms.parse().ok());
         Fetcher {
+            socket_timeout: Duration::from_millis(timeout_ms.unwrap_or(30_000)),
             progress: Progress::new(leader),
             broker,
             leader,
@@ -107,6 +113,7 @@ impl Fetcher {
             has_deferred: false,
             pause: Pause::default(),
             peer: None,
+            peer_checked_at: 0,
             gave_up: false,
         }
     }
@@ -281,10 +288,14 @@ impl Fetcher {
         self.replicas.back_off(key, self.broker.clock.monotonic(), self.longest_pause());
     }
 
-    async fn ask(&mut self, wait: Duration) -> Answered {
+    /// Points the peer at the leader's registered address.
+    fn update_peer(&mut self) -> Result<(), PeerError> {
         let image = self.broker.topics.image();
+        if self.peer.is_some() && self.peer_checked_at == image.version {
+            return Ok(());
+        }
         let Some(address) = self.broker.channel.broker_address(&image, self.leader) else {
-            return Answered::Failed(PeerError::Unreachable {
+            return Err(PeerError::Unreachable {
                 address: format!("broker {}", self.leader),
                 reason: "it is not registered".to_owned(),
             });
@@ -294,11 +305,18 @@ impl Fetcher {
             let config = self.broker.channel.peer_config();
             self.peer = Some((address.clone(), Peer::new(address.0.clone(), address.1, config)));
         }
+        self.peer_checked_at = image.version;
+        Ok(())
+    }
+
+    async fn ask(&mut self, wait: Duration) -> Answered {
+        if let Err(error) = self.update_peer() {
+            return Answered::Failed(error);
+        }
         let ask = self.session.next_request();
         let request = self.request(ask, wait);
         let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
-        let timeout = self.broker.config().get("replica.socket.timeout.ms").and_then(|ms| ms.parse().ok());
-        let timeout = Duration::from_millis(timeout.unwrap_or(30_000)) + wait;
+        let timeout = self.socket_timeout + wait;
         let silence = self.notice_silence(wait);
         let patience = if self.gave_up { LONG_PATIENCE } else { PATIENCE };
         let has_others = async {
@@ -344,7 +362,7 @@ impl Fetcher {
         let bytes = |value: usize| i32::try_from(value).unwrap_or(i32::MAX);
         // Half of what is taken as an answer: one batch may come on top of it, and what stands around the records.
         let most = config.replica_fetch_response_max_bytes.min(limits::PEER_ANSWER_BYTES / 2);
-        let mut topics: HashMap<Uuid, Vec<FetchPartition>> = HashMap::new();
+        let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
         for ((id, partition), params) in ask.partitions {
             topics.entry(id).or_default().push(
                 FetchPartition::default()
@@ -356,7 +374,7 @@ impl Fetcher {
                     .with_partition_max_bytes(params.max_bytes),
             );
         }
-        let mut forgotten: HashMap<Uuid, Vec<i32>> = HashMap::new();
+        let mut forgotten: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
         for (id, partition) in ask.forgotten {
             forgotten.entry(id).or_default().push(partition);
         }
@@ -396,7 +414,7 @@ impl Fetcher {
         let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
         let is_small = round::is_small(&response);
         self.late_jobs.retain(|(_, job)| !job.is_finished());
-        let mut by_dir: HashMap<DirId, Vec<Fetched>> = HashMap::new();
+        let mut by_dir: BTreeMap<DirId, Vec<Fetched>> = BTreeMap::new();
         for topic in response.responses {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
@@ -428,7 +446,7 @@ impl Fetcher {
     }
 
     /// Handles the partitions of each log directory in a job of its own, and waits for the jobs unless a disk is slow.
-    async fn take_on_threads(&mut self, by_dir: HashMap<DirId, Vec<Fetched>>, now_ms: i64) {
+    async fn take_on_threads(&mut self, by_dir: BTreeMap<DirId, Vec<Fetched>>, now_ms: i64) {
         let mut awaited: Vec<(DirId, AbortHandle)> = Vec::new();
         for (dir, fetched) in by_dir {
             self.replicas.busy.extend(fetched.iter().map(|(key, ..)| *key));

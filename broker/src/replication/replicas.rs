@@ -3,9 +3,11 @@
 //! A partition is *stale* after a response has named it, after it has reported a change, and when its pause or its
 //! job has ended. All others keep their entry in the fetch session and cost a round nothing.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+
+use foldhash::{HashMap, HashSet};
 
 use super::round::{Followed, Key};
 
