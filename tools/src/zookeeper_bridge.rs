@@ -225,11 +225,12 @@ impl Bridge {
                     }
                     // A claim succeeded although its response was lost. A new session starts from a known state.
                     Owner::ThisBridge => return Err(ZkError::ConnectionLoss.into()),
-                    Owner::OtherBridge if announced => {}
                     Owner::OtherBridge => {
-                        info!("standing by: the session of another bridge holds /controller");
+                        // A standby reads no events, so the watches of a lost election would queue them without bound.
                         session.unwatch();
-                        announced = true;
+                        if !std::mem::replace(&mut announced, true) {
+                            info!("standing by: the session of another bridge holds /controller");
+                        }
                     }
                 }
             }

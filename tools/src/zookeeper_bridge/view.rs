@@ -16,7 +16,8 @@ pub(super) struct View {
     pub(super) topics: BTreeMap<String, Topic>,
     /// Topics whose state is unknown, because of an error or because brokers disagree about their id.
     pub(super) uncertain: BTreeSet<String>,
-    /// Whether every live broker has contributed. Only then is a missing topic known to be deleted.
+    /// Whether every live broker has contributed and lists the same brokers. Only then is a missing topic known to be
+    /// deleted.
     pub(super) complete: bool,
 }
 
@@ -92,7 +93,7 @@ impl View {
         let live = votes.into_iter().filter(|(_, (votes, _))| 2 * votes > views.len());
         let brokers: BTreeMap<i32, Broker> = live.map(|((id, _), (_, broker))| (id, broker)).collect();
         let trusted: Vec<View> = brokers.values().filter_map(|broker| views.remove(&broker.address())).collect();
-        let complete = trusted.len() == brokers.len();
+        let complete = trusted.len() == brokers.len() && trusted.iter().all(|view| view.brokers == brokers);
         let mut merged = trusted.into_iter().reduce(View::absorb)?;
         merged.topics.retain(|name, _| !merged.uncertain.contains(name));
         Some(View { brokers, complete, ..merged })

@@ -32,6 +32,12 @@ fn a_view_is_complete_only_with_every_live_broker() {
 }
 
 #[test]
+fn a_view_is_incomplete_while_a_starting_broker_does_not_list_itself() {
+    let merged = merge([(1, view(&[1, 2], &[])), (2, view(&[1], &[]))]).unwrap();
+    assert_eq!(merged, View { complete: false, ..view(&[1], &[]) });
+}
+
+#[test]
 fn a_topic_with_an_error_or_with_two_ids_is_uncertain() {
     let failed = MetadataResponseTopic::default().with_name(Some(topic_name("orders"))).with_error_code(5);
     let with_id = |id| view(&[1, 2], &[("orders", topic(id, 1))]);
