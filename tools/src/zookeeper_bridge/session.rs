@@ -187,7 +187,7 @@ impl Session {
                 self.read(&paths).await.map(|(changed, _)| changed)
             };
             match result {
-                Err(Error::ConnectionLoss) => self.reload_due = true,
+                Err(error) if is_disconnect(&error) => self.reload_due = true,
                 result => return result,
             }
             sleep(DEBOUNCE).await;
@@ -269,7 +269,7 @@ impl Session {
                     self.dirty.extend(writes.map(|write| write.path().to_owned()));
                     continue;
                 }
-                Err(MultiWriteError::RequestFailed { source: Error::ConnectionLoss }) => {}
+                Err(MultiWriteError::RequestFailed { source }) if is_disconnect(&source) => {}
                 Err(MultiWriteError::OperationFailed { index, source }) => {
                     let path = std::iter::once(CONTROLLER_EPOCH).chain(writes.map(Write::path)).nth(index);
                     warn!("cannot write {}: {source}; rereading ZooKeeper", visible(path.unwrap_or_default()));
@@ -298,6 +298,11 @@ impl Session {
         }
         multi.commit().await.map(drop)
     }
+}
+
+/// Whether the connection failed and the session may survive. The client returns a reset or a timeout as `Custom`.
+fn is_disconnect(error: &Error) -> bool {
+    matches!(error, Error::ConnectionLoss | Error::Custom(_))
 }
 
 /// Turns "no such node" into `None`, and keeps every other error.
