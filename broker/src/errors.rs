@@ -215,6 +215,7 @@ pub(crate) fn read_failure(failure: &ReadFailure) -> i16 {
         ReadFailure::Deleted => ResponseError::UnknownTopicOrPartition,
         ReadFailure::Quarantined => ResponseError::KafkaStorageError,
         ReadFailure::OutOfRange { .. } => ResponseError::OffsetOutOfRange,
+        ReadFailure::Unconvertible => ResponseError::CorruptMessage,
         ReadFailure::Records(error) => read(&ReadError::Storage(error.clone())).error,
         ReadFailure::TransactionIndex(error) => storage(error).error,
     };

@@ -4,7 +4,6 @@
 use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::limits;
-use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::legacy::{DownConverter, Magic};
 use jackdaw_protocol::records::{CompressionError, DecodeError};
 
@@ -87,7 +86,7 @@ fn fill(
         if let Err(error) = pushed {
             let (topic, partition) = (&**partition.topic(), partition.index());
             tracing::warn!(topic, partition, offset = fetch_offset, %error, "cannot down-convert a batch for an old client");
-            return Err(ReadFailure::Rejected(ResponseError::CorruptMessage.code()));
+            return Err(ReadFailure::Unconvertible);
         }
         if fetch_offset >= read.bound {
             break;

@@ -127,6 +127,8 @@ pub(crate) enum ReadFailure {
     },
     Records(StorageError),
     TransactionIndex(StorageError),
+    /// The next batch cannot be down-converted for an old client.
+    Unconvertible,
 }
 
 impl From<NotServed> for ReadFailure {
