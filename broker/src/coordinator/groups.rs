@@ -220,6 +220,11 @@ impl Groups {
         Ok(self.shards.coordinates(group)?)
     }
 
+    /// Whether this broker leads the group's partition and has not loaded it yet.
+    pub(crate) fn is_loading(&self, group: &str) -> bool {
+        self.shards.is_loading(group)
+    }
+
     /// Reads the partition that holds the group again if it could not be written and can be again. Waits for the disk.
     pub fn resume(&self, group: &str) {
         self.shards.resume(group, |cell| self.forget_replaced(cell));

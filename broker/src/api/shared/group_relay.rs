@@ -22,9 +22,10 @@ const COORDINATED_SINCE: i16 = 1;
 const TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-/// Whether the request is of version 0, and this broker cannot handle it now.
+/// Whether the request is of version 0, and this broker is not the coordinator or is still loading the group.
 pub(crate) fn is_needed(ctx: &Context<'_>, group: &str) -> bool {
-    ctx.api_version < COORDINATED_SINCE && ctx.broker.groups.coordinates(group).is_err()
+    let groups = &ctx.broker.groups;
+    ctx.api_version < COORDINATED_SINCE && (groups.coordinates(group).is_err() || groups.is_loading(group))
 }
 
 /// Whether the error means that the client must find the coordinator again, or wait for it.

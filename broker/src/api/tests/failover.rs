@@ -151,6 +151,20 @@ fn now<T>(outcome: Outcome<T>) -> T {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_group_is_loading_from_the_failover_until_its_partition_is_read() {
+    let test = broker("0").await;
+    member(&test).await;
+    let (registry, node) = (test.broker().topics.registry(), test.broker().node_id());
+    test.broker().groups.follow(&registry, ELSEWHERE);
+    let next = next_coordinator(&test);
+    assert!(!next.is_loading(GROUP));
+    next.follow(&registry, node);
+    assert!(next.coordinates(GROUP).is_ok() && next.is_loading(GROUP));
+    tokio::task::block_in_place(|| next.load());
+    assert!(!next.is_loading(GROUP));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_next_coordinator_knows_members_and_offsets_and_nobody_has_to_rebalance() {
     let test = broker("0").await;
     let (member, generation) = member(&test).await;

@@ -77,6 +77,12 @@ impl<M: Machine> Shards<M> {
         }
     }
 
+    /// Whether this broker leads the key's partition and has not loaded it yet.
+    pub(in crate::coordinator) fn is_loading(&self, key: &str) -> bool {
+        let Ok(cell) = self.cell(key) else { return false };
+        cell.inner.lock_unless_stalled().is_some_and(|inner| inner.status == Status::Loading)
+    }
+
     /// Whether this broker can coordinate the key now.
     pub(in crate::coordinator) fn coordinates(&self, key: &str) -> Result<(), Unserved> {
         let serves = self.cell(key).is_ok_and(|cell| {
