@@ -64,6 +64,8 @@ enum Calls {
     Short,
     /// Ends of transactions, which are answered when the replicas have them.
     Markers,
+    /// Offset requests that are relayed to a group's coordinator, which responds when the commits are replicated.
+    Offsets,
     /// Registration and heartbeats, which must not wait for other requests or for the runtime that serves them.
     Heartbeats,
     /// Requests of clients for the controller, which may wait for logs there. ISR changes must not wait behind them.
@@ -204,6 +206,11 @@ impl Channel {
     /// timeout.
     pub fn broker_for_markers(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::Markers)
+    }
+
+    /// The connection for relayed offset requests, so that a commit that waits for replicas delays no short call.
+    pub(crate) fn broker_for_offsets(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::Offsets)
     }
 
     fn to_broker(&self, image: &Image, broker: i32, calls: Calls) -> Option<Arc<Peer>> {

@@ -130,6 +130,21 @@ async fn three_fresh_nodes_agree_on_one_cluster_and_its_metadata_and_again_after
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn relayed_offset_requests_have_their_own_connection() {
+    let (dir, ports) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let voters = voters(&ports);
+    let settings = [("controller.quorum.voters", &*voters), ("controlled.shutdown.enable", "false")];
+    let configs = ports.iter().enumerate().map(|(at, port)| config(dir.path(), at as i32 + 1, Some(*port), &settings));
+    let running = start_all(configs.collect()).await;
+    until(&running[0].broker, all_active(3)).await;
+    let (channel, image) = (&running[0].broker.channel, running[0].broker.topics.image());
+    let offsets = channel.broker_for_offsets(&image, 2).unwrap();
+    assert!(!Arc::ptr_eq(&offsets, &channel.broker(&image, 2).unwrap()));
+    assert!(!Arc::ptr_eq(&offsets, &channel.broker_for_markers(&image, 2).unwrap()));
+    stop_all(running).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_topic_that_a_client_of_another_broker_makes_while_the_controller_stops_is_made_by_the_next_one() {
     let (dir, ports) = (tempfile::tempdir().unwrap(), free_ports(3));
     let voters = voters(&ports);

@@ -65,7 +65,8 @@ async fn attempt<R: Request>(broker: &Arc<Broker>, group: &str, request: &R) -> 
         let mut response = local_dispatch::answer(broker.clone(), R::KEY, COORDINATED_SINCE, body.freeze()).await?;
         return R::Response::decode(&mut response, COORDINATED_SINCE).map_err(|error| error.to_string());
     }
-    let peer = broker.channel.broker(&broker.topics.image(), node).ok_or("the group has no live coordinator")?;
+    let peer =
+        broker.channel.broker_for_offsets(&broker.topics.image(), node).ok_or("the group has no live coordinator")?;
     let is_coordinator = |image: &Image| coordinator(image, group) == Some(node);
     let response = broker.topics.call_while(is_coordinator, peer.call(request, COORDINATED_SINCE, TIMEOUT)).await;
     response.ok_or("the coordinator changed")?.map_err(|error| error.to_string())
