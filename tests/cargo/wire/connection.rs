@@ -186,7 +186,7 @@ fn an_unknown_api_closes_the_connection() {
 
 #[test]
 fn an_unsupported_version_closes_the_connection() {
-    for (key, version) in [(3, 14), (1, 3), (1, 99), (0, 14), (19, 8), (3, -1), (12, 5)] {
+    for (key, version) in [(3, 14), (1, -1), (1, 99), (0, 14), (19, 8), (3, -1), (12, 5)] {
         let mut client = client();
         client.send_frame(&wire::header(key, version, 1, 1));
         client.expect_closed();
