@@ -227,6 +227,23 @@ fn old_message_formats_are_converted_and_keep_their_offsets() {
 }
 
 #[test]
+fn old_messages_after_a_batch_are_converted_too() {
+    let (scratch, source, _) = without_metadata("lowered");
+    let mut batch = BatchBuilder::new(Codec::None);
+    batch.push(jackdaw_test_support::batch::now_ms(), None, Some(b"0"), &[]);
+    let partition = source.join("lowered-2");
+    std::fs::create_dir(&partition).unwrap();
+    let segment = [batch.build().to_vec(), Message::of(1, 1, "1".to_owned()).bytes()].concat();
+    std::fs::write(partition.join("00000000000000000000.log"), segment).unwrap();
+    std::fs::write(partition.join("00000000000000000002.log"), "").unwrap();
+    let target = scratch.path().join("ours");
+    import(&source, &target, &[]).expect(0);
+    let broker = Options::new().data_dir(&target).set("log.retention.ms", -1).start();
+    let records = read_all(&mut broker.client(), "lowered", 2);
+    assert_eq!(values(&records), [0, 1].map(|offset| (offset, offset.to_string())));
+}
+
+#[test]
 fn every_format_and_codec_that_kafka_wrote_is_imported_and_a_torn_write_is_truncated() {
     let (scratch, source, _) = without_metadata("mixed");
     let (partition, segment) = (source.join("mixed-2"), include_bytes!("old_formats/segment.bin"));

@@ -15,8 +15,8 @@ use crate::log::source::{FileToCopy, FoundPartition};
 /// Converted bytes are written in pieces of this size.
 const WRITE_BYTES: usize = 1 << 20;
 
-/// Converts the segments of a partition into `directory`, up to the last one that begins with an old message: a log
-/// continues in magic 2 once it has changed to it. Returns the base offset of that segment, if there is one.
+/// Converts the segments of a partition into `directory`, up to the last one that has an old message. Returns
+/// the base offset of that segment, if there is one.
 pub(super) fn convert_partition(
     partition: &FoundPartition,
     directory: &Path,
@@ -28,7 +28,7 @@ pub(super) fn convert_partition(
     for file in &partition.files {
         let FileKind::Segment { base } = FileKind::of(&file.name) else { continue };
         segments.push((base, file));
-        if begins_with_old_message(&file.path).map_err(FileError::new("read", &file.path))? {
+        if has_old_message(&file.path, base)? {
             last_old = last_old.max(Some(base));
         }
     }
@@ -42,11 +42,44 @@ pub(super) fn convert_partition(
     Ok(last_old)
 }
 
-/// Checks only the size and the magic, so that the conversion reports a corrupt first message.
-fn begins_with_old_message(segment: &Path) -> io::Result<bool> {
-    let mut head = Vec::new();
-    File::open(segment)?.take(17).read_to_end(&mut head)?;
-    Ok(head.get(16).is_some_and(|magic| *magic <= 1) && head[8..12] != [0; 4])
+/// An old message can follow batches, where `message.format.version` was lowered or differed between brokers.
+fn has_old_message(segment: &Path, base: i64) -> Result<bool, ImportError> {
+    let read_error = |error: io::Error| FileError::new("read", segment)(error);
+    match first_old_header(segment).map_err(read_error)? {
+        None => Ok(false),
+        // The conversion reports it if it is corrupt.
+        Some(0) => Ok(true),
+        // A torn write can look like such a header, so the checksum decides.
+        Some(_) => {
+            let mut items = files::segment(segment, base)?;
+            while let Some(item) = items.next().map_err(read_error)? {
+                if matches!(item, Item::Legacy(_)) {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        }
+    }
+}
+
+/// The position of the first header with magic 0 or 1. Reads only sizes and magics.
+fn first_old_header(segment: &Path) -> io::Result<Option<u64>> {
+    let mut source = BufReader::new(File::open(segment)?);
+    // Offset (8 bytes), size of the rest (4), checksum or leader epoch (4), magic (1).
+    let (mut head, mut position) = ([0; 17], 0);
+    loop {
+        match source.read_exact(&mut head) {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+            other => other?,
+        }
+        let size = u32::from_be_bytes([head[8], head[9], head[10], head[11]]);
+        let Some(unread) = size.checked_sub(5) else { return Ok(None) };
+        if head[16] <= 1 {
+            return Ok(Some(position));
+        }
+        source.seek_relative(unread.into())?;
+        position += 12 + u64::from(size);
+    }
 }
 
 /// Whether a file is left out of the copy of a partition that was converted up to the segment `last_old`. Recovery rebuilds
