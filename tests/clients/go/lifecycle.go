@@ -64,15 +64,24 @@ type run struct {
 	failed       bool
 }
 
-// Run plays it; the arguments of the program are BOOTSTRAP, PREFIX and the name to report under; and `transact`, for that alone.
+// Run runs the checks. The program's arguments are BOOTSTRAP PREFIX NAME [transact | write TOPIC | read TOPIC COUNT].
 func Run(open func(bootstrap, prefix string) Client) {
 	r := &run{name: os.Args[3], prefix: os.Args[2], client: open(os.Args[1], os.Args[2])}
-	if len(os.Args) > 4 {
-		r.transact(r.prefix + "-" + os.Args[4])
-	} else {
+	var err error
+	switch mode := os.Args[4:]; {
+	case len(mode) == 0:
 		r.topic()
+	case mode[0] == "write":
+		err = r.write(mode[1])
+	case mode[0] == "read":
+		err = r.read(mode[1], mode[2])
+	default:
+		r.transact(r.prefix + "-" + mode[0])
 	}
-	if r.failed {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	if r.failed || err != nil {
 		os.Exit(1)
 	}
 }
