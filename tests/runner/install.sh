@@ -11,6 +11,7 @@ need() { # TIER or PART: installs missing programs if it can; otherwise names th
     basic) wanted+=(python3 node npm javac mvn) ;;
     programs) wanted+=(python3 curl) ;;
     scripts) wanted+=(python3 shellcheck) ;;
+    examples) wanted+=(python3 javac mvn) ;;
     instructions) wanted+=(python3 valgrind) ;;
     clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
     *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl) ;;
@@ -41,21 +42,45 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     cargo) (($#)) && [[ ! " $* " =~ \ (format|pages|kafka)\  ]] || printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
     kafka) printf '%s\n' "$tools" 'benches/peers/kafka install '{4.3.1,3.9.1,2.8.2} ;;
     zookeeper) printf '%s\n' 'tests/clients/zookeeper install' 'benches/peers/kafka install 2.8.2' ;;
-    clients | suites)
-      (($#)) || mapfile -t names < <(names "$part")
-      for name in "${@:-${names[@]}}"; do echo "tests/$part/$name/run install"; done ;;
+    clients)
+      (($#)) || mapfile -t names < <(default_clients)
+      for name in "${@:-${names[@]}}"; do echo "tests/clients/$name/run install"; done ;;
+    suites)
+      (($#)) || mapfile -t names < <(names suites)
+      for name in "${@:-${names[@]}}"; do echo "tests/suites/$name/run install"; done ;;
     secure)
       (($#)) || mapfile -t names < <(names clients secure)
       for name in "${@:-${names[@]}}"; do echo "tests/clients/$name/secure install"; done ;;
     misuse | real-data) echo "tests/$part/run install" ;;
     benchmarks) printf '%s\n' 'benches/peers/kafka install 4.3.1' 'tests/clients/confluent-kafka/run install' ;;
-    scenarios) echo "$tools"; for name in tests/clients/*/{workload,run}; do echo "$name install"; done ;;
+    scenarios) for name in "${@:-default}"; do scenario_installers "$name"; done ;;
+    examples)
+      (($#)) || set -- "${extended_examples[@]}" "${soak_examples[@]}"
+      for name; do echo "tests/examples/run $name install"; done ;;
     chaos) echo 'tests/clients/confluent-kafka/run install' ;;
     basic) installers clients "${basic_clients[@]}" ;;
     # The suites, and the client that one of them builds, take long to compile: the compile lane installs them.
-    extended) for part in zookeeper kafka chaos clients secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka ;;
+    extended)
+      for part in zookeeper kafka chaos secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka
+      for name in $(names clients | except "${soak_old_clients[@]}"); do installers clients "$name"; done
+      installers examples "${extended_examples[@]}" ;;
     compiled) echo 'tests/clients/rust-rdkafka-0.39.0/workload install'; installers suites ;;
-    soak) for part in chaos benchmarks scenarios; do installers $part; done ;;
+    soak)
+      for part in chaos benchmarks scenarios; do installers $part; done
+      installers scenarios "${soak_scenarios[@]}"
+      installers examples "${soak_examples[@]}" ;;
+  esac
+}
+scenario_installers() { # NAME
+  local name
+  case $1 in
+    cross-read) installers clients "${old_clients[@]}" java-4.3.1 ;;
+    first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
+    producer-per-message) installers clients kafka-python-1.3.1 ;;
+    *)
+      echo 'tests/clients/java/tool 4.3.1 install'
+      for name in tests/clients/*/workload; do echo "$name install"; done
+      for name in $(names clients | except "${old_clients[@]}"); do installers clients "$name"; done ;;
   esac
 }
 

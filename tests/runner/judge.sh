@@ -121,7 +121,7 @@ pieces() { # KIND NAME: what of it is tried once more, a line each; nothing wher
     cargo) # the tests that failed, each after a tab; the whole program if it crashed; nothing if it hung
       if grep -q '^test result: ' "$logs/$2.log"; then failed_tests "$logs/$2.log" | sed "s/^/$2\t/"
       elif [[ ! -e $scratch/hung-$2 ]]; then echo "$2"; fi ;;
-    client | login | suite | scenario | misuse | benchmark | packages | chaos | finds | short | interrupted) echo "$2" ;;
+    client | login | suite | scenario | example | misuse | benchmark | packages | chaos | finds | short | interrupted) echo "$2" ;;
   esac
 }
 
