@@ -19,6 +19,7 @@ pub mod group;
 pub mod limits;
 pub mod metadata;
 pub mod quota;
+pub mod share;
 mod topic_partition;
 pub mod txn;
 
