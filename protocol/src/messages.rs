@@ -15,11 +15,17 @@ pub use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message,
 use crate::guard::{self, shape};
 
 mod acls;
+mod cluster;
+pub mod error_codes;
 mod groups;
 mod log_dirs;
 mod partitions;
+mod share_fetch;
+mod share_state;
+mod streams;
 mod tokens;
 mod topics;
+mod transactions;
 
 /// Exports the described APIs under the names that `kafka-protocol` uses, and lists their shapes for the guard.
 macro_rules! described {
@@ -35,17 +41,22 @@ macro_rules! described {
 
 described! {
     acls: DescribeAcls, CreateAcls, DeleteAcls;
-    groups: OffsetCommit, OffsetFetch;
+    cluster: ApiVersions, AddRaftVoter, UnregisterController;
+    groups: OffsetCommit, OffsetFetch, DeleteGroups;
     log_dirs: AlterReplicaLogDirs, DescribeLogDirs;
     partitions: ListOffsets, OffsetForLeaderEpoch;
+    share_fetch: ShareFetch, ShareAcknowledge;
+    share_state: WriteShareGroupState, ReadShareGroupStateSummary, DescribeShareGroupOffsets;
+    streams: StreamsGroupHeartbeat, StreamsGroupDescribe, StreamsGroupTopologyDescriptionUpdate;
     tokens: CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken;
     topics: CreateTopics, DeleteTopics, DescribeConfigs;
+    transactions: WriteTxnMarkers, TxnOffsetCommit;
 }
 
 /// The versions of request `R` that the codec can decode.
 ///
-/// `ApiKey::valid_versions` is not that: for some APIs it reports versions that only the response knows
-/// (OffsetCommit 10, OffsetFetch 10, InitProducerId 6).
+/// `ApiKey::valid_versions` is not that: it lacks the versions that are described here, and reports InitProducerId 6,
+/// which only the response has.
 pub const fn request_versions<R: Request>() -> RangeInclusive<i16> {
     R::VERSIONS.min..=R::VERSIONS.max
 }

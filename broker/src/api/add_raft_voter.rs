@@ -10,6 +10,8 @@ use super::shared::forward::Forwarded;
 use super::{Context, Handler, Reply};
 
 impl Handler for AddRaftVoterRequest {
+    const MAX: i16 = 0;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<AddRaftVoterResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Alter) {
             return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));

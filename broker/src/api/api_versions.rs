@@ -21,6 +21,8 @@ const FEATURES_SINCE: i16 = 3;
 const LEVEL_0_SINCE: i16 = 4;
 
 impl Handler for ApiVersionsRequest {
+    const MAX: i16 = 4;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<ApiVersionsResponse> {
         if ctx.api_version >= FEATURES_SINCE
             && !(is_software_name(&self.client_software_name) && is_software_name(&self.client_software_version))

@@ -10,6 +10,8 @@ use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
 
 impl Handler for DeleteGroupsRequest {
+    const MAX: i16 = 2;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<DeleteGroupsResponse> {
         let delete = |group: &GroupId| match ctx.check(Operation::Delete, ResourceType::Group, group) {
             Err(denied) => Outcome::Now(Err(denied.error)),

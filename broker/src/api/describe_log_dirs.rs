@@ -24,6 +24,8 @@ use crate::topics::absolute;
 const ERROR_SINCE: i16 = 3;
 
 impl Handler for DescribeLogDirsRequest {
+    const MAX: i16 = 4;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeLogDirsResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             // Before version 3 there is no place for the error.

@@ -61,6 +61,8 @@ struct Search {
 type Responses = BTreeMap<TopicName, BTreeMap<i32, ListOffsetsPartitionResponse>>;
 
 impl Handler for ListOffsetsRequest {
+    const MAX: i16 = 10;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<ListOffsetsResponse> {
         let visible = match (self.replica_id.0, self.isolation_level) {
             (CONSUMER, READ_COMMITTED) => Visible::Stable,

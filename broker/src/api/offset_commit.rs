@@ -26,6 +26,8 @@ const UNKNOWN_GROUP_SINCE: i16 = 9;
 const DEFAULT_RETENTION: i64 = -1;
 
 impl Handler for OffsetCommitRequest {
+    const MAX: i16 = 9;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<OffsetCommitResponse> {
         let version = ctx.api_version;
         let (response, offsets, places) = sort_out(&self, ctx);

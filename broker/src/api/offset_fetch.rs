@@ -44,6 +44,8 @@ type Fetched = Vec<(Arc<str>, i32, FetchedOffset)>;
 type Told = Vec<(Arc<str>, i32, Result<FetchedOffset, ResponseError>)>;
 
 impl Handler for OffsetFetchRequest {
+    const MAX: i16 = 9;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<OffsetFetchResponse> {
         if ctx.api_version >= MANY_GROUPS_SINCE { many_groups(self, ctx) } else { one_group(&self, ctx) }
     }

@@ -29,6 +29,8 @@ const ABORTABLE_SINCE: i16 = 4;
 const ADDS_SINCE: i16 = 5;
 
 impl Handler for TxnOffsetCommitRequest {
+    const MAX: i16 = 5;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<TxnOffsetCommitResponse> {
         let version = ctx.api_version;
         let allowed = ctx.check(Operation::Write, ResourceType::TransactionalId, &self.transactional_id);

@@ -20,6 +20,8 @@ use super::{Context, Handler, Reply};
 use crate::transactions::write_marker::{Marker, write_markers};
 
 impl Handler for WriteTxnMarkersRequest {
+    const MAX: i16 = 1;
+
     const ASKS_QUOTAS: bool = true;
 
     fn handle(self, ctx: &Context<'_>) -> Reply<WriteTxnMarkersResponse> {

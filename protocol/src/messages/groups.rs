@@ -7,7 +7,7 @@ use crate::codec::api;
 
 api! {
     OffsetCommit, key 8, flexible 8;
-    request 0..=9 {
+    request 0..=10 {
         pub struct OffsetCommitRequest {
             group_id: GroupId,
             generation_id_or_member_epoch: i32 [since 1, ignorable] = -1,
@@ -17,7 +17,7 @@ api! {
             topics: Vec<OffsetCommitRequestTopic>,
         }
         pub struct OffsetCommitRequestTopic {
-            name: TopicName,
+            name: TopicName [until 9, ignorable],
             topic_id: Uuid [since 10, ignorable],
             partitions: Vec<OffsetCommitRequestPartition>,
         }
@@ -49,7 +49,7 @@ api! {
 
 api! {
     OffsetFetch, key 9, flexible 6;
-    request 0..=9 {
+    request 0..=10 {
         pub struct OffsetFetchRequest {
             group_id: GroupId [until 7],
             topics: Option<Vec<OffsetFetchRequestTopic>> [until 7, nullable_since 2],
@@ -67,7 +67,7 @@ api! {
             topics: Option<Vec<OffsetFetchRequestTopics>>,
         }
         pub struct OffsetFetchRequestTopics {
-            name: TopicName,
+            name: TopicName [until 9, ignorable],
             topic_id: Uuid [since 10, ignorable],
             partition_indexes: Vec<i32>,
         }
@@ -106,6 +106,26 @@ api! {
             committed_leader_epoch: i32 = -1,
             metadata: Option<StrBytes>,
             error_code: i16,
+        }
+    }
+}
+
+api! {
+    DeleteGroups, key 42, flexible 2;
+    request 0..=3 {
+        pub struct DeleteGroupsRequest {
+            groups_names: Vec<GroupId>,
+        }
+    }
+    response 0..=3 {
+        pub struct DeleteGroupsResponse {
+            throttle_time_ms: i32,
+            results: Vec<DeletableGroupResult>,
+        }
+        pub struct DeletableGroupResult {
+            group_id: GroupId,
+            error_code: i16,
+            error_message: Option<StrBytes> [since 3, ignorable] = None,
         }
     }
 }

@@ -36,7 +36,7 @@ api! {
 
 api! {
     DescribeLogDirs, key 35, flexible 2;
-    request 0..=4 {
+    request 0..=5 {
         pub struct DescribeLogDirsRequest {
             topics: Option<Vec<DescribableLogDirTopic>>,
         }
@@ -45,7 +45,7 @@ api! {
             partitions: Vec<i32>,
         }
     }
-    response 0..=4 {
+    response 0..=5 {
         pub struct DescribeLogDirsResponse {
             throttle_time_ms: i32,
             error_code: i16 [since 3, ignorable],
@@ -57,6 +57,7 @@ api! {
             topics: Vec<DescribeLogDirsTopic>,
             total_bytes: i64 [since 4, ignorable] = -1,
             usable_bytes: i64 [since 4, ignorable] = -1,
+            is_cordoned: bool [since 5, ignorable],
         }
         pub struct DescribeLogDirsTopic {
             name: TopicName,

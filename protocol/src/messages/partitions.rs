@@ -5,7 +5,7 @@ use crate::codec::api;
 
 api! {
     ListOffsets, key 2, flexible 6;
-    request 0..=10 {
+    request 0..=11 {
         pub struct ListOffsetsRequest {
             replica_id: BrokerId,
             isolation_level: i8 [since 2],
@@ -24,7 +24,7 @@ api! {
             max_num_offsets: i32 [until 0] = 1,
         }
     }
-    response 0..=10 {
+    response 0..=11 {
         pub struct ListOffsetsResponse {
             throttle_time_ms: i32 [since 2, ignorable],
             topics: Vec<ListOffsetsTopicResponse>,

@@ -194,7 +194,11 @@ subjects! {
     WriteShareGroupStateRequest,
     DeleteShareGroupStateRequest,
     ReadShareGroupStateSummaryRequest,
+    StreamsGroupHeartbeatRequest,
+    StreamsGroupDescribeRequest,
     DescribeShareGroupOffsetsRequest,
     AlterShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsRequest,
+    StreamsGroupTopologyDescriptionUpdateRequest,
+    UnregisterControllerRequest,
 }

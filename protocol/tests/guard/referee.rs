@@ -9,12 +9,32 @@ use kafka_protocol::messages as theirs;
 
 use super::bodies;
 
-/// The fields that only the versions before Kafka 4 have, with their defaults.
-const REMOVED: [&str; 4] =
-    [" max_num_offsets: 1,", " old_style_offsets: [],", " commit_timestamp: -1,", " is_default: false,"];
+/// The fields that only removed versions have, with their defaults.
+const REMOVED: [&str; 5] = [
+    " max_num_offsets: 1,",
+    " old_style_offsets: [],",
+    " commit_timestamp: -1,",
+    " is_default: false,",
+    " partition_max_bytes: 0,",
+];
+
+/// The fields that are newer than the crate, with their defaults.
+const ADDED: [&str; 11] = [
+    " cluster_id: None, node_id: -1,",
+    " ack_when_committed: true,",
+    " error_message: None,",
+    " is_cordoned: false,",
+    " transaction_version: 0,",
+    " topic_id: 00000000-0000-0000-0000-000000000000,",
+    " share_acquire_mode: 0,",
+    " is_renew_ack: false,",
+    " acquisition_lock_timeout_ms: 0,",
+    " delivery_complete_count: -1,",
+    " lag: -1,",
+];
 
 fn shown(message: &impl Debug) -> String {
-    REMOVED.iter().fold(format!("{message:?}"), |text, field| text.replace(field, ""))
+    REMOVED.iter().chain(&ADDED).fold(format!("{message:?}"), |text, field| text.replace(field, ""))
 }
 
 fn compare<Ours, Theirs>()
@@ -60,5 +80,15 @@ fn described_messages_have_the_fields_defaults_and_values_of_the_crate() {
         RenewDelegationTokenRequest,
         ExpireDelegationTokenRequest,
         DescribeDelegationTokenRequest,
+        ApiVersionsRequest,
+        AddRaftVoterRequest,
+        DeleteGroupsRequest,
+        WriteTxnMarkersRequest,
+        TxnOffsetCommitRequest,
+        ShareFetchRequest,
+        ShareAcknowledgeRequest,
+        WriteShareGroupStateRequest,
+        ReadShareGroupStateSummaryRequest,
+        DescribeShareGroupOffsetsRequest,
     }
 }

@@ -420,7 +420,7 @@ fn lock<T>(shared: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The versions of `R` that this client uses. Topic ids (Produce 13, Fetch 13) would force it to look names up.
+/// The versions of `R` that this client uses. It omits those that replace topic names with ids.
 fn usable<R: Request>() -> RangeInclusive<i16> {
     let all = R::VERSIONS.min..=R::VERSIONS.max;
     let (lowest, highest) = match ApiKey::try_from(R::KEY) {
@@ -429,6 +429,7 @@ fn usable<R: Request>() -> RangeInclusive<i16> {
         // Before version 2, all topics of a group could not be asked for.
         Ok(ApiKey::OffsetFetch) => (2, 9),
         Ok(ApiKey::OffsetCommit) => (2, 9),
+        Ok(ApiKey::TxnOffsetCommit) => (0, 5),
         // Older versions lack fields that the commands depend on.
         Ok(ApiKey::ListOffsets | ApiKey::DescribeConfigs) => (1, i16::MAX),
         Ok(ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls) => (1, i16::MAX),

@@ -71,8 +71,9 @@ throttled! {
         OffsetDeleteResponse, OffsetFetchResponse, OffsetForLeaderEpochResponse, ProduceResponse,
         PushTelemetryResponse, RemoveRaftVoterResponse, RenewDelegationTokenResponse,
         ShareAcknowledgeResponse, ShareFetchResponse, ShareGroupDescribeResponse, ShareGroupHeartbeatResponse,
-        SyncGroupResponse, TxnOffsetCommitResponse, UnregisterBrokerResponse, UpdateFeaturesResponse,
-        UpdateRaftVoterResponse;
+        StreamsGroupDescribeResponse, StreamsGroupHeartbeatResponse, StreamsGroupTopologyDescriptionUpdateResponse,
+        SyncGroupResponse, TxnOffsetCommitResponse, UnregisterBrokerResponse, UnregisterControllerResponse,
+        UpdateFeaturesResponse, UpdateRaftVoterResponse;
     without:
         BeginQuorumEpochResponse, DeleteShareGroupStateResponse, DescribeQuorumResponse,
         EndQuorumEpochResponse, EnvelopeResponse, InitializeShareGroupStateResponse,

@@ -140,30 +140,6 @@ pub(super) const APIS: &[Api] = &[
         ]),
     },
     Api {
-        key: 18,
-        name: "ApiVersions",
-        request: message(0..=4)
-            .flexible(3)
-            .of(&[string("client_software_name").since(3), string("client_software_version").since(3)]),
-        response: message(0..=4).flexible(3).of(&[
-            int16("error_code"),
-            array("api_keys").of(&[int16("api_key"), int16("min_version"), int16("max_version")]),
-            int32("throttle_time_ms").since(1),
-            array("supported_features").since(3).tag(0).of(&[
-                string("name"),
-                int16("min_version"),
-                int16("max_version"),
-            ]),
-            int64("finalized_features_epoch").since(3).tag(1),
-            array("finalized_features").since(3).tag(2).of(&[
-                string("name"),
-                int16("max_version_level"),
-                int16("min_version_level"),
-            ]),
-            bool("zk_migration_ready").since(3).tag(3),
-        ]),
-    },
-    Api {
         key: 21,
         name: "DeleteRecords",
         request: message(0..=2).flexible(2).of(&[

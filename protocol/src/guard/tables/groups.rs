@@ -153,14 +153,6 @@ pub(super) const APIS: &[Api] = &[
         ]),
     },
     Api {
-        key: 42,
-        name: "DeleteGroups",
-        request: message(0..=2).flexible(2).of(&[strings("groups_names")]),
-        response: message(0..=2)
-            .flexible(2)
-            .of(&[int32("throttle_time_ms"), array("results").of(&[string("group_id"), int16("error_code")])]),
-    },
-    Api {
         key: 47,
         name: "OffsetDelete",
         request: message(0..=0).of(&[

@@ -223,22 +223,6 @@ pub(super) const APIS: &[Api] = &[
         ]),
     },
     Api {
-        key: 80,
-        name: "AddRaftVoter",
-        request: message(0..=0).flexible(0).of(&[
-            string("cluster_id").nullable(),
-            int32("timeout_ms"),
-            int32("voter_id"),
-            uuid("voter_directory_id"),
-            array("listeners").of(&[string("name"), string("host"), uint16("port")]),
-        ]),
-        response: message(0..=0).flexible(0).of(&[
-            int32("throttle_time_ms"),
-            int16("error_code"),
-            string("error_message").nullable(),
-        ]),
-    },
-    Api {
         key: 81,
         name: "RemoveRaftVoter",
         request: message(0..=0).flexible(0).of(&[

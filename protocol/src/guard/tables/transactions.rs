@@ -81,49 +81,6 @@ pub(super) const APIS: &[Api] = &[
         ]),
     },
     Api {
-        key: 27,
-        name: "WriteTxnMarkers",
-        request: message(1..=1).flexible(1).of(&[array("markers").of(&[
-            int64("producer_id"),
-            int16("producer_epoch"),
-            bool("transaction_result"),
-            array("topics").of(&[string("name"), int32s("partition_indexes")]),
-            int32("coordinator_epoch"),
-        ])]),
-        response: message(1..=1).flexible(1).of(&[array("markers").of(&[
-            int64("producer_id"),
-            array("topics")
-                .of(&[string("name"), array("partitions").of(&[int32("partition_index"), int16("error_code")])]),
-        ])]),
-    },
-    Api {
-        key: 28,
-        name: "TxnOffsetCommit",
-        request: message(0..=5).flexible(3).of(&[
-            string("transactional_id"),
-            string("group_id"),
-            int64("producer_id"),
-            int16("producer_epoch"),
-            int32("generation_id").since(3),
-            string("member_id").since(3),
-            string("group_instance_id").since(3).nullable(),
-            array("topics").of(&[
-                string("name"),
-                array("partitions").of(&[
-                    int32("partition_index"),
-                    int64("committed_offset"),
-                    int32("committed_leader_epoch").since(2),
-                    string("committed_metadata").nullable(),
-                ]),
-            ]),
-        ]),
-        response: message(0..=5).flexible(3).of(&[
-            int32("throttle_time_ms"),
-            array("topics")
-                .of(&[string("name"), array("partitions").of(&[int32("partition_index"), int16("error_code")])]),
-        ]),
-    },
-    Api {
         key: 61,
         name: "DescribeProducers",
         request: message(0..=0).flexible(0).of(&[array("topics").of(&[string("name"), int32s("partition_indexes")])]),
