@@ -7,6 +7,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::features::Feature;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
@@ -199,6 +200,8 @@ pub struct Row {
     pub rights: Option<&'static [Right]>,
     /// Whether its future may change state, so that later requests of the connection have to wait for its response.
     pub(crate) is_exclusive: bool,
+    /// Whether this build supports the feature that the API belongs to. Otherwise it is neither advertised nor served.
+    is_supported: bool,
     request_header_version: fn(i16) -> i16,
     gave_way: GaveWay,
     work: Work,
@@ -250,6 +253,7 @@ const fn row<H: Handler>(name: &'static str) -> Row {
         scope: Scope::Clients,
         is_forwarded: false,
         is_exclusive: false,
+        is_supported: true,
         rights: None,
         request_header_version: H::header_version,
         gave_way: |_, _| false,
@@ -279,6 +283,7 @@ const PRODUCE: Row = Row {
     scope: Scope::Clients,
     is_forwarded: false,
     is_exclusive: false,
+    is_supported: true,
     rights: Some(&[(Write, Topic), (Write, TransactionalId)]),
     request_header_version: <ProduceRequest as HeaderVersion>::header_version,
     gave_way: |_, _| false,
@@ -294,6 +299,7 @@ const QUORUM: Row = Row {
     scope: Scope::Controller,
     is_forwarded: false,
     is_exclusive: false,
+    is_supported: true,
     rights: Some(&[(ClusterAction, Cluster)]),
     request_header_version: |_| 1,
     gave_way: |_, _| false,
@@ -411,9 +417,14 @@ pub static TABLE: &[Row] = &[
     QUORUM,
 ];
 
-/// The row of an API key.
+/// The rows that this build advertises and serves.
+pub fn supported() -> impl Iterator<Item = &'static Row> {
+    TABLE.iter().filter(|row| row.is_supported)
+}
+
+/// The row of an API key, if the API is served.
 pub fn find(key: i16) -> Option<&'static Row> {
-    TABLE.iter().find(|row| row.key == key)
+    TABLE.iter().find(|row| row.key == key).filter(|row| row.is_supported)
 }
 
 /// Whether the request header of this API version has tagged fields; `None` for an API that is not served.
@@ -433,6 +444,11 @@ impl Row {
 
     const fn exclusive(self) -> Row {
         Row { is_exclusive: true, ..self }
+    }
+
+    /// For an API of a feature. Its handler checks the cluster's level with [`Context::check_feature`].
+    const fn of_feature(self, feature: &Feature) -> Row {
+        Row { is_supported: feature.is_supported(), ..self }
     }
 
     /// What the API asks for; nothing means that everybody may use it.

@@ -10,7 +10,7 @@ use jackdaw_protocol::messages::{
     ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, Request, ResponseError, StrBytes,
 };
 
-use super::{Context, Handler, Reply, Serving, TABLE};
+use super::{Context, Handler, Reply, Serving, TABLE, supported};
 use crate::net::Outgoing;
 
 /// API key.
@@ -34,7 +34,7 @@ impl Handler for ApiVersionsRequest {
         if ctx.api_version >= FEATURES_SINCE {
             let image = ctx.broker.topics.image();
             response.finalized_features_epoch = i64::try_from(image.version).unwrap_or(i64::MAX);
-            for feature in features::ALL {
+            for feature in features::ALL.iter().filter(|feature| feature.is_supported()) {
                 // Clients of version 3 do not know that there may be a level 0.
                 if feature.min > 0 || ctx.api_version >= LEVEL_0_SINCE {
                     response.supported_features.push(
@@ -60,7 +60,7 @@ impl Handler for ApiVersionsRequest {
 }
 
 fn served(serving: Serving) -> impl Iterator<Item = ApiVersion> {
-    TABLE.iter().filter(move |row| row.scope.is_served(serving) && row.key != QUORUM_KEY).map(|row| {
+    supported().filter(move |row| row.scope.is_served(serving) && row.key != QUORUM_KEY).map(|row| {
         ApiVersion::default().with_api_key(row.key).with_min_version(row.advertised_min).with_max_version(row.max)
     })
 }

@@ -4,6 +4,7 @@
 //!   request.
 //! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
 //! - `group_relay`: offset requests of version 0, which clients send to any broker.
+//! - `features`: the check that a kind of groups is enabled.
 //! - `admission`: bounds the requests that wait to change the metadata.
 //! - `topology`, `leader_hints`: brokers, partitions and leaders in responses.
 //! - `group`, `txn`, `token`: code common to the group, transaction and delegation token APIs.
@@ -11,6 +12,7 @@
 pub(super) mod admission;
 pub(super) mod authorization;
 pub(super) mod context;
+mod features;
 pub(crate) mod forward;
 pub(super) mod group;
 pub(super) mod group_relay;

@@ -4,6 +4,7 @@
 
 use std::path::PathBuf;
 
+use super::group::{ConsumerGroupSettings, ShareCoordinatorSettings, ShareGroupSettings, StreamsGroupSettings};
 use super::listener::Listener;
 use super::memory::MemoryLimits;
 use super::quorum::{self, Voter};
@@ -111,6 +112,10 @@ pub struct Config {
     /// What was asked for; a topic made on its own gets no more replicas than there are live brokers.
     pub offsets_topic_replication_factor: i16,
     pub offsets_topic_segment_bytes: u32,
+    pub consumer_groups: ConsumerGroupSettings,
+    pub share_groups: ShareGroupSettings,
+    pub share_coordinator: ShareCoordinatorSettings,
+    pub streams_groups: StreamsGroupSettings,
 
     // transactions and producer ids
     pub transactions: TransactionSettings,
@@ -208,6 +213,10 @@ impl Config {
             offsets_topic_num_partitions: v.int("offsets.topic.num.partitions"),
             offsets_topic_replication_factor: factor("offsets.topic.replication.factor"),
             offsets_topic_segment_bytes: u32::try_from(v.long("offsets.topic.segment.bytes")).unwrap_or(u32::MAX),
+            consumer_groups: ConsumerGroupSettings::from_values(v),
+            share_groups: ShareGroupSettings::from_values(v),
+            share_coordinator: ShareCoordinatorSettings::from_values(v),
+            streams_groups: StreamsGroupSettings::from_values(v),
             transactions: TransactionSettings::from_values(v),
             producer_id_expiration_check_interval_ms: ms("producer.id.expiration.check.interval.ms"),
             broker_heartbeat_interval_ms: ms("broker.heartbeat.interval.ms"),

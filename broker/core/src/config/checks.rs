@@ -6,6 +6,7 @@ use super::authorization;
 use super::broker::metrics_listener;
 use super::definition::Update;
 use super::error::ConfigError;
+use super::group;
 use super::size_rule;
 use super::table;
 use super::values::Values;
@@ -188,6 +189,7 @@ pub(super) fn check_start(values: &Values, errors: &mut Vec<ConfigError>, warnin
     check_promises(values, errors);
     errors.extend(authorization::check(values, warnings).into_iter().map(|error| placed(values, error)));
     check_substitutions(values, errors);
+    group::assignors::warn_of_unknown(values, warnings);
     errors.extend(classes::check(values, warnings).into_iter().map(|error| placed(values, error)));
     let (message, request) = (values.long("message.max.bytes"), values.long("socket.request.max.bytes"));
     if message > request {

@@ -259,38 +259,25 @@ fn is_share_offset_reset(value: &str) -> bool {
     let lower = value.to_ascii_lowercase();
     match lower.strip_prefix("by_duration:") {
         None => matches!(lower.as_str(), "latest" | "earliest"),
-        Some(duration) => is_iso_duration(duration),
+        Some(duration) => iso_duration_ms(duration).is_some(),
     }
 }
 
-/// `PnDTnHnMn.nS`, every part optional but at least one there; never negative.
-fn is_iso_duration(text: &str) -> bool {
-    let Some(rest) = text.strip_prefix('p') else { return false };
-    let (days, time) = match rest.split_once('t') {
-        Some((_, "")) => return false,
-        Some((days, time)) => (days, time),
-        None => (rest, ""),
-    };
-    if days.is_empty() && time.is_empty() {
-        return false;
-    }
-    let mut units = "hms".chars();
-    let mut number = String::new();
-    for c in time.chars() {
-        match c {
-            '0'..='9' | '.' => number.push(c),
-            unit if !number.is_empty() && units.any(|u| u == unit) => {
-                let valid = if unit == 's' { number.parse::<f64>().is_ok() } else { number.parse::<u64>().is_ok() };
-                if !valid {
-                    return false;
-                }
-                number.clear();
-            }
-            _ => return false,
+/// The milliseconds of a lowercase `PnDTnHnMn.nS`, which has at least one part and is not negative.
+pub(super) fn iso_duration_ms(text: &str) -> Option<i64> {
+    let rest = text.strip_prefix('p').filter(|rest| !rest.is_empty() && !rest.ends_with('t'))?;
+    let (days, mut time) = rest.split_once('t').unwrap_or((rest, ""));
+    let whole = |number: &str| number.parse::<u64>().ok().map(|number| number as f64);
+    let mut seconds = if days.is_empty() { 0.0 } else { whole(days.strip_suffix('d')?)? * 86_400.0 };
+    for (unit, length) in [('h', 3_600.0), ('m', 60.0), ('s', 1.0)] {
+        let Some((number, rest)) = time.split_once(unit) else { continue };
+        if !number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
+            return None;
         }
+        seconds += length * if unit == 's' { number.parse::<f64>().ok()? } else { whole(number)? };
+        time = rest;
     }
-    let days_valid = days.is_empty() || days.strip_suffix('d').is_some_and(|n| n.parse::<u64>().is_ok());
-    number.is_empty() && days_valid
+    time.is_empty().then_some((seconds * 1_000.0).round() as i64)
 }
 
 struct Bounds(i64, i64);

@@ -1,10 +1,24 @@
-//! The settings of one group over the broker's bounds (KIP-848, KIP-932, KIP-1071).
+//! The settings of consumer, share and Streams groups (KIP-848, KIP-932, KIP-1071): their types, and the validation of a group's
+//! overrides.
+
+pub(super) mod assignors;
+mod kinds;
 
 use std::collections::BTreeMap;
 
 use super::broker::Config;
 use super::error::ConfigError;
 use super::table;
+use crate::metadata::names;
+
+pub use kinds::{
+    Bounded, ConsumerGroupConfig, ConsumerGroupSettings, MigrationPolicy, ShareCoordinatorSettings, ShareGroupConfig,
+    ShareGroupSettings, ShareOffsetReset, StreamsGroupConfig, StreamsGroupSettings,
+};
+
+const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+const STANDBY_REPLICAS: &str = "streams.num.standby.replicas";
+const STREAMS_ASSIGNOR: &str = "streams.assignor.name";
 
 /// Where the broker's settings bound a group's: setting, lower bound, upper bound.
 const BOUNDED: &[(&str, &str, &str)] = &[
@@ -81,12 +95,39 @@ pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Re
             return Err(ConfigError::new(name, Some(&value.to_string()), message));
         }
     }
+    let max_standbys = broker.streams_groups.num_standby_replicas.max;
+    if let Some(value) = number(STANDBY_REPLICAS).filter(|value| *value > i64::from(max_standbys)) {
+        let message = format!(
+            "{STANDBY_REPLICAS}={value} must be less than or equal to group.streams.max.standby.replicas={max_standbys}."
+        );
+        return Err(ConfigError::new(STANDBY_REPLICAS, Some(&value.to_string()), message));
+    }
+    if let Some(name) = overrides.get(STREAMS_ASSIGNOR) {
+        let enabled = assignors::STREAMS.enabled(&broker.values);
+        if !enabled.iter().any(|assignor| assignor == name.trim()) {
+            return Err(ConfigError::invalid(STREAMS_ASSIGNOR, name, format!("one of {}", enabled.join(", "))));
+        }
+    }
+    if let Some(topic) = overrides.get(DEAD_LETTER_TOPIC).map(|topic| topic.trim()).filter(|topic| !topic.is_empty()) {
+        check_dead_letter_topic(topic)?;
+    }
     for (beat, session) in BEATS {
         let of = |name: &str| number(name).unwrap_or_else(|| broker.values.long(&format!("group.{name}")));
         if of(session) <= of(beat) {
             let message = format!("{session}={} must be greater than {beat}={}.", of(session), of(beat));
             return Err(ConfigError::new(session, overrides.get(*session).map(String::as_str), message));
         }
+    }
+    Ok(())
+}
+
+/// As in Kafka, the broker's name prefix is checked only when a dead letter is written, because it can change.
+fn check_dead_letter_topic(topic: &str) -> Result<(), ConfigError> {
+    let error =
+        |reason: String| ConfigError::new(DEAD_LETTER_TOPIC, Some(topic), format!("{DEAD_LETTER_TOPIC}: {reason}."));
+    names::check(topic).map_err(|invalid| error(invalid.to_string()))?;
+    if topic.starts_with("__") {
+        return Err(error(format!("{topic} must not start with '__', which is reserved for internal topics")));
     }
     Ok(())
 }

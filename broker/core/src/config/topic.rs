@@ -39,6 +39,8 @@ pub struct TopicConfig {
     pub compression_lz4_level: i32,
     pub compression_zstd_level: i32,
     pub delete_retention_ms: i64,
+    /// Whether share groups may write dead letters to this topic.
+    pub errors_deadletterqueue_group_enable: bool,
     pub file_delete_delay_ms: i64,
     /// Replicas that are bounded while they catch up: here, what they receive; below, what is sent to them.
     pub follower_replication_throttled_replicas: Throttled,
@@ -161,6 +163,7 @@ impl TopicConfig {
             compression_lz4_level: int("compression.lz4.level"),
             compression_zstd_level: int("compression.zstd.level"),
             delete_retention_ms: long("delete.retention.ms"),
+            errors_deadletterqueue_group_enable: flag("errors.deadletterqueue.group.enable"),
             file_delete_delay_ms: long("file.delete.delay.ms"),
             follower_replication_throttled_replicas: throttled("follower.replication.throttled.replicas"),
             flush_messages: long("flush.messages"),

@@ -3,11 +3,31 @@
 use super::{MAX_INT, row};
 use crate::config::definition::Feature::{ConsumerProtocol, ShareGroups, StreamsGroups};
 use crate::config::definition::Importance::{Low, Medium};
-use crate::config::definition::Type::{Int, List, String};
+use crate::config::definition::Type::{Boolean, Class, Int, List, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
 
 pub(super) const DEFS: &[Def] = &[
+    row(
+        "errors.deadletterqueue.auto.create.topics.enable",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Whether the broker creates a share group's dead-letter topic if it does not exist.",
+    )
+    .needs(ShareGroups),
+    row(
+        "errors.deadletterqueue.topic.name.prefix",
+        String,
+        Some("dlq."),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "The prefix that the name of a dead-letter topic must have. Empty allows every name.",
+    )
+    .needs(ShareGroups),
     row(
         "group.consumer.assignment.interval.ms",
         Int,
@@ -382,6 +402,15 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(StreamsGroups),
     row(
+        "group.streams.assignors",
+        List,
+        Some("sticky"),
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Has no effect: sticky is the only task assignor, and Java classes are not loaded.",
+    ),
+    row(
         "group.streams.heartbeat.interval.ms",
         Int,
         Some("5000"),
@@ -492,6 +521,15 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(StreamsGroups),
     row(
+        "group.streams.rack.aware.assignment.tags",
+        List,
+        Some(""),
+        Check::Any,
+        Low,
+        ReadOnly,
+        "Has no effect: standby tasks are placed without regard to client tags.",
+    ),
+    row(
         "group.streams.session.timeout.ms",
         Int,
         Some("45000"),
@@ -501,4 +539,13 @@ pub(super) const DEFS: &[Def] = &[
         "The session timeout of members.",
     )
     .needs(StreamsGroups),
+    row(
+        "group.streams.topology.description.plugin.class",
+        Class,
+        None,
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Has no effect: Java classes are not loaded.",
+    ),
 ];

@@ -2,8 +2,8 @@
 
 use super::{MAX_INT, row};
 use crate::config::definition::Feature::{ConsumerProtocol, ShareGroups, StreamsGroups};
-use crate::config::definition::Importance::Medium;
-use crate::config::definition::Type::{Boolean, Int, String};
+use crate::config::definition::Importance::{Low, Medium};
+use crate::config::definition::Type::{Boolean, Int, List, String};
 use crate::config::definition::Update::ClusterWide;
 use crate::config::definition::{Check, Def};
 
@@ -38,6 +38,28 @@ pub(super) const DEFS: &[Def] = &[
         "The session timeout of members.",
     )
     .needs(ConsumerProtocol),
+    row(
+        "errors.deadletterqueue.copy.record.enable",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Whether a dead letter has the key and value of the original record. Otherwise it has only headers that \
+         identify the record.",
+    )
+    .needs(ShareGroups),
+    row(
+        "errors.deadletterqueue.topic.name",
+        String,
+        Some(""),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "The topic that receives the records that a share group rejects, or that reach the delivery limit. Empty: \
+         none.",
+    )
+    .needs(ShareGroups),
     row(
         "share.assignment.interval.ms",
         Int,
@@ -139,6 +161,15 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(StreamsGroups),
     row(
+        "streams.assignor.name",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Has no effect: sticky is the only task assignor.",
+    ),
+    row(
         "streams.heartbeat.interval.ms",
         Int,
         Some("5000"),
@@ -168,6 +199,15 @@ pub(super) const DEFS: &[Def] = &[
         "The number of standby replicas of each state store.",
     )
     .needs(StreamsGroups),
+    row(
+        "streams.rack.aware.assignment.tags",
+        List,
+        Some(""),
+        Check::Any,
+        Low,
+        ClusterWide,
+        "Has no effect: standby tasks are placed without regard to client tags.",
+    ),
     row(
         "streams.session.timeout.ms",
         Int,

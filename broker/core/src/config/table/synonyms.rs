@@ -88,8 +88,14 @@ const BROKER: &[&[&str]] = &[
 /// Stands in for the flush interval, but not the other way round.
 const FLUSH_SCHEDULER: &str = "log.flush.scheduler.interval.ms";
 
-/// Group settings whose broker setting is not simply `group.` and their own name.
-const GROUP_ALONE: &[&str] = &["share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"];
+/// Group settings that have no broker setting.
+const GROUP_ALONE: &[&str] = &[
+    "errors.deadletterqueue.copy.record.enable",
+    "errors.deadletterqueue.topic.name",
+    "share.auto.offset.reset",
+    "share.isolation.level",
+    "share.renew.acknowledge.enable",
+];
 
 /// The broker settings behind a topic setting.
 pub fn topic_synonyms(name: &str) -> &'static [Synonym] {
@@ -103,5 +109,8 @@ pub fn broker_synonyms(name: &str) -> &'static [&'static str] {
 
 /// The broker setting behind a group setting.
 pub fn group_synonym(name: &str) -> Option<String> {
+    if name == "streams.assignor.name" {
+        return Some("group.streams.assignors".to_owned());
+    }
     (!GROUP_ALONE.contains(&name)).then(|| format!("group.{name}"))
 }

@@ -1,7 +1,7 @@
 //! Settings of one topic.
 
 use super::{MAX_INT, MAX_LONG, row};
-use crate::config::definition::Feature::TieredStorage;
+use crate::config::definition::Feature::{ShareGroups, TieredStorage};
 use crate::config::definition::Importance::Medium;
 use crate::config::definition::Type::{Boolean, Double, Int, List, Long, String};
 use crate::config::definition::Update::ClusterWide;
@@ -64,6 +64,16 @@ pub(super) const DEFS: &[Def] = &[
         ClusterWide,
         "How long a tombstone stays in a compacted topic, so that consumers that read from the beginning see it.",
     ),
+    row(
+        "errors.deadletterqueue.group.enable",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Whether share groups may use this topic as their dead-letter topic.",
+    )
+    .needs(ShareGroups),
     row(
         "file.delete.delay.ms",
         Long,
