@@ -11,6 +11,7 @@
 //! 4. [`shard`]: the groups of one `__consumer_offsets` partition; the only door for callers;
 //! 5. [`records`]: the bytes of `__consumer_offsets`, which are Kafka's.
 
+pub mod assignors;
 pub mod classic;
 mod commit;
 pub mod effects;
@@ -18,6 +19,7 @@ mod error;
 mod footprint;
 pub mod offsets;
 pub mod records;
+pub mod regex;
 mod replaced;
 pub mod shard;
 pub mod subscription;
