@@ -7,7 +7,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use jackdaw_broker_core::metadata::features::Feature;
+use jackdaw_broker_core::metadata::features::{Feature, SHARE_VERSION};
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
@@ -27,6 +27,10 @@ use jackdaw_protocol::messages::{
     OffsetForLeaderEpochRequest, ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, Request,
     SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
     UpdateFeaturesRequest, WriteTxnMarkersRequest,
+};
+use jackdaw_protocol::messages::{
+    DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateSummaryRequest, WriteShareGroupStateRequest,
 };
 use jackdaw_protocol::splice::Appender;
 use jackdaw_security::acl::Operation::{self, *};
@@ -66,6 +70,7 @@ mod create_topics;
 mod delete_acls;
 mod delete_groups;
 mod delete_records;
+mod delete_share_group_state;
 mod delete_topics;
 mod describe_acls;
 mod describe_client_quotas;
@@ -88,6 +93,7 @@ mod find_coordinator;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
+mod initialize_share_group_state;
 mod join_group;
 mod leave_group;
 mod list_config_resources;
@@ -102,6 +108,8 @@ mod offset_fetch;
 mod offset_for_leader_epoch;
 pub mod produce;
 mod quorum;
+mod read_share_group_state;
+mod read_share_group_state_summary;
 mod remove_raft_voter;
 mod renew_delegation_token;
 pub(crate) mod sasl_authenticate;
@@ -111,6 +119,7 @@ mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
+mod write_share_group_state;
 mod write_txn_markers;
 
 /// What a handler answers.
@@ -319,9 +328,11 @@ pub static TABLE: &[Row] = &[
     ]),
     row::<OffsetCommitRequest>("OffsetCommit").asks(&[(Read, Group), (Read, Topic)]),
     row::<OffsetFetchRequest>("OffsetFetch").asks(&[(Describe, Group), (Describe, Topic)]),
-    row::<FindCoordinatorRequest>("FindCoordinator")
-        .exclusive()
-        .asks(&[(Describe, Group), (Describe, TransactionalId)]),
+    row::<FindCoordinatorRequest>("FindCoordinator").exclusive().asks(&[
+        (Describe, Group),
+        (Describe, TransactionalId),
+        (ClusterAction, Cluster),
+    ]),
     row::<JoinGroupRequest>("JoinGroup").asks(&[(Read, Group)]),
     row::<HeartbeatRequest>("Heartbeat").asks(&[(Read, Group)]),
     row::<LeaveGroupRequest>("LeaveGroup").asks(&[(Read, Group)]),
@@ -414,6 +425,21 @@ pub static TABLE: &[Row] = &[
     row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").asks(&[(Describe, Topic)]),
     forwarded_row::<AddRaftVoterRequest>("AddRaftVoter").asks(&[(Alter, Cluster)]),
     forwarded_row::<RemoveRaftVoterRequest>("RemoveRaftVoter").asks(&[(Alter, Cluster)]),
+    row::<InitializeShareGroupStateRequest>("InitializeShareGroupState")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(ClusterAction, Cluster)]),
+    row::<ReadShareGroupStateRequest>("ReadShareGroupState")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(ClusterAction, Cluster)]),
+    row::<WriteShareGroupStateRequest>("WriteShareGroupState")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(ClusterAction, Cluster)]),
+    row::<DeleteShareGroupStateRequest>("DeleteShareGroupState")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(ClusterAction, Cluster)]),
+    row::<ReadShareGroupStateSummaryRequest>("ReadShareGroupStateSummary")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(ClusterAction, Cluster)]),
     QUORUM,
 ];
 

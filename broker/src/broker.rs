@@ -21,6 +21,8 @@ use crate::cluster::channel::{BROKER_PREFIX, Channel};
 use crate::cluster::liveness_runtime::LivenessRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds};
+use crate::coordinator::share_calls::ShareCalls;
+use crate::coordinator::share_states::ShareStates;
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::metrics::Metrics;
@@ -77,6 +79,8 @@ pub struct Broker {
     pub request_budget: RequestBudget,
     /// Handles a request of this node to itself: the API's key, a version and a body in, the answer's body out.
     pub(crate) ask_here: fn(Arc<Broker>, i16, i16, Bytes) -> AnswerHere,
+    pub(crate) share_states: Arc<ShareStates>,
+    pub(crate) share_calls: ShareCalls,
     pub(crate) cold_reads: ColdReads,
     pub(crate) retained_fetches: RetainedSets,
     pub(crate) config: Arc<ArcSwap<Config>>,

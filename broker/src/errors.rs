@@ -8,6 +8,7 @@ use jackdaw_broker_core::controller::registration::{BrokerEpochError, Registrati
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::metadata::catalog::{AddPartitionsError, CreateTopicError};
 use jackdaw_broker_core::metadata::{NotChanged, NotChangedCause};
+use jackdaw_broker_core::share::state::StateError;
 use jackdaw_broker_core::txn::TxnError;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::legacy::LegacyError;
@@ -400,6 +401,20 @@ pub fn group(error: &GroupError) -> Failure {
         // Kafka's answer to an assignment that does not fit into its log.
         GroupError::RecordTooLarge { .. } => ResponseError::UnknownServerError,
         GroupError::InvalidRequest(_) => ResponseError::InvalidRequest,
+    };
+    Failure::with(code, error.to_string())
+}
+
+/// Why the share coordinator rejected a request.
+pub(crate) fn share_state(error: &StateError) -> Failure {
+    let code = match error {
+        StateError::LoadInProgress => ResponseError::CoordinatorLoadInProgress,
+        StateError::NotCoordinator => ResponseError::NotCoordinator,
+        StateError::NotAvailable(_) | StateError::OverBudget(_) => ResponseError::CoordinatorNotAvailable,
+        StateError::Uninitialized | StateError::Invalid(_) => ResponseError::InvalidRequest,
+        StateError::FencedLeaderEpoch => ResponseError::FencedLeaderEpoch,
+        StateError::FencedStateEpoch => ResponseError::FencedStateEpoch,
+        StateError::UnknownPartition => ResponseError::UnknownTopicOrPartition,
     };
     Failure::with(code, error.to_string())
 }

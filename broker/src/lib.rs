@@ -10,7 +10,7 @@
 //! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], [`cluster`],
 //!    [`coordinator`], [`metrics`]
 //! 3. [`broker`]: the state that all parts share
-//! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `tasks`, `http`; [`errors`] has the wire
+//! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `share_state`, `tasks`, `http`; [`errors`] has the wire
 //!    codes
 //! 5. [`api`]: the request handlers
 //! 6. `server`: listeners and connections
@@ -35,6 +35,7 @@ pub mod partition;
 pub mod peer;
 pub mod replication;
 mod server;
+mod share_state;
 pub mod start;
 mod tasks;
 #[cfg(test)]

@@ -26,6 +26,8 @@ use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::control_plane::{growth, join, lifecycle, members};
+use crate::coordinator::share_calls::ShareCalls;
+use crate::coordinator::share_states::ShareStates;
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::server as metrics_listener;
@@ -214,6 +216,8 @@ impl Broker {
         let transactions = Arc::new(Transactions::new(config.clone(), clock.clone()));
         let broker = Arc::new(Broker {
             channel: Channel::new(config.clone(), cluster.clone(), tls.clone()),
+            share_states: Arc::new(ShareStates::new(config.clone(), clock.clone(), groups.budget())),
+            share_calls: ShareCalls::default(),
             creations: Creations::default(),
             producer_ids: ProducerIds::default(),
             lifecycle: Lifecycle::default(),
@@ -284,6 +288,7 @@ impl Broker {
         self.topics.resume_moves();
         // Coordinators go where the partitions of their topics are led.
         let (groups, transactions) = (self.groups.clone(), self.transactions.clone());
+        let share_states = self.share_states.clone();
         let (view, node, quotas) = (self.topics.view().clone(), self.node_id(), self.quotas.clone());
         self.topics.on_publish(Arc::new(move |registry| {
             quotas.follow(&registry.image.access.quotas);
@@ -292,6 +297,7 @@ impl Broker {
             if !view.is_of_former_life(&registry.image) {
                 groups.follow(registry, node);
                 transactions.follow(registry, node);
+                share_states.follow(registry, node);
             }
         }));
         Ok(())
@@ -328,6 +334,7 @@ impl Running {
         tasks.push(tokio::spawn(state_change_log::run(broker.clone())));
         tasks.push(tokio::spawn(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
         tasks.push(tokio::spawn(broker.groups.clone().run_timers()));
+        tasks.push(tokio::spawn(broker.share_states.clone().run()));
         tasks.push(tokio::spawn(broker.transactions.clone().run_timers()));
         tasks.push(tokio::spawn(broker.transactions.clone().run_markers(broker.clone())));
         for flusher in broker.flushers() {
@@ -379,6 +386,7 @@ impl Running {
         self.broker.connections.stop();
         self.broker.groups.stop();
         self.broker.transactions.stop();
+        self.broker.share_states.stop();
         // Calls that wait for a majority that is gone too are to wait no longer.
         tokio::task::block_in_place(|| self.broker.topics.stop());
         drop(self.readers);

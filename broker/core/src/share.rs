@@ -2,4 +2,5 @@
 //!
 //! [`state`] is what the leader of a partition and the share coordinator exchange.
 
+pub mod coordinator;
 pub mod state;

@@ -1,11 +1,11 @@
-//! FindCoordinator, 0 to 6: who coordinates a group or a transactional id.
+//! FindCoordinator, 0 to 6: the coordinator of a group, a transactional id or a share partition.
 //!
 //! Version 0 knows only groups. Version 4 asks for many keys at once and leaves the old fields empty. Versions 5 and 6
-//! only add error codes and the share key type. Share groups are not served yet, and their keys are answered with
-//! `UNSUPPORTED_VERSION`, so that their clients say so instead of trying again for ever.
+//! only add error codes and the key type of share partitions, which brokers use.
 
+use jackdaw_broker_core::metadata::features::SHARE_VERSION;
 use jackdaw_broker_core::metadata::image::PartitionImage;
-use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use jackdaw_protocol::messages::find_coordinator_response::Coordinator;
 use jackdaw_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -16,9 +16,12 @@ use super::shared::topology::{Brokers, Node};
 use super::shared::txn;
 use super::{Context, Handler, Reply};
 use crate::coordinator::partition_for;
+use crate::coordinator::share_states::{coordinator_key, parse_coordinator_key};
+use crate::share_state;
 
 const MANY_KEYS_SINCE: i16 = 4;
 const ERROR_MESSAGE_SINCE: i16 = 1;
+const SHARE_SINCE: i16 = 6;
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
@@ -28,6 +31,7 @@ impl Handler for FindCoordinatorRequest {
         let topic = match self.key_type {
             GROUP => CONSUMER_OFFSETS,
             TRANSACTION => TRANSACTION_STATE,
+            SHARE => SHARE_GROUP_STATE,
             _ => return false,
         };
         ctx.broker.topics.glance().topic(topic).is_none()
@@ -76,12 +80,10 @@ fn coordinates(ctx: &Context<'_>, key_type: i8, key: &str) -> Result<Node, Failu
         TRANSACTION => {
             ctx.check(Operation::Describe, ResourceType::TransactionalId, key).and_then(|()| transaction(ctx, key))
         }
-        SHARE => {
-            Err(Failure::with(ResponseError::UnsupportedVersion, "share groups are not supported by this version"))
-        }
+        SHARE => ctx.check_cluster(Operation::ClusterAction).and_then(|()| share_partition(ctx, key)),
         other => {
             let message =
-                format!("coordinator key type {other} is unknown; 0 is a group, 1 a transaction, 2 a share group");
+                format!("coordinator key type {other} is unknown; 0 is a group, 1 a transaction, 2 a share partition");
             Err(Failure::with(ResponseError::InvalidRequest, message))
         }
     }
@@ -119,6 +121,25 @@ fn transaction(ctx: &Context<'_>, key: &str) -> Result<Node, Failure> {
         transactions.coordinates(key)
     });
     ready.map_err(|error| errors::transaction(&error))?;
+    Ok(this(ctx))
+}
+
+fn share_partition(ctx: &Context<'_>, key: &str) -> Result<Node, Failure> {
+    let invalid = |message: &'static str| Failure::with(ResponseError::InvalidRequest, message);
+    if ctx.api_version < SHARE_SINCE {
+        return Err(invalid("coordinator key type 2 needs version 6 of FindCoordinator"));
+    }
+    let key =
+        parse_coordinator_key(key).ok_or_else(|| invalid("the key must have the form group:topicId:partition"))?;
+    let key = coordinator_key(&key);
+    if ctx.broker.topics.topic(SHARE_GROUP_STATE).is_none() {
+        ctx.check_feature(&SHARE_VERSION)?;
+        ctx.broker.blocking(|| share_state::ensure_topic(ctx.broker)).map_err(|error| errors::share_state(&error))?;
+    }
+    if let Some(elsewhere) = leader(ctx, SHARE_GROUP_STATE, &key)? {
+        return Ok(elsewhere);
+    }
+    ctx.broker.share_states.coordinates(&key).map_err(|error| errors::share_state(&error))?;
     Ok(this(ctx))
 }
 

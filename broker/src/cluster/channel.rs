@@ -66,6 +66,8 @@ enum Calls {
     Markers,
     /// Offset requests that are relayed to a group's coordinator, which responds when the commits are replicated.
     Offsets,
+    /// Requests to a share coordinator, which responds when its writes are replicated.
+    ShareState,
     /// Registration and heartbeats, which must not wait for other requests or for the runtime that serves them.
     Heartbeats,
     /// Requests of clients for the controller, which may wait for logs there. ISR changes must not wait behind them.
@@ -211,6 +213,11 @@ impl Channel {
     /// The connection for relayed offset requests, so that a commit that waits for replicas delays no short call.
     pub(crate) fn broker_for_offsets(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::Offsets)
+    }
+
+    /// The connection for requests to a share coordinator.
+    pub(crate) fn broker_for_share_state(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::ShareState)
     }
 
     fn to_broker(&self, image: &Image, broker: i32, calls: Calls) -> Option<Arc<Peer>> {

@@ -18,12 +18,12 @@ const CHECKS_BEFORE_WARNING: u32 = 30;
 /// Runs until its task is dropped. It must start after the imported metadata is in the quorum.
 pub(crate) async fn run(broker: Arc<Broker>) {
     add_founders(&broker).await;
-    let mut lacking = [0_u32; 2];
+    let mut lacking = [0_u32; 3];
     loop {
         broker.pause(INTERVAL).await;
         let image = broker.topics.image();
         let may_grow = image.brokers.len() > 1 && broker.cluster.is_active_controller();
-        for (required, checks) in internal_topics::required(&broker.config()).into_iter().zip(&mut lacking) {
+        for (required, checks) in internal_topics::all_required(&broker.config()).into_iter().zip(&mut lacking) {
             if !may_grow || !internal_topics::lacks_replicas(&image, &required) {
                 *checks = 0;
                 continue;

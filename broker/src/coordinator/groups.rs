@@ -54,6 +54,11 @@ impl Groups {
         self.shards.topic_id()
     }
 
+    /// The memory budget of the groups, which also covers the state of share partitions.
+    pub(crate) fn budget(&self) -> Arc<Budget> {
+        self.shards.outside.budget.clone()
+    }
+
     /// A fresh name for a request that may be parked.
     pub fn token(&self) -> Token {
         Token(self.next_token.fetch_add(1, Ordering::Relaxed))

@@ -10,7 +10,7 @@ use jackdaw_protocol::records::{Batch, BatchError, Codec};
 use super::shards::Cell;
 use crate::partition::Partition;
 
-/// A pure machine whose memory is the records of one partition: groups, or transactions.
+/// A pure machine whose memory is the records of one partition: groups, transactions or share state.
 ///
 /// Its verbs change memory at once and write into the effects of a step what is to happen outside.
 pub(crate) trait Machine: Default + Send + 'static {
@@ -48,6 +48,10 @@ pub(crate) trait Machine: Default + Send + 'static {
     fn config(config: &Config, partition: &Partition, outside: &Self::Outside) -> Self::Config;
     /// How often [`Machine::expire`] is due, in milliseconds.
     fn expire_every_ms(config: &Config) -> u64;
+    /// How long a response waits for the replicas, in milliseconds.
+    fn commit_timeout_ms(config: &Config) -> u64 {
+        config.offsets_commit_timeout_ms
+    }
     /// The codec of its batches.
     fn codec(config: &Config) -> Codec;
     /// What a step may use, over these effects.

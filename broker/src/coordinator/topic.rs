@@ -1,9 +1,9 @@
-//! How `__consumer_offsets` and `__transaction_state` come to be, and their partitions to the coordinators.
+//! Creates the internal topics of the coordinators, and opens their partitions.
 
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::metadata::catalog::{CreateTopic, CreateTopicError};
-use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 
 use super::groups::Groups;
 use super::machine::{Machine, Unserved};
@@ -62,6 +62,7 @@ pub fn coordinators_topic(config: &Config, name: &str, is_alone: bool) -> Option
     match name {
         CONSUMER_OFFSETS => Some(offsets_topic(config, is_alone)),
         TRANSACTION_STATE => Some(transactions_topic(config, is_alone)),
+        SHARE_GROUP_STATE => Some(share_state_topic(config, is_alone)),
         _ => None,
     }
 }
@@ -101,6 +102,26 @@ fn transactions_topic(config: &Config, is_alone: bool) -> CreateTopic {
             set("min.insync.replicas", min_isr),
             segments_of(settings.segment_bytes),
             set("unclean.leader.election.enable", false),
+        ],
+    }
+}
+
+/// `__share_group_state`, with replicas as in [`offsets_topic`]. Only the share coordinator deletes its records.
+fn share_state_topic(config: &Config, is_alone: bool) -> CreateTopic {
+    let settings = &config.share_coordinator;
+    let factor = settings.replication_factor;
+    CreateTopic {
+        name: SHARE_GROUP_STATE.to_owned(),
+        partitions: settings.partitions,
+        replication_factor: if is_alone { factor.min(1) } else { factor },
+        assignments: Vec::new(),
+        configs: vec![
+            set("cleanup.policy", "delete"),
+            set("compression.type", "producer"),
+            set("min.insync.replicas", if is_alone { settings.min_isr.min(1) } else { settings.min_isr }),
+            set("retention.bytes", -1),
+            set("retention.ms", -1),
+            segments_of(settings.segment_bytes),
         ],
     }
 }

@@ -10,7 +10,7 @@ const LAYERS: &[&[&str]] = &[
     &["partition", "topics"],
     &["authentication", "authorizer", "cleaner", "cluster", "coordinator", "metrics", "net", "peer"],
     &["broker"],
-    &["control_plane", "errors", "http", "replication", "tasks", "transactions"],
+    &["control_plane", "errors", "http", "replication", "share_state", "tasks", "transactions"],
     &["api"],
     &["server"],
     &["lib", "start"],

@@ -1,4 +1,4 @@
-//! Adds replicas to `__consumer_offsets` and `__transaction_state` when the cluster has grown. Pure.
+//! Adds replicas to the internal topics when the cluster has grown. Pure.
 //!
 //! A single broker creates these topics with one replica, and so does an import, whatever the configured replication factor is.
 
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::reassign::{Reassign, is_in_progress, reassign};
 use crate::config::Config;
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
-use crate::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use crate::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use crate::metadata::placement::{self, Broker, State};
 use crate::metadata::record::{ElectionDefaults, Record};
 
@@ -26,7 +26,19 @@ pub struct Required {
     pub min_isr: Option<i32>,
 }
 
-/// The requirements of both internal topics.
+/// The requirements of all internal topics.
+pub fn all_required(config: &Config) -> [Required; 3] {
+    let [offsets, transactions] = required(config);
+    let share_state = Required {
+        topic: SHARE_GROUP_STATE,
+        setting: "share.coordinator.state.topic.replication.factor",
+        replicas: usize::try_from(config.share_coordinator.replication_factor).unwrap_or(1),
+        min_isr: Some(config.share_coordinator.min_isr),
+    };
+    [offsets, transactions, share_state]
+}
+
+/// The requirements of `__consumer_offsets` and `__transaction_state`.
 pub fn required(config: &Config) -> [Required; 2] {
     let replicas = |factor: i16| usize::try_from(factor).unwrap_or(1);
     [

@@ -43,6 +43,14 @@ impl DeliveryState {
     }
 }
 
+impl TryFrom<i8> for DeliveryState {
+    type Error = StateError;
+
+    fn try_from(id: i8) -> Result<DeliveryState, StateError> {
+        DeliveryState::from_id(id).ok_or_else(|| StateError::Invalid(format!("delivery state {id} is unknown")))
+    }
+}
+
 /// Consecutive offsets with the same state and delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateBatch {

@@ -31,7 +31,7 @@ impl<M: Machine> Shards<M> {
     fn lead(&self, topic_id: Uuid, led: &[Option<Led>]) {
         let before = self.cells.load_full();
         let known = before.as_ref().filter(|cells| cells.topic_id == topic_id);
-        let commit_timeout = self.with_config(|config| Duration::from_millis(config.offsets_commit_timeout_ms));
+        let commit_timeout = self.with_config(|config| Duration::from_millis(M::commit_timeout_ms(config)));
         let cell = |(index, led): (usize, &Option<Led>)| {
             let led = led.as_ref()?;
             let known = known.and_then(|cells| cells.by_partition.get(index)?.as_ref());

@@ -1,0 +1,33 @@
+//! This broker's commands for other share coordinators, while they wait to be sent. `share_state` sends them.
+
+use std::collections::HashMap;
+use std::mem::Discriminant;
+use std::sync::Arc;
+
+use jackdaw_broker_core::share::coordinator::{Command, State};
+use jackdaw_broker_core::share::state::{ShareKey, StateError};
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+/// The commands that are not sent yet. Each has a waiting caller, which bounds their number.
+#[derive(Default)]
+pub(crate) struct ShareCalls {
+    pub(crate) queued: Mutex<HashMap<Destination, Vec<Call>>>,
+    /// Held while `__share_group_state` is being created.
+    pub(crate) creating_topic: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// What the commands of one request have in common.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Destination {
+    pub(crate) node: i32,
+    pub(crate) group: Arc<str>,
+    pub(crate) kind: Discriminant<Command>,
+}
+
+/// A command and its caller.
+pub(crate) struct Call {
+    pub(crate) key: ShareKey,
+    pub(crate) command: Command,
+    pub(crate) result: oneshot::Sender<Result<State, StateError>>,
+}

@@ -1,0 +1,98 @@
+//! The client of the share coordinators, for the leaders of partitions and for the group coordinator.
+//!
+//! A command goes directly to this broker's coordinator, or to another broker (`remote`). It is retried through failovers.
+
+mod remote;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::names::SHARE_GROUP_STATE;
+use jackdaw_broker_core::share::coordinator::{Command, State};
+use jackdaw_broker_core::share::state::{ShareKey, StateError, StateWrite, StoredState};
+
+use crate::broker::Broker;
+use crate::control_plane::auto_create;
+use crate::coordinator::partition_for;
+use crate::coordinator::share_states::coordinator_key;
+
+/// How long a command is retried.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const FIRST_BACKOFF: Duration = Duration::from_millis(5);
+const MAX_BACKOFF: Duration = Duration::from_millis(250);
+
+/// Reads the state of a share partition, and fences leaders with a lower epoch.
+pub(crate) async fn read(broker: &Arc<Broker>, key: &ShareKey, leader_epoch: i32) -> Result<StoredState, StateError> {
+    let State { state_epoch, start_offset, batches, .. } = call(broker, key, Command::Read { leader_epoch }).await?;
+    Ok(StoredState { state_epoch, start_offset, batches })
+}
+
+/// Merges `write` into the state of a share partition. `Ok` means that it is durable and replicated.
+pub(crate) async fn write(broker: &Arc<Broker>, key: &ShareKey, write: StateWrite) -> Result<(), StateError> {
+    call(broker, key, Command::Write(write)).await.map(drop)
+}
+
+/// Runs `command` on the coordinator of `key`. After [`StateError::NotAvailable`], it may still take effect.
+async fn call(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Result<State, StateError> {
+    let mut cause = String::from("it did not respond in time");
+    let retrying = async {
+        let mut backoff = FIRST_BACKOFF;
+        loop {
+            cause = match attempt(broker, key, command.clone()).await {
+                Err(StateError::NotAvailable(cause)) => cause,
+                Err(error @ (StateError::LoadInProgress | StateError::NotCoordinator)) => error.to_string(),
+                // The coordinator's metadata can lag behind this broker's.
+                Err(error @ StateError::UnknownPartition) if exists(&broker.topics.image(), key) => error.to_string(),
+                result => return result,
+            };
+            tokio::time::sleep(backoff).await;
+            backoff = (backoff * 2).min(MAX_BACKOFF);
+        }
+    };
+    let result = tokio::time::timeout(TIMEOUT, retrying).await;
+    result.unwrap_or(Err(StateError::NotAvailable(cause)))
+}
+
+async fn attempt(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Result<State, StateError> {
+    let coordinator = coordinator_of(&broker.topics.image(), key);
+    match (coordinator, command) {
+        (Some(node), command) if node == broker.node_id() => broker.share_states.execute(key, command).wait().await,
+        (Some(node), command) => remote::call(broker, node, key, command).await,
+        // Without the topic, no share partition has state.
+        (None, Command::Read { .. } | Command::Write(_)) => Err(StateError::Uninitialized),
+        (None, Command::Delete | Command::Summary) => Ok(State::default()),
+        (None, Command::Initialize { .. }) => {
+            create_topic(broker).await?;
+            Err(StateError::NotAvailable(format!("{SHARE_GROUP_STATE} is being created")))
+        }
+    }
+}
+
+fn exists(image: &Image, key: &ShareKey) -> bool {
+    let topic = image.topic_by_id(key.topic_id);
+    topic.is_some_and(|topic| usize::try_from(key.partition).is_ok_and(|index| index < topic.partitions.len()))
+}
+
+/// The leader of the key's partition of `__share_group_state`, which is -1 while it is offline. `None` if the topic is missing.
+fn coordinator_of(image: &Image, key: &ShareKey) -> Option<i32> {
+    let partitions = &image.topic(SHARE_GROUP_STATE)?.partitions;
+    Some(partitions.get(partition_for(&coordinator_key(key), partitions.len()))?.leader)
+}
+
+async fn create_topic(broker: &Arc<Broker>) -> Result<(), StateError> {
+    // One creation at a time occupies a thread; the other callers retry.
+    let Ok(creating) = broker.share_calls.creating_topic.clone().try_lock_owned() else { return Ok(()) };
+    let broker = broker.clone();
+    let created = tokio::task::spawn_blocking(move || {
+        let _creating = creating;
+        ensure_topic(&broker)
+    });
+    created.await.unwrap_or_else(|error| Err(StateError::NotAvailable(error.to_string())))
+}
+
+/// Creates `__share_group_state` if it is missing, or requests that from the active controller. Waits for the disk.
+pub(crate) fn ensure_topic(broker: &Arc<Broker>) -> Result<(), StateError> {
+    auto_create::check_coordinators_topic(broker, SHARE_GROUP_STATE).map_err(StateError::NotAvailable)?;
+    broker.share_states.ensure_open(&broker.topics, broker.cluster.is_alone())
+}
