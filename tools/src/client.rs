@@ -2,21 +2,22 @@
 
 mod authentication;
 mod committed;
+mod configs;
 mod connection;
 mod error;
 mod offsets;
 mod security;
+pub(crate) mod share;
+mod share_offsets;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use jackdaw_protocol::messages::{
-    DescribeConfigsRequest, FindCoordinatorRequest, GroupId, MetadataRequest, MetadataResponse, Request, ResponseError,
-    StrBytes, TopicName, metadata_request, metadata_response,
+    FindCoordinatorRequest, GroupId, MetadataRequest, MetadataResponse, Request, ResponseError, StrBytes, TopicName,
+    metadata_request, metadata_response,
 };
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
@@ -24,11 +25,13 @@ use tokio::time::Instant;
 
 use crate::escape;
 pub(crate) use committed::Committed;
+pub(crate) use configs::{OP_DELETE, OP_SET, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name};
 pub(crate) use connection::{ANSWER_TIMEOUT, Connection};
 pub(crate) use error::{ClientError, code_name, is_retriable};
 pub(crate) use jackdaw_security::client::Entrance;
 pub(crate) use offsets::{EARLIEST, LATEST, Offsets, committed};
 pub(crate) use security::{enter, read as read_entrance};
+pub(crate) use share_offsets::ShareOffsets;
 
 const CLIENT_ID: &str = "jackdaw";
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
@@ -44,9 +47,6 @@ const PATIENCE: Duration = Duration::from_secs(20);
 const CREATION: Duration = Duration::from_secs(5);
 /// How long a broker may take to hear of a topic that was just created.
 const HEARSAY: Duration = Duration::from_millis(300);
-
-/// Kafka's number for topics as config resources.
-pub(crate) const RESOURCE_TOPIC: i8 = 2;
 
 /// What a consumer may see of transactions.
 pub(crate) const READ_UNCOMMITTED: i8 = 0;
@@ -379,26 +379,6 @@ impl Client {
     /// Leaders have moved: [`Client::leader`] asks again.
     pub(crate) async fn forget_leader(&self, name: &str) {
         self.state.lock().await.topics.remove(name);
-    }
-
-    /// The settings of a topic, all or those with `keys`.
-    pub(crate) async fn topic_configs(
-        &self,
-        name: &str,
-        keys: Option<&[&str]>,
-    ) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(RESOURCE_TOPIC)
-            .with_resource_name(text(name))
-            .with_configuration_keys(keys.map(|keys| keys.iter().map(|key| text(key)).collect()));
-        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let answer = self.ask(&request).await?;
-        let mut configs = Vec::new();
-        for result in answer.results {
-            ClientError::check(format!("configs of topic {name}"), result.error_code, result.error_message.as_deref())?;
-            configs.extend(result.configs);
-        }
-        Ok(configs)
     }
 
     /// The coordinator of a group.

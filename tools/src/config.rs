@@ -1,4 +1,6 @@
-//! `jackdaw config`: what a setting is, who set it, and what it means.
+//! `jackdaw config`: shows the value, source and documentation of configs, and changes them.
+
+mod alter;
 
 use clap::{Args, Subcommand};
 use jackdaw_protocol::messages::DescribeConfigsRequest;
@@ -6,15 +8,12 @@ use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResourc
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use serde::Serialize;
 
-use crate::client::{Client, ClientError, RESOURCE_TOPIC, text};
+use crate::client::{Client, ClientError, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, text};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
+use crate::report::Report;
 use crate::{human, pattern};
 
-/// Kafka's numbers for what has settings.
-const RESOURCE_BROKER: i8 = 4;
-const RESOURCE_GROUP: i8 = 32;
-
-/// Show broker, topic and group configs with their sources and documentation
+/// Show and change broker, topic and group configs
 #[derive(Debug, Args)]
 pub(crate) struct ConfigArgs {
     #[command(flatten)]
@@ -31,6 +30,10 @@ enum ConfigCommand {
     ///
     /// Without --topic, --broker or --group, shows the configs of the broker with the lowest id.
     Get(GetArgs),
+    /// Set configs of a group, a topic or brokers
+    Set(alter::SetArgs),
+    /// Reset configs of a group, a topic or brokers to their defaults
+    Unset(alter::UnsetArgs),
 }
 
 #[derive(Debug, Args)]
@@ -76,9 +79,13 @@ struct Setting {
 /// Runs a `config` command.
 pub(crate) async fn run(args: ConfigArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
-    match args.command {
-        ConfigCommand::Get(get) => self::get(&client, &get, args.output).await,
-    }
+    let mut report = Report::new(args.output);
+    let result = match &args.command {
+        ConfigCommand::Get(get) => return self::get(&client, get, args.output).await,
+        ConfigCommand::Set(set) => alter::set(&client, set, &mut report).await,
+        ConfigCommand::Unset(unset) => alter::unset(&client, unset, &mut report).await,
+    };
+    report.end(result)
 }
 
 async fn get(client: &Client, args: &GetArgs, output: OutputArgs) -> Result<(), CliError> {

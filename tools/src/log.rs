@@ -15,7 +15,7 @@ mod import;
 mod plan;
 mod quorum;
 mod schema;
-mod secrets;
+pub(crate) mod secrets;
 mod source;
 mod verify;
 

@@ -5,11 +5,10 @@ mod trim;
 
 use clap::{Args, Subcommand};
 use jackdaw_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest, ResponseError,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ResponseError,
     create_partitions_request::CreatePartitionsTopic,
     create_topics_request::{CreatableTopic, CreatableTopicConfig},
     delete_topics_request::DeleteTopicState,
-    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 use serde::Serialize;
 use serde_json::json;
@@ -24,8 +23,6 @@ use crate::report::Report;
 pub(crate) const TIMEOUT_MS: i32 = 30_000;
 /// Kafka's number for a value set on the topic itself.
 pub(crate) const SOURCE_TOPIC: i8 = 1;
-pub(crate) const OP_SET: i8 = 0;
-pub(crate) const OP_DELETE: i8 = 1;
 
 /// Create, list, describe, alter, reassign, trim and delete topics
 ///
@@ -248,7 +245,7 @@ async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result
     let name = &args.name;
     let would = if args.dry_run { "would set" } else { "set" };
     if !args.configs.is_empty() || !args.delete_configs.is_empty() {
-        alter_configs(client, args).await?;
+        client.alter_configs((RESOURCE_TOPIC, name), &args.configs, &args.delete_configs, args.dry_run).await?;
         for (key, value) in &args.configs {
             let entry = json!({"topic": name, "config": key, "value": value, "result": would});
             report.done(format!("{would} {key}={value} on topic {name}"), entry)?;
@@ -271,27 +268,6 @@ async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result
         }
         let entry = json!({"topic": name, "partitions": count, "result": would});
         report.done(format!("{would} topic {name} to {count} partitions"), entry)?;
-    }
-    Ok(())
-}
-
-async fn alter_configs(client: &Client, args: &AlterArgs) -> Result<(), ClientError> {
-    let set = args.configs.iter().map(|(key, value)| {
-        AlterableConfig::default().with_name(text(key)).with_config_operation(OP_SET).with_value(Some(text(value)))
-    });
-    let delete = args
-        .delete_configs
-        .iter()
-        .map(|key| AlterableConfig::default().with_name(text(key)).with_config_operation(OP_DELETE).with_value(None));
-    let resource = AlterConfigsResource::default()
-        .with_resource_type(RESOURCE_TOPIC)
-        .with_resource_name(text(&args.name))
-        .with_configs(set.chain(delete).collect());
-    let request =
-        IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).with_validate_only(args.dry_run);
-    let answer = client.controller().await?.send(&request).await?;
-    for result in &answer.responses {
-        ClientError::check(format!("topic {}", args.name), result.error_code, result.error_message.as_deref())?;
     }
     Ok(())
 }

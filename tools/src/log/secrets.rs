@@ -18,7 +18,8 @@ const SECRET: [&str; 10] = [
 
 pub(super) const NOT_SHOWN: &str = "(not shown)";
 
-pub(super) fn is_secret(name: &str) -> bool {
+/// Whether a field or config of this name holds a secret.
+pub(crate) fn is_secret(name: &str) -> bool {
     SECRET.iter().any(|part| name.contains(part))
 }
 

@@ -21,9 +21,9 @@ use super::poller::Poller;
 use super::requests::{self, Request};
 use super::tree::Tree;
 use super::znodes::Configs;
-use crate::client::{ClientError, RESOURCE_TOPIC, is_retriable, text, topic_name};
+use crate::client::{ClientError, OP_DELETE, OP_SET, RESOURCE_TOPIC, is_retriable, text, topic_name};
 use crate::output::visible;
-use crate::topic::{OP_DELETE, OP_SET, SOURCE_TOPIC, TIMEOUT_MS};
+use crate::topic::{SOURCE_TOPIC, TIMEOUT_MS};
 
 /// Metadata does not reveal a change of configs, so those of all topics are read this often.
 const CONFIG_INTERVAL: Duration = Duration::from_secs(30);

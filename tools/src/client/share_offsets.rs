@@ -1,0 +1,47 @@
+//! The start offsets and the lag of a share group.
+
+use jackdaw_protocol::messages::DescribeShareGroupOffsetsRequest;
+use jackdaw_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+
+use super::{Client, ClientError, Offsets, group_id};
+
+/// The progress of a share group.
+#[derive(Debug, Default)]
+pub(crate) struct ShareOffsets {
+    /// All partitions for which the group has state.
+    pub(crate) partitions: Vec<(String, i32)>,
+    /// The lowest unfinished offsets. A partition has none before its first fetch or reset.
+    pub(crate) starts: Offsets,
+    /// The numbers of unfinished records, where the broker reports them (KIP-1226).
+    pub(crate) lags: Offsets,
+    /// The errors of partitions whose state is unavailable.
+    pub(crate) errors: Vec<ClientError>,
+}
+
+impl Client {
+    /// The progress of a share group in all of its partitions.
+    pub(crate) async fn share_offsets(&self, group: &str) -> Result<ShareOffsets, ClientError> {
+        let all = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group_id(group)).with_topics(None);
+        let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![all]);
+        let response = self.coordinator(group).await?.send(&request).await?;
+        let mut offsets = ShareOffsets::default();
+        for found in response.groups {
+            ClientError::check(format!("offsets of group {group}"), found.error_code, found.error_message.as_deref())?;
+            for topic in &found.topics {
+                for partition in &topic.partitions {
+                    let key = (topic.topic_name.to_string(), partition.partition_index);
+                    if partition.error_code != 0 {
+                        let what = format!("offset of group {group} in {}[{}]", key.0, key.1);
+                        let message = partition.error_message.as_deref();
+                        offsets.errors.push(ClientError::kafka(what, partition.error_code, message));
+                    } else if partition.start_offset >= 0 {
+                        offsets.starts.insert(key.clone(), partition.start_offset);
+                        offsets.lags.extend((partition.lag >= 0).then(|| (key.clone(), partition.lag)));
+                    }
+                    offsets.partitions.push(key);
+                }
+            }
+        }
+        Ok(offsets)
+    }
+}
