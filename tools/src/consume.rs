@@ -1,7 +1,8 @@
 //! `jackdaw consume`: records to lines.
 //!
-//! Tasks fetch from the leaders ([`fetcher`], [`leader`]); this task prints ([`format`]), and as a member of a group it
-//! beats, commits and rebalances ([`member`], [`assignor`]). [`start`] decides where reading begins.
+//! Tasks fetch from the leaders ([`fetcher`], [`leader`]). This task prints ([`sink`], [`format`]), and in a consumer group
+//! it sends heartbeats, commits and rebalances ([`member`], [`assignor`]). [`start`] determines the first offsets.
+//! A share group has its own loop ([`share`]).
 
 pub(crate) mod assignor;
 mod fetcher;
@@ -9,15 +10,15 @@ mod format;
 mod leader;
 pub(crate) mod member;
 mod range;
+mod share;
+mod sink;
 pub(crate) mod start;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use jackdaw_protocol::records::{Batch, records};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::client::{ClientError, Committed, READ_COMMITTED, READ_UNCOMMITTED, Topic};
@@ -25,14 +26,12 @@ use crate::output::{self, CliError, ConnectArgs};
 use crate::stop::Stop;
 use crate::timestamp::{self, TimeArgument};
 use fetcher::{Fetched, Fetcher, News, REFRESH, Scope};
-use format::{Message, Printer};
+use format::Printer;
 use member::{HEARTBEAT_INTERVAL, Member, MemberState};
+use sink::{Origin, Sink};
 use start::Start;
 
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
-/// Records of one batch may decompress to so many bytes.
-const MAX_DECOMPRESSED: usize = 512 << 20;
-const WRITE_BUFFER: usize = 256 << 10;
 
 /// Consume records from a topic and print them
 ///
@@ -58,6 +57,9 @@ pub(crate) struct ConsumeArgs {
     /// Join this consumer group, and commit the offsets of the printed records
     #[arg(short, long, conflicts_with_all = ["offset", "timestamp", "partition"])]
     group: Option<String>,
+    /// Join this share group, and accept each record after it is printed. The members share the records like a queue
+    #[arg(long, value_name = "GROUP", conflicts_with = "group")]
+    share_group: Option<String>,
     /// Read this partition only; may be repeated
     #[arg(short, long)]
     partition: Vec<i32>,
@@ -73,9 +75,9 @@ pub(crate) struct ConsumeArgs {
     /// Print each record as a JSON object, as kcat -J does
     #[arg(short = 'J', long, conflicts_with = "format")]
     json: bool,
-    /// Isolation level: whether to show records of open and aborted transactions
-    #[arg(long, value_enum, default_value = "committed")]
-    isolation: Isolation,
+    /// Isolation level: whether to show records of open and aborted transactions [default: committed]
+    #[arg(long, value_enum)]
+    isolation: Option<Isolation>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -90,6 +92,7 @@ enum Isolation {
 
 /// Runs `jackdaw consume`.
 pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
+    check_share_group_options(&args)?;
     if let Some(ambiguity) = args.timestamp.as_ref().and_then(|time| time.ambiguity.as_ref()) {
         output::complain(&format_args!("--timestamp is read as milliseconds: {ambiguity}"));
     }
@@ -103,13 +106,14 @@ pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
         found = found => found?,
         () = stop.asked() => return Ok(()),
     };
-    let isolation = if args.isolation == Isolation::Committed { READ_COMMITTED } else { READ_UNCOMMITTED };
+    let sink = Sink::new(if args.json { Printer::Json } else { args.format.clone() }, args.max_messages);
+    if let Some(group) = &args.share_group {
+        return share::run(&client, group, topic, sink, args.exit, &mut stop).await;
+    }
+    let isolation = if args.isolation == Some(Isolation::Uncommitted) { READ_UNCOMMITTED } else { READ_COMMITTED };
     let session = Session {
-        out: BufWriter::with_capacity(WRITE_BUFFER, io::stdout()),
-        is_terminal: io::stdout().is_terminal(),
-        printer: if args.json { Printer::Json } else { args.format.clone() },
+        sink,
         start: chosen_start(&args),
-        left: args.max_messages,
         awaited: BTreeSet::new(),
         positions: BTreeMap::new(),
         printed: BTreeMap::new(),
@@ -127,6 +131,33 @@ pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
         Some(group) => session.run_in_group(group, topic.partitions.len() as i32, &mut stop).await,
         None => session.run_alone(&partitions(&topic, &args.partition)?, &mut stop).await,
     }
+}
+
+/// Rejects the options that a share group decides for all of its members, and names the alternative.
+fn check_share_group_options(args: &ConsumeArgs) -> Result<(), CliError> {
+    let Some(group) = &args.share_group else { return Ok(()) };
+    let start = || {
+        let command = share::config_command(group, "share.auto.offset.reset=earliest");
+        format!(
+            "its members share one position. For a new group, run {command}; for an existing one, `jackdaw group reset`"
+        )
+    };
+    let (option, reason) = if args.from_beginning {
+        ("--from-beginning", start())
+    } else if args.offset.is_some() {
+        ("--offset", start())
+    } else if args.timestamp.is_some() {
+        ("--timestamp", start())
+    } else if !args.partition.is_empty() {
+        ("--partition", "the coordinator assigns the partitions".to_owned())
+    } else if let Some(isolation) = args.isolation {
+        let level = if isolation == Isolation::Committed { "read_committed" } else { "read_uncommitted" };
+        let command = share::config_command(group, &format!("share.isolation.level={level}"));
+        ("--isolation", format!("the isolation level is a config of the group. Run {command}"))
+    } else {
+        return Ok(());
+    };
+    Err(CliError::Usage(format!("{option} cannot be used with --share-group: {reason}")))
 }
 
 fn chosen_start(args: &ConsumeArgs) -> Start {
@@ -155,13 +186,8 @@ enum Flow {
 /// One run of `consume`.
 struct Session {
     scope: Scope,
-    printer: Printer,
-    out: BufWriter<Stdout>,
-    /// Record data is escaped on a terminal only.
-    is_terminal: bool,
+    sink: Sink,
     start: Start,
-    /// Records still to print, if there is a limit.
-    left: Option<u64>,
     /// Partitions of which it is not known yet where they begin.
     awaited: BTreeSet<i32>,
     /// The offset after what was printed.
@@ -183,10 +209,10 @@ impl Session {
                     Some(news) => self.take(news?, fetcher.results.is_empty())?,
                     None => break,
                 },
-                () = stop.asked() => return self.out.flush().map_err(CliError::stdout),
+                () = stop.asked() => return self.sink.flush(),
             }
         }
-        self.out.flush().map_err(CliError::stdout)?;
+        self.sink.flush()?;
         self.completeness()
     }
 
@@ -196,7 +222,7 @@ impl Session {
             ran = self.follow_group(&mut member, partitions) => ran,
             () = stop.asked() => Ok(()),
         };
-        let flushed = self.out.flush().map_err(CliError::stdout);
+        let flushed = self.sink.flush();
         // Whatever ended the run: the printed records are committed, and the others need not wait for our session.
         let parting = async {
             let committed = match &flushed {
@@ -268,7 +294,7 @@ impl Session {
     }
 
     async fn commit(&mut self, member: &mut Member) -> Result<MemberState, CliError> {
-        self.out.flush().map_err(CliError::stdout)?;
+        self.sink.flush()?;
         Ok(member.commit(&self.positions).await?)
     }
 
@@ -283,7 +309,7 @@ impl Session {
     fn flow(&self) -> Flow {
         let is_over = |index: &i32| self.has_reached_end(*index) || self.stuck.contains_key(index);
         let all_over = || self.awaited.iter().chain(self.positions.keys()).all(is_over);
-        let done = self.left == Some(0) || self.scope.until_end && all_over();
+        let done = self.sink.is_full() || self.scope.until_end && all_over();
         if done { Flow::Done } else { Flow::More }
     }
 
@@ -293,7 +319,7 @@ impl Session {
 
     /// Whether everything was printed that was asked for.
     fn completeness(&self) -> Result<(), CliError> {
-        if self.left == Some(0) {
+        if self.sink.is_full() {
             return Ok(());
         }
         match self.stuck.iter().find(|(index, _)| !self.has_reached_end(**index)) {
@@ -333,58 +359,26 @@ impl Session {
         let mut filter = Committed::new(&fetched.aborted);
         for batch in fetched.batches.iter().take_while(|batch| batch.header().base_offset() < end) {
             if filter.admits(batch) {
-                self.print_batch(&fetched, batch)?;
+                let origin = Origin { topic: &self.scope.topic, partition: fetched.partition, broker: fetched.broker };
+                self.sink.print(
+                    origin,
+                    batch,
+                    |offset| offset >= fetched.from,
+                    |offset| {
+                        self.positions.insert(fetched.partition, offset + 1);
+                    },
+                )?;
             }
-            if self.left == Some(0) {
+            if self.sink.is_full() {
                 break;
             }
         }
         // Past control batches and holes too, but never past a record that was not printed.
-        if self.left != Some(0) {
+        if !self.sink.is_full() {
             self.positions.insert(fetched.partition, fetched.next.min(end));
         }
         if idle {
-            self.out.flush().map_err(CliError::stdout)?;
-        }
-        Ok(())
-    }
-
-    fn print_batch(&mut self, fetched: &Fetched, batch: &Batch) -> Result<(), CliError> {
-        let header = batch.header();
-        if header.is_control() {
-            return Ok(());
-        }
-        let what = || format!("{}[{}], batch at {}", self.scope.topic, fetched.partition, header.base_offset());
-        let decoded =
-            records(batch, MAX_DECOMPRESSED).map_err(|error| CliError::Failed(format!("{}: {error}", what())))?;
-        for record in &decoded {
-            let record = record.map_err(|error| CliError::Failed(format!("{}: {error}", what())))?;
-            let offset = decoded.offset(&record);
-            if offset < fetched.from {
-                continue;
-            }
-            if self.left == Some(0) {
-                break;
-            }
-            let message = Message {
-                topic: &self.scope.topic,
-                partition: fetched.partition,
-                offset,
-                timestamp: decoded.timestamp(&record),
-                log_append_time: header.is_log_append_time(),
-                broker: fetched.broker,
-                key: record.key,
-                value: record.value,
-                headers: record.headers().map(|header| (header.key, header.value)).collect(),
-            };
-            let printed = if self.is_terminal {
-                self.printer.print_escaped(&message, &mut self.out)
-            } else {
-                self.printer.print(&message, &mut self.out)
-            };
-            printed.map_err(CliError::stdout)?;
-            self.left = self.left.map(|left| left - 1);
-            self.positions.insert(fetched.partition, offset + 1);
+            self.sink.flush()?;
         }
         Ok(())
     }
