@@ -1,15 +1,21 @@
 //! `jackdaw group delete` and `jackdaw group delete-offsets`.
 
 use clap::Args;
+use jackdaw_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use jackdaw_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use jackdaw_protocol::messages::{DeleteGroupsRequest, OffsetDeleteRequest, ResponseError};
+use jackdaw_protocol::messages::{
+    DeleteGroupsRequest, DeleteShareGroupOffsetsRequest, OffsetDeleteRequest, ResponseError,
+};
 use serde_json::json;
 
-use super::{GroupState, Offsets};
-use crate::client::{Client, ClientError, group_id, topic_name};
+use super::find::{Found, find, has_members};
+use crate::client::{Client, ClientError, Offsets, group_id, topic_name};
 use crate::output::{self, CliError};
 use crate::report::Report;
 use crate::{escape, pattern};
+
+/// The topic, index and result of each partition in a request.
+type Results = Vec<(String, i32, Result<(), ClientError>)>;
 
 #[derive(Debug, Args)]
 pub(super) struct DeleteArgs {
@@ -43,9 +49,9 @@ pub(super) struct DeleteOffsetsArgs {
 pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Result<(), CliError> {
     let mut due: Vec<&str> = Vec::new();
     for name in &args.names {
-        match super::state_of(client, name).await {
+        match find(client, name).await {
             Err(error) => report.failed(&error),
-            Ok(GroupState { members, committed }) => match super::has_members(name, &members) {
+            Ok(Found { group, committed, .. }) => match has_members(&group) {
                 Some(refusal) => report.failed(&refusal),
                 None if args.dry_run => {
                     let count = committed.len();
@@ -87,7 +93,16 @@ pub(super) async fn delete_offsets(
     report: &mut Report,
 ) -> Result<(), CliError> {
     let name = &args.name;
-    let GroupState { committed, .. } = super::state_of(client, name).await?;
+    let Found { group, committed, share } = find(client, name).await?;
+    if share.is_some() {
+        if !args.partitions.is_empty() {
+            let text = "--partition cannot be used with a share group, whose offsets are deleted for whole topics";
+            return Err(CliError::Usage(text.to_owned()));
+        }
+        if let Some(rejection) = has_members(&group) {
+            return Err(CliError::Failed(rejection));
+        }
+    }
     let is_meant = |topic: &String, partition: &i32| {
         args.topics.contains(topic) && (args.partitions.is_empty() || args.partitions.contains(partition))
     };
@@ -111,33 +126,71 @@ pub(super) async fn delete_offsets(
     if !args.yes && !output::confirmed(&format!("Delete {} offsets of group {name}? [y/N] ", due.len()))? {
         return Err(CliError::Failed("nothing was deleted".to_owned()));
     }
-    let asked = |topic: &String| {
-        let partitions = due.keys().filter(|(of, _)| of == topic);
-        let partition =
-            |(_, index): &(String, i32)| OffsetDeleteRequestPartition::default().with_partition_index(*index);
-        OffsetDeleteRequestTopic::default()
-            .with_name(topic_name(topic))
-            .with_partitions(partitions.map(partition).collect())
+    let results = match share {
+        Some(_) => delete_start_offsets(client, name, &due).await?,
+        None => delete_committed_offsets(client, name, &due).await?,
     };
-    let mut topics: Vec<&String> = due.keys().map(|(topic, _)| topic).collect();
-    topics.dedup();
-    let request = OffsetDeleteRequest::default()
-        .with_group_id(group_id(name))
-        .with_topics(topics.into_iter().map(asked).collect());
-    let answer = client.coordinator(name).await?.send(&request).await?;
-    ClientError::check(format!("group {name}"), answer.error_code, None)?;
-    for topic in &answer.topics {
-        for partition in &topic.partitions {
-            let (topic, index) = (topic.name.as_str(), partition.partition_index);
-            let is_read = partition.error_code == ResponseError::GroupSubscribedToTopic.code();
-            let why = is_read.then_some("members of the group are subscribed to this topic: stop them first");
-            match ClientError::check(format!("{topic}[{index}]"), partition.error_code, why) {
-                Ok(()) => {
-                    report.done(format!("deleted the offset of {topic}[{index}]"), entry(topic, index, "deleted"))?;
-                }
-                Err(error) => report.failed(&error),
+    for (topic, index, result) in results {
+        match result {
+            Ok(()) => {
+                report.done(format!("deleted the offset of {topic}[{index}]"), entry(&topic, index, "deleted"))?
             }
+            Err(error) => report.failed(&error),
         }
     }
     Ok(())
+}
+
+fn topics(offsets: &Offsets) -> Vec<&str> {
+    let mut topics: Vec<&str> = offsets.keys().map(|(topic, _)| topic.as_str()).collect();
+    topics.dedup();
+    topics
+}
+
+fn partitions<'a>(offsets: &'a Offsets, topic: &'a str) -> impl Iterator<Item = i32> + 'a {
+    offsets.keys().filter(move |(name, _)| name == topic).map(|&(_, index)| index)
+}
+
+async fn delete_committed_offsets(client: &Client, group: &str, due: &Offsets) -> Result<Results, ClientError> {
+    let topic = |name: &str| {
+        let partition = |index| OffsetDeleteRequestPartition::default().with_partition_index(index);
+        OffsetDeleteRequestTopic::default()
+            .with_name(topic_name(name))
+            .with_partitions(partitions(due, name).map(partition).collect())
+    };
+    let request = OffsetDeleteRequest::default()
+        .with_group_id(group_id(group))
+        .with_topics(topics(due).into_iter().map(topic).collect());
+    let response = client.coordinator(group).await?.send(&request).await?;
+    ClientError::check(format!("group {group}"), response.error_code, None)?;
+    let mut results = Results::new();
+    for topic in &response.topics {
+        for partition in &topic.partitions {
+            let (topic, index) = (topic.name.to_string(), partition.partition_index);
+            let is_read = partition.error_code == ResponseError::GroupSubscribedToTopic.code();
+            let why = is_read.then_some("members of the group are subscribed to this topic: stop them first");
+            let result = ClientError::check(format!("{topic}[{index}]"), partition.error_code, why);
+            results.push((topic, index, result));
+        }
+    }
+    Ok(results)
+}
+
+async fn delete_start_offsets(client: &Client, group: &str, due: &Offsets) -> Result<Results, ClientError> {
+    let topic = |name: &str| DeleteShareGroupOffsetsRequestTopic::default().with_topic_name(topic_name(name));
+    let request = DeleteShareGroupOffsetsRequest::default()
+        .with_group_id(group_id(group))
+        .with_topics(topics(due).into_iter().map(topic).collect());
+    let response = client.coordinator(group).await?.send(&request).await?;
+    ClientError::check(format!("group {group}"), response.error_code, response.error_message.as_deref())?;
+    let mut results = Results::new();
+    for topic in &response.responses {
+        let name = topic.topic_name.as_str();
+        for index in partitions(due, name) {
+            let result =
+                ClientError::check(format!("{name}[{index}]"), topic.error_code, topic.error_message.as_deref());
+            results.push((name.to_owned(), index, result));
+        }
+    }
+    Ok(results)
 }

@@ -7,7 +7,7 @@ use jackdaw_protocol::messages::ResponseError;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::client::{Client, ClientError, EARLIEST, LATEST, Offsets, READ_UNCOMMITTED};
+use crate::client::{Client, ClientError, EARLIEST, LATEST, Offsets, READ_UNCOMMITTED, ShareOffsets};
 
 /// The id of the member that each partition is assigned to.
 pub(super) type Owners<'a> = BTreeMap<(String, i32), &'a str>;
@@ -16,7 +16,7 @@ pub(super) type Owners<'a> = BTreeMap<(String, i32), &'a str>;
 pub(super) struct PartitionLag {
     pub(super) topic: String,
     pub(super) partition: i32,
-    /// Next offset to read, if one was committed.
+    /// The committed offset, or the start offset of a share group.
     pub(super) current_offset: Option<i64>,
     pub(super) log_end_offset: Option<i64>,
     /// Unknown without a committed offset, unless the partition is empty: the consumer's `auto.offset.reset` decides.
@@ -39,6 +39,13 @@ impl PartitionLag {
             member: None,
         }
     }
+
+    /// The lag of a share group excludes the finished records after its start offset, which only the broker can count.
+    /// A partition is shared, so it has no single member.
+    fn in_share_group(self, reported: Option<i64>) -> PartitionLag {
+        let lag = reported.or(self.lag.filter(|&lag| lag == 0));
+        PartitionLag { lag, max_lag: lag.or(self.max_lag), member: None, ..self }
+    }
 }
 
 /// Looks up offsets, and collects the errors that left some unknown.
@@ -56,8 +63,27 @@ impl<'a> Lookup<'a> {
 
     /// One entry for each partition of each topic in which the group has a committed offset or an assignment.
     pub(super) async fn lags(&mut self, committed: &Offsets, owners: &Owners<'_>) -> Vec<PartitionLag> {
+        self.lags_including(&[], committed, owners).await
+    }
+
+    /// One entry for each partition of each topic in which a share group has state or an assignment.
+    pub(super) async fn share_lags(&mut self, share: ShareOffsets, owners: &Owners<'_>) -> Vec<PartitionLag> {
+        self.errors.extend(share.errors);
+        let convert = |partition: PartitionLag| {
+            let reported = share.lags.get(&(partition.topic.clone(), partition.partition)).copied();
+            partition.in_share_group(reported)
+        };
+        self.lags_including(&share.partitions, &share.starts, owners).await.into_iter().map(convert).collect()
+    }
+
+    async fn lags_including(
+        &mut self,
+        others: &[(String, i32)],
+        committed: &Offsets,
+        owners: &Owners<'_>,
+    ) -> Vec<PartitionLag> {
         let mut topics: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
-        for (topic, partition) in committed.keys().chain(owners.keys()) {
+        for (topic, partition) in committed.keys().chain(owners.keys()).chain(others) {
             topics.entry(topic).or_default().insert(*partition);
         }
         let mut lags = Vec::new();

@@ -1,14 +1,17 @@
-//! `jackdaw group reset`: lets a group that nobody is a member of go on somewhere else.
+//! `jackdaw group reset`: resets the committed offsets of an inactive group, or the start offsets of a share group.
 
 use std::collections::BTreeMap;
 
 use clap::Args;
+use jackdaw_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use jackdaw_protocol::messages::{OffsetCommitRequest, ResponseError};
+use jackdaw_protocol::messages::{AlterShareGroupOffsetsRequest, OffsetCommitRequest, ResponseError};
 use serde::Serialize;
 
-use super::{GroupState, Offsets};
-use crate::client::{Client, ClientError, group_id, text, topic_name};
+use super::find::{Found, find, has_members};
+use crate::client::{Client, ClientError, Offsets, group_id, text, topic_name};
 use crate::output::{self, CliError};
 use crate::position::{self, Place};
 use crate::report::Report;
@@ -28,6 +31,9 @@ pub(super) struct ResetArgs {
     partitions: Vec<i32>,
     #[command(flatten)]
     place: Place,
+    /// If the group does not exist, create it as a share group
+    #[arg(long)]
+    share: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -51,14 +57,23 @@ struct Reset<'a> {
 
 pub(super) async fn reset(client: &Client, args: &ResetArgs, report: &mut Report) -> Result<(), CliError> {
     args.place.print_date();
-    let GroupState { members, committed } = match super::state_of(client, &args.name).await {
-        // Offsets may be there before the first member.
+    let Found { group, committed, share } = match find(client, &args.name).await {
+        // Offsets may be set before the first member joins.
         Err(error) if error.code() == Some(ResponseError::GroupIdNotFound) && !args.topics.is_empty() => {
-            GroupState::default()
+            Found::default()
         }
-        state => state?,
+        Ok(found) if args.share && found.share.is_none() => {
+            let (name, kind) = (&args.name, found.group.kind.name());
+            return Err(CliError::Failed(format!("group {name} is a {kind} group: omit --share, or use another name")));
+        }
+        found => found?,
     };
-    if let Some(refusal) = super::has_members(&args.name, &members) {
+    let is_share_group = args.share || share.is_some();
+    // Otherwise partitions whose state is unavailable would be left out as if they had no offset.
+    if let Some(error) = share.and_then(|share| share.errors.into_iter().next()).filter(|_| args.topics.is_empty()) {
+        return Err(error.into());
+    }
+    if let Some(refusal) = has_members(&group) {
         return Err(CliError::Failed(refusal));
     }
     if args.topics.is_empty() && committed.is_empty() {
@@ -84,7 +99,11 @@ pub(super) async fn reset(client: &Client, args: &ResetArgs, report: &mut Report
     if !args.yes && !output::confirmed(&format!("Reset group {}? [y/N] ", args.name))? {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }
-    let done = commit(client, &args.name, &resets, report).await?;
+    let done = if is_share_group {
+        alter_start_offsets(client, &args.name, &resets, report).await?
+    } else {
+        commit(client, &args.name, &resets, report).await?
+    };
     report.say(format!("reset {done} partitions of group {}", args.name))
 }
 
@@ -137,7 +156,7 @@ async fn plan<'a>(
     Ok(resets)
 }
 
-/// Commits the offsets; gives how many were taken.
+/// Commits the offsets, and returns how many were accepted.
 async fn commit(client: &Client, group: &str, resets: &[Reset<'_>], report: &mut Report) -> Result<usize, CliError> {
     let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
     for it in resets {
@@ -159,20 +178,61 @@ async fn commit(client: &Client, group: &str, resets: &[Reset<'_>], report: &mut
     let mut done = 0;
     for topic in &answer.topics {
         for partition in &topic.partitions {
-            let what = format!("{}[{}]", topic.name.as_str(), partition.partition_index);
-            // What a coordinator says to somebody who is no member, while there are some.
+            // A commit from outside the group gets this error while the group has members.
             let joined = partition.error_code == ResponseError::UnknownMemberId.code();
             let why = joined.then_some("the group now has active members: stop them first");
-            match ClientError::check(what, partition.error_code, why) {
-                Ok(()) => {
-                    done += 1;
-                    let is_it =
-                        |it: &&Reset<'_>| it.topic == topic.name.as_str() && it.partition == partition.partition_index;
-                    resets.iter().find(is_it).map_or(Ok(()), |it| report.entry(it))?;
-                }
-                Err(error) => report.failed(&error),
-            }
+            let key = (topic.name.as_str(), partition.partition_index);
+            done += usize::from(report_result(resets, key, partition.error_code, why, report)?);
         }
     }
     Ok(done)
+}
+
+/// Sets the start offsets of a share group, which discards its delivery counts. Returns how many were accepted.
+async fn alter_start_offsets(
+    client: &Client,
+    group: &str,
+    resets: &[Reset<'_>],
+    report: &mut Report,
+) -> Result<usize, CliError> {
+    let partition = |it: &Reset<'_>| {
+        AlterShareGroupOffsetsRequestPartition::default().with_partition_index(it.partition).with_start_offset(it.after)
+    };
+    let topic = |all: &[Reset<'_>]| {
+        AlterShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(topic_name(&all[0].topic))
+            .with_partitions(all.iter().map(partition).collect())
+    };
+    let request = AlterShareGroupOffsetsRequest::default()
+        .with_group_id(group_id(group))
+        .with_topics(resets.chunk_by(|a, b| a.topic == b.topic).map(topic).collect());
+    let response = client.coordinator(group).await?.send(&request).await?;
+    ClientError::check(format!("group {group}"), response.error_code, response.error_message.as_deref())?;
+    let mut done = 0;
+    for topic in &response.responses {
+        for partition in &topic.partitions {
+            let (key, why) =
+                ((topic.topic_name.as_str(), partition.partition_index), partition.error_message.as_deref());
+            done += usize::from(report_result(resets, key, partition.error_code, why, report)?);
+        }
+    }
+    Ok(done)
+}
+
+/// Reports the result of one partition, and returns whether it was reset.
+fn report_result(
+    resets: &[Reset<'_>],
+    (topic, partition): (&str, i32),
+    code: i16,
+    message: Option<&str>,
+    report: &mut Report,
+) -> Result<bool, CliError> {
+    if let Err(error) = ClientError::check(format!("{topic}[{partition}]"), code, message) {
+        report.failed(&error);
+        return Ok(false);
+    }
+    if let Some(reset) = resets.iter().find(|it| it.topic == topic && it.partition == partition) {
+        report.entry(reset)?;
+    }
+    Ok(true)
 }

@@ -11,3 +11,15 @@ fn an_unknown_lag_is_never_counted_as_zero() {
     assert_eq!(total(&lags[2..]), "unknown (2 partitions)");
     assert_eq!(total(&[]), "unknown (no committed offsets)");
 }
+
+#[test]
+fn the_lag_of_a_share_group_is_the_one_that_the_broker_reports() {
+    let lag = |start, reported| {
+        let partition = PartitionLag::new(("t".to_owned(), 0), start, Some(0), Some(10)).in_share_group(reported);
+        (partition.lag, partition.max_lag)
+    };
+    assert_eq!(lag(Some(2), Some(3)), (Some(3), Some(3)));
+    assert_eq!(lag(Some(2), None), (None, Some(8)));
+    assert_eq!(lag(Some(10), None), (Some(0), Some(0)));
+    assert_eq!(lag(None, None), (None, Some(10)));
+}
