@@ -5,7 +5,7 @@
 //! counted from the moment a request was *due*, so a stall of the broker is seen by every request that it delayed.
 //!
 //! Reading order: [`args`] (units and shared options), [`relay`] (the way through TLS and logins), [`wire`] (control connection), [`frames`] (templates of the hot
-//! requests), [`load`] (the event loop), [`produce`], [`consume`], [`latency`], [`connect`], [`start`], then [`limit`] and
+//! requests), [`load`] (the event loop), [`produce`], [`consume`], [`share`], [`latency`], [`connect`], [`start`], then [`limit`] and
 //! [`sendfile`]: small programs that do only the unavoidable part of a broker's work.
 
 mod args;
@@ -22,6 +22,7 @@ mod produce;
 mod relay;
 mod report;
 mod sendfile;
+mod share;
 mod start;
 mod wire;
 
@@ -40,6 +41,8 @@ enum BenchCommand {
     Produce(produce::ProduceArgs),
     /// Measure consume throughput with raw Fetch requests, and verify the fetched batches.
     Consume(consume::ConsumeArgs),
+    /// Measure the throughput of a share group whose members fetch and accept every record.
+    Share(share::ShareArgs),
     /// Measure produce latency and end-to-end latency, one record at a time.
     Latency(latency::LatencyArgs),
     /// Open connections at a fixed rate, each with a full handshake and one request.
@@ -56,6 +59,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), BenchError> {
     match &args.command {
         BenchCommand::Produce(args) => produce::run(args),
         BenchCommand::Consume(args) => consume::run(args),
+        BenchCommand::Share(args) => share::run(args),
         BenchCommand::Latency(args) => latency::run(args),
         BenchCommand::Connect(args) => connect::run(args),
         BenchCommand::Start(args) => start::run(args),

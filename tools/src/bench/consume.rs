@@ -67,7 +67,7 @@ pub(super) fn run(args: &ConsumeArgs) -> Result<(), BenchError> {
         let version = client.api_versions()?.choose::<FetchRequest>(args.fetch_version)?;
         let topic = Topic::create(client, &args.target, "consume")?;
         if !args.target.existing {
-            fill(client, args, &topic)?;
+            fill(client, &args.target, &args.batch, &topic, |batch_bytes, _| args.fill.div_ceil(batch_bytes))?;
         }
         (topic, version)
     };
@@ -91,18 +91,25 @@ pub(super) fn run(args: &ConsumeArgs) -> Result<(), BenchError> {
     report::finish(&report, args.observe.json.as_deref())
 }
 
-/// Writes the data that is read afterwards.
-fn fill(client: &mut Client, args: &ConsumeArgs, topic: &Topic) -> Result<(), BenchError> {
-    let shape = BatchShape { batch_size: args.batch.batch_size.or(Some(16 << 10)), ..args.batch.clone() };
-    let (batch, _) = batch::build(&shape)?;
+/// Produces the data that is read afterwards, and returns the number of records. `batches` computes the number of
+/// batches from the bytes and the records of one.
+pub(super) fn fill(
+    client: &mut Client,
+    target: &Target,
+    shape: &BatchShape,
+    topic: &Topic,
+    batches: impl FnOnce(u64, u64) -> u64,
+) -> Result<u64, BenchError> {
+    let shape = BatchShape { batch_size: shape.batch_size.or(Some(16 << 10)), ..shape.clone() };
+    let (batch, records) = batch::build(&shape)?;
     let version = client.api_versions()?.choose::<ProduceRequest>(None)?;
     let load = Load { topic, batch: &batch, acks: 1, version };
     let drive = Drive { connections: 1, depth: 4, threads: 1, rate: None, warmup: 0 };
-    let requests = args.fill.div_ceil(batch.len() as u64).max(topic.partitions.unsigned_abs().into());
-    load::run(args.target.address()?, &drive, requests, None, |thread, connections| {
+    let requests = batches(batch.len() as u64, records).max(topic.partitions.unsigned_abs().into());
+    load::run(target.address()?, &drive, requests, None, |thread, connections| {
         ProduceTraffic::new(&load, thread, connections)
     })?;
-    Ok(())
+    Ok(requests * records)
 }
 
 struct Reading<'a> {

@@ -25,6 +25,8 @@ pub(crate) enum BenchError {
     OutOfOrder { expected: i32, got: i32 },
     #[error("topic '{topic}' still has partitions without a leader after {seconds} s")]
     NotReady { topic: String, seconds: u64 },
+    #[error("the share group had {what} for {seconds} s; check the broker's log")]
+    Stalled { what: &'static str, seconds: u64 },
     #[error("the fetched batch at offset {offset} is corrupt: {why}")]
     Damaged { offset: i64, why: String },
     #[error(

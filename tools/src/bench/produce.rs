@@ -110,8 +110,12 @@ pub(super) fn run(args: &ProduceArgs) -> Result<(), BenchError> {
 
 /// The common part of the reports of `produce` and `consume`.
 pub(super) fn report_of(command: &str, settings: Value, outcome: &Measured, records_per_request: u64) -> Value {
+    report_of_records(command, settings, outcome, outcome.requests * records_per_request)
+}
+
+/// The report of a run that moved `records` records in total; 0 if they were not counted.
+pub(super) fn report_of_records(command: &str, settings: Value, outcome: &Measured, records: u64) -> Value {
     let seconds = outcome.elapsed.as_secs_f64();
-    let records = outcome.requests * records_per_request;
     let mib = outcome.bytes as f64 / f64::from(1 << 20);
     let mut report = json!({
         "command": command,
@@ -127,7 +131,7 @@ pub(super) fn report_of(command: &str, settings: Value, outcome: &Measured, reco
     if !outcome.latency.is_empty() {
         report["latency_us"] = report::latency(&outcome.latency);
     }
-    if records_per_request > 0 {
+    if records > 0 {
         report["records"] = json!(records);
         report["records_per_second"] = json!(records as f64 / seconds);
     }
