@@ -394,13 +394,19 @@ pub fn group(error: &GroupError) -> Failure {
         GroupError::MemberIdRequired => ResponseError::MemberIdRequired,
         GroupError::FencedInstanceId => ResponseError::FencedInstanceId,
         GroupError::GroupMaxSizeReached => ResponseError::GroupMaxSizeReached,
-        GroupError::GroupIdNotFound => ResponseError::GroupIdNotFound,
+        GroupError::GroupIdNotFound | GroupError::WrongGroupType(_) => ResponseError::GroupIdNotFound,
         GroupError::NonEmptyGroup => ResponseError::NonEmptyGroup,
         GroupError::OffsetMetadataTooLarge => ResponseError::OffsetMetadataTooLarge,
         GroupError::GroupSubscribedToTopic => ResponseError::GroupSubscribedToTopic,
         // Kafka's answer to an assignment that does not fit into its log.
         GroupError::RecordTooLarge { .. } => ResponseError::UnknownServerError,
         GroupError::InvalidRequest(_) => ResponseError::InvalidRequest,
+        GroupError::FencedMemberEpoch(_) => ResponseError::FencedMemberEpoch,
+        GroupError::StaleMemberEpoch => ResponseError::StaleMemberEpoch,
+        GroupError::UnreleasedInstanceId => ResponseError::UnreleasedInstanceId,
+        GroupError::UnsupportedAssignor(_) => ResponseError::UnsupportedAssignor,
+        GroupError::InvalidRegularExpression(_) => ResponseError::InvalidRegularExpression,
+        GroupError::UnsupportedVersion(_) => ResponseError::UnsupportedVersion,
     };
     Failure::with(code, error.to_string())
 }

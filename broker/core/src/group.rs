@@ -7,6 +7,7 @@
 //! Reading order:
 //! 1. [`effects`]: what a step of the machine asks for (records, replies, timers);
 //! 2. [`classic`]: one group of the classic protocol, with its state diagram;
+//!    `modern`: what consumer, share and Streams groups have in common;
 //! 3. [`offsets`]: committed offsets of one group and when they expire;
 //! 4. [`shard`]: the groups of one `__consumer_offsets` partition; the only door for callers;
 //! 5. [`records`]: the bytes of `__consumer_offsets`, which are Kafka's.
@@ -15,8 +16,10 @@ pub mod assignors;
 pub mod classic;
 mod commit;
 pub mod effects;
+mod environment;
 mod error;
 mod footprint;
+pub(crate) mod modern;
 pub mod offsets;
 pub mod records;
 pub mod regex;
@@ -29,7 +32,9 @@ use std::sync::Arc;
 pub use effects::{
     Answer, Effects, JoinRefused, Joined, JoinedMember, Synced, TimerChange, TimerKey, TimerKind, Token,
 };
+pub use environment::Environment;
 pub use error::GroupError;
+pub use records::GroupType;
 
 /// A group's name, as the client gave it.
 pub type GroupId = Arc<str>;
@@ -63,6 +68,8 @@ pub struct GroupConfig {
     pub offsets_retention_ms: i64,
     /// The largest key plus value that one record of `__consumer_offsets` may have; follows its `max.message.bytes`.
     pub max_record_bytes: usize,
+    /// The topics and settings for consumer, share and Streams groups.
+    pub environment: Environment,
 }
 
 impl Default for GroupConfig {
@@ -75,6 +82,7 @@ impl Default for GroupConfig {
             offset_metadata_max_bytes: 4096,
             offsets_retention_ms: 7 * 24 * 60 * 60 * 1000,
             max_record_bytes: 1_048_588 - 128,
+            environment: Environment::default(),
         }
     }
 }
@@ -105,4 +113,11 @@ pub struct Step<'a> {
     pub config: &'a GroupConfig,
     /// What should happen outside.
     pub effects: &'a mut Effects,
+}
+
+impl Step<'_> {
+    /// The same step with a shorter lifetime.
+    fn reborrow(&mut self) -> Step<'_> {
+        Step { now_ms: self.now_ms, config: self.config, effects: self.effects }
+    }
 }

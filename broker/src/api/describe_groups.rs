@@ -62,13 +62,13 @@ fn describe_one(answer: Result<Option<shard::DescribedGroup>, GroupError>, versi
             .with_protocol_type(wire(&group.protocol_type))
             .with_protocol_data(wire(&group.protocol))
             .with_members(group.members.into_iter().map(|of| member(of, version)).collect()),
-        Ok(None) => {
+        Ok(None) | Err(GroupError::WrongGroupType(_)) => {
             let dead = described.with_group_state(StrBytes::from_static_str(StateName::Dead.as_str()));
             if version < UNKNOWN_GROUP_SINCE {
                 return dead;
             }
-            dead.with_error_code(ResponseError::GroupIdNotFound.code())
-                .with_error_message(Some(StrBytes::from_static_str("the group does not exist")))
+            let message = answer.err().unwrap_or(GroupError::GroupIdNotFound).to_string();
+            dead.with_error_code(ResponseError::GroupIdNotFound.code()).with_error_message(Some(wire(&message)))
         }
         Err(error) => {
             let failure = errors::group(&error);

@@ -12,7 +12,6 @@ use super::{Context, Handler, Reply};
 
 const STATE_SINCE: i16 = 4;
 const TYPE_SINCE: i16 = 5;
-const CLASSIC: &str = "classic";
 
 impl Handler for ListGroupsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ListGroupsResponse> {
@@ -24,13 +23,11 @@ impl Handler for ListGroupsRequest {
             }
         };
         let response = ListGroupsResponse::default();
-        if !selects(&self.types_filter, CLASSIC) {
-            return Reply::Now(response);
-        }
         // A client that may describe the cluster may know of all groups.
         let sees_all = ctx.would_be_allowed(Operation::Describe, ResourceType::Cluster, CLUSTER);
         let is_seen = |group: &str| sees_all || ctx.would_be_allowed(Operation::Describe, ResourceType::Group, group);
         let selected = listed.into_iter().filter(|group| selects(&self.states_filter, group.state.as_str()));
+        let selected = selected.filter(|group| selects(&self.types_filter, group.group_type.as_str()));
         let groups = selected.filter(|group| is_seen(&group.group)).map(|group| {
             let mut answer = ListedGroup::default()
                 .with_group_id(wire(&group.group).into())
@@ -39,7 +36,7 @@ impl Handler for ListGroupsRequest {
                 answer.group_state = StrBytes::from_static_str(group.state.as_str());
             }
             if ctx.api_version >= TYPE_SINCE {
-                answer.group_type = StrBytes::from_static_str(CLASSIC);
+                answer.group_type = StrBytes::from_static_str(group.group_type.as_str());
             }
             answer
         });
@@ -52,5 +49,5 @@ impl Handler for ListGroupsRequest {
 
 /// An empty filter selects everything.
 fn selects(filter: &[StrBytes], name: &str) -> bool {
-    filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
+    filter.is_empty() || filter.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
 }

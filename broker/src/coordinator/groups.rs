@@ -1,6 +1,7 @@
 //! Consumer groups: the verbs of [`group::Shard`](jackdaw_broker_core::group::shard::Shard) over the partitions of `__consumer_offsets`.
 
 mod machine;
+mod modern;
 mod transactional;
 
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::classic::{Join, Leaving, Sync as SyncRequest};
 use jackdaw_broker_core::group::shard::{Commit, DescribedGroup, ListedGroup, Shard, Successors};
-use jackdaw_broker_core::group::{Answer, GroupError, GroupId, JoinRefused, Joined, Step, Synced, Token};
+use jackdaw_broker_core::group::{Answer, GroupError, GroupId, GroupType, JoinRefused, Joined, Step, Synced, Token};
 use jackdaw_broker_core::metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -23,7 +24,7 @@ use super::limit_warning::Full;
 use super::outcome::Outcome;
 use super::shards::{Cell, Shards};
 use crate::topics::Registry;
-use machine::{Released, log_if_limit};
+use machine::{Outside, Released, log_if_limit};
 pub use transactional::{TransactionalError, TransactionalProducer};
 
 /// One verdict for each thing asked for, in the order asked.
@@ -43,7 +44,7 @@ impl Groups {
         let budget = Budget::new("group.state.max.bytes", config.load().memory.group_bytes);
         let full = Full::new("a new group", clock.clone(), budget);
         Groups {
-            shards: Arc::new(Shards::new(config, clock, full)),
+            shards: Arc::new(Shards::new(config.clone(), clock, Outside::new(full, config))),
             next_token: AtomicU64::new(1),
             following: Mutex::default(),
         }
@@ -139,7 +140,7 @@ impl Groups {
             Err(error) => Some(error),
         };
         if let Some(error) = first_error {
-            log_if_limit(&self.shards.outside, group, error);
+            log_if_limit(&self.shards.outside.full, group, error);
         }
         result
     }
@@ -164,7 +165,10 @@ impl Groups {
             return Outcome::Now(Ok(None));
         }
         // The list of members is true of the moment, as in the answer to a heartbeat.
-        let ran = self.shards.run_verb(group, |shard, _| Ok(shard.describe(group)));
+        let ran = self.shards.run_verb(group, |shard, _| match shard.group_type(group) {
+            None | Some(GroupType::Classic) => Ok(shard.describe(group)),
+            Some(_) => Err(GroupError::wrong_type(group, GroupType::Classic)),
+        });
         Outcome::Now(ran.and_then(|ran| ran.result))
     }
 
@@ -198,10 +202,18 @@ impl Groups {
         let gone = registry.image.topics_removed_since(&before);
         let successor = |name: &str| registry.image.topic(name).map(|topic| topic.id);
         let gone: Successors = gone.map(|topic| (topic.name.clone(), successor(&topic.name))).collect();
+        let (resized, list_changed) = registry.image.topics_resized_since(&before);
         *before = registry.image.clone();
-        self.shards.outside.budget.set_limit(self.shards.with_config(|config| config.memory.group_bytes));
+        self.shards.outside.image.store(registry.image.clone());
+        self.shards.outside.full.budget.set_limit(self.shards.with_config(|config| config.memory.group_bytes));
         self.shards.follow(registry, node);
         drop(before);
+        if !resized.is_empty() {
+            let list_version = list_changed.then_some(registry.image.version);
+            for cell in self.shards.all() {
+                self.shards.housekeeping(&cell, |shard, _| shard.topics_changed(&resized, list_version));
+            }
+        }
         if !gone.is_empty() {
             self.topics_deleted(&gone);
         }
@@ -243,7 +255,7 @@ impl Groups {
     /// The timer task: fires the timers of all groups and expires offsets, until it is dropped.
     pub async fn run_timers(self: Arc<Self>) {
         let groups = self.clone();
-        self.shards.run(move || groups.load()).await;
+        tokio::join!(self.shards.run(move || groups.load()), self.clone().run_jobs());
     }
 
     /// Removes expired offsets and groups that have nothing left.
@@ -278,7 +290,7 @@ impl Groups {
     }
 
     /// A verb whose answer is known at once, and given when what it rests on is safe.
-    fn step<T: Send + 'static>(
+    pub(crate) fn step<T: Send + 'static>(
         &self,
         group: &str,
         verb: impl FnOnce(&mut Shard, &mut Step) -> Result<T, GroupError>,

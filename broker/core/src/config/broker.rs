@@ -147,7 +147,7 @@ impl Config {
     }
 
     /// Reads the fields; values were checked before.
-    pub(super) fn from_values(values: Values, listeners: Vec<Listener>, controller_listeners: Vec<Listener>) -> Self {
+    pub(crate) fn from_values(values: Values, listeners: Vec<Listener>, controller_listeners: Vec<Listener>) -> Self {
         let v = &values;
         let ms = |name: &str| u64::try_from(v.long(name)).unwrap_or(0);
         let if_positive = |name: &str| usize::try_from(v.long(name)).ok().filter(|number| *number > 0);

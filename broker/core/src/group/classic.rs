@@ -112,6 +112,12 @@ pub enum StateName {
     Stable,
     /// Unknown to the coordinator.
     Dead,
+    /// A modern group needs a new target assignment.
+    Assigning,
+    /// Some members of a modern group do not have their target assignment yet.
+    Reconciling,
+    /// A Streams group lacks topics or a valid topology.
+    NotReady,
 }
 
 impl StateName {
@@ -123,6 +129,9 @@ impl StateName {
             StateName::CompletingRebalance => "CompletingRebalance",
             StateName::Stable => "Stable",
             StateName::Dead => "Dead",
+            StateName::Assigning => "Assigning",
+            StateName::Reconciling => "Reconciling",
+            StateName::NotReady => "NotReady",
         }
     }
 }
@@ -273,6 +282,20 @@ impl ClassicGroup {
     pub fn drop_pending(&mut self, step: &mut Step) {
         while let Some(id) = self.pending_joins.pop_first() {
             cancel_timer(step, &self.id, TimerKind::Session(id));
+        }
+    }
+
+    /// Ends the group because another kind replaces it: members with a parked request must retry it.
+    pub(super) fn release_requests(&mut self, step: &mut Step) {
+        self.drop_pending(step);
+        for (id, member) in &mut self.members {
+            if let Some(token) = member.awaiting_join.take() {
+                let refused = JoinRefused { error: GroupError::RebalanceInProgress, member_id: id.clone() };
+                step.effects.replies.push((token, Answer::Join(Err(refused))));
+            }
+            if let Some(token) = member.awaiting_sync.take() {
+                step.effects.replies.push((token, Answer::Sync(Err(GroupError::RebalanceInProgress))));
+            }
         }
     }
 

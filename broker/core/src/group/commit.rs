@@ -21,6 +21,17 @@ pub struct Commit {
     pub offsets: Vec<CommitOffset>,
 }
 
+/// How offsets are committed, which determines what [`Committer::generation`] can mean.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommitApi {
+    /// OffsetCommit before version 9, which only members of the classic protocol may use.
+    Generations,
+    /// OffsetCommit from version 9 on.
+    MemberEpochs,
+    /// TxnOffsetCommit.
+    Transaction,
+}
+
 /// One offset to commit.
 #[derive(Clone, Debug)]
 pub struct CommitOffset {

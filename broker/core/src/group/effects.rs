@@ -1,5 +1,8 @@
 //! What a step of the machine asks the outside to do, as data.
 
+use std::any::Any;
+use std::fmt;
+
 use bytes::Bytes;
 
 use super::records::Record;
@@ -18,7 +21,47 @@ pub struct Effects {
     pub replies: Vec<(Token, Answer)>,
     /// Timers to set, move or cancel.
     pub timers: Vec<TimerChange>,
+    /// To be run outside the shard's lock.
+    pub jobs: Vec<Job>,
 }
+
+/// A computation that is too long for a step. Its result goes to `Shard::job_done`.
+pub struct Job {
+    group: GroupId,
+    work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>,
+}
+
+/// What a [`Job`] has computed.
+pub struct JobResult {
+    pub(super) group: GroupId,
+    pub(super) value: Box<dyn Any + Send>,
+}
+
+impl Job {
+    pub(super) fn new<T: Any + Send>(group: GroupId, work: impl FnOnce() -> T + Send + 'static) -> Job {
+        Job { group, work: Box::new(move || Box::new(work())) }
+    }
+
+    /// Does the work on this thread.
+    pub fn run(self) -> JobResult {
+        JobResult { group: self.group, value: (self.work)() }
+    }
+}
+
+impl fmt::Debug for Job {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Job").field(&self.group).finish()
+    }
+}
+
+/// A job equals only itself.
+impl PartialEq for Job {
+    fn eq(&self, other: &Job) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
+impl Eq for Job {}
 
 impl Effects {
     /// Takes out the reply to `token`, if this step already made it.
@@ -40,7 +83,7 @@ pub struct TimerChange {
 /// A timer's name.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TimerKey {
-    /// Whose.
+    /// The group that this timer belongs to.
     pub group: GroupId,
     /// What for.
     pub kind: TimerKind,
@@ -55,6 +98,10 @@ pub enum TimerKind {
     Join,
     /// Members that have not sent SyncGroup are put out.
     Sync,
+    /// The member of a modern group must have revoked its partitions, or rejoined if it uses the classic protocol.
+    Rebalance(MemberId),
+    /// The classic member of a consumer group must have sent SyncGroup.
+    MemberSync(MemberId),
 }
 
 /// The reply to a request that may be parked.

@@ -1,6 +1,7 @@
 //! Why a group request was refused.
 
 use super::limits;
+use super::records::GroupType;
 use crate::budget::OverBudget;
 
 /// Why a group request was refused; `errors.rs` maps it to Kafka's error codes.
@@ -83,4 +84,33 @@ pub enum GroupError {
     /// The request contradicts itself.
     #[error("{0}")]
     InvalidRequest(String),
+    /// The member's epoch in a heartbeat is not the coordinator's.
+    #[error("{0}")]
+    FencedMemberEpoch(String),
+    /// The member's epoch does not allow it to commit or fetch these offsets.
+    #[error("the member epoch is stale: retry after the next heartbeat")]
+    StaleMemberEpoch,
+    /// Another member that has not left has this instance id.
+    #[error("another member still uses this group.instance.id: it must leave the group or time out first")]
+    UnreleasedInstanceId,
+    /// The broker does not have the assignor that the member names.
+    #[error("{0}")]
+    UnsupportedAssignor(String),
+    /// The member's regular expression is not valid.
+    #[error("{0}")]
+    InvalidRegularExpression(String),
+    /// The version of the request is too old for this kind of group.
+    #[error("{0}")]
+    UnsupportedVersion(String),
+    /// The group exists, but is not and cannot become the kind that the request needs.
+    #[error("{0}")]
+    WrongGroupType(String),
+}
+
+impl GroupError {
+    /// Kafka's error for a group that is not of the `expected` kind. Its tools print the message.
+    pub fn wrong_type(group: &str, expected: GroupType) -> GroupError {
+        let group = &group[..group.floor_char_boundary(256)];
+        GroupError::WrongGroupType(format!("Group {group} is not a {} group.", expected.as_str()))
+    }
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::records::Part;
 use super::subscription;
+use crate::budget::Usage;
 
 /// A group with the first node of its topic map.
 const GROUP: usize = 1536;
@@ -21,6 +23,14 @@ const MEMBER: usize = 1536;
 const PROTOCOL: usize = 160;
 const SUBSCRIBED_TOPIC: usize = 64;
 const PENDING_OFFSET: usize = 320;
+/// The first nodes of a modern group's maps.
+const MODERN_GROUP: usize = 4096;
+/// A record of a modern group: its entries in the maps, and a timer. A member has three.
+const MODERN_RECORD: usize = 448;
+/// The bytes in memory for each byte of a modern group's value.
+const DECODED_FACTOR: usize = 4;
+/// A topic of a modern group, with its entry in the shard's index.
+const INDEXED_TOPIC: usize = 384;
 
 /// A member that has an id and has not joined with it yet.
 pub(super) const PENDING_MEMBER: usize = 768;
@@ -60,4 +70,16 @@ pub(super) fn member(instance_id: Option<&str>, client_id: &str, protocols: &[(A
 
 pub(super) fn subscribed_topic(name: &str) -> usize {
     SUBSCRIBED_TOPIC + name.len()
+}
+
+/// A modern group without its records and offsets.
+pub(super) fn modern_group(id: &str, topics: usize) -> Usage {
+    Usage { stored: group(id) + MODERN_GROUP, active: topics * INDEXED_TOPIC }
+}
+
+/// The state that a value of `size` bytes stands for. It includes the group id, which each tombstone repeats.
+pub(super) fn modern_record(group: &str, part: &Part, size: usize) -> Usage {
+    let bytes = MODERN_RECORD + group.len() + DECODED_FACTOR * size;
+    // Records with a name are removed with their members.
+    part.name().map_or(Usage::stored(bytes), |name| Usage::active(bytes + 2 * name.len()))
 }

@@ -119,27 +119,33 @@ impl Offsets {
     ///
     /// An offset committed with a retention time of its own expires at that time instead.
     pub fn expired(&self, group: &ClassicGroup, now_ms: i64, retention_ms: i64) -> Vec<(Arc<str>, i32)> {
-        let Some(clock_starts) = clock_of(group) else { return Vec::new() };
+        let empty_since_ms = match group.protocol_type() {
+            None => None,
+            Some(_) if group.is_empty() => group.state_since_ms(),
+            Some(_) if group.is_stable() && group.uses_consumer_protocol() && group.knows_subscriptions() => None,
+            Some(_) => return Vec::new(),
+        };
+        self.unused_since(empty_since_ms, |topic| group.is_subscribed_to(topic), now_ms, retention_ms)
+    }
+
+    /// The offsets of topics that are not `in_use` whose retention has passed, counted from the commit or from `since_ms`,
+    /// whichever is later.
+    pub(super) fn unused_since(
+        &self,
+        since_ms: Option<i64>,
+        in_use: impl Fn(&str) -> bool,
+        now_ms: i64,
+        retention_ms: i64,
+    ) -> Vec<(Arc<str>, i32)> {
         let is_expired = |offset: &OffsetValue| match offset.expire_timestamp_ms {
             Some(expires) => now_ms >= expires,
-            None => now_ms.saturating_sub(clock_starts(offset)) >= retention_ms,
+            None => now_ms.saturating_sub(offset.commit_timestamp_ms.max(since_ms.unwrap_or(i64::MIN))) >= retention_ms,
         };
         self.iter()
-            .filter(|(topic, _, offset)| !group.is_subscribed_to(topic) && is_expired(offset))
+            .filter(|(topic, _, offset)| !in_use(topic) && is_expired(offset))
             .map(|(topic, partition, _)| (topic.clone(), partition))
             .collect()
     }
-}
-
-/// From when on an offset's retention counts; `None` if it does not.
-fn clock_of(group: &ClassicGroup) -> Option<impl Fn(&OffsetValue) -> i64> {
-    let since_empty = match group.protocol_type() {
-        None => None,
-        Some(_) if group.is_empty() => group.state_since_ms(),
-        Some(_) if group.is_stable() && group.uses_consumer_protocol() && group.knows_subscriptions() => None,
-        Some(_) => return None,
-    };
-    Some(move |offset: &OffsetValue| offset.commit_timestamp_ms.max(since_empty.unwrap_or(i64::MIN)))
 }
 
 /// Offsets written inside transactions that have not ended: they become visible when a commit marker arrives and vanish

@@ -5,7 +5,7 @@
 //! ```text
 //! 0, 1  OffsetCommitKey    group: string, topic: string, partition: int32
 //! 2     GroupMetadataKey   group: string
-//! 3..   groups of newer protocols, which are not served: skipped
+//! 3..23 consumer, share and Streams groups: see [`ModernRecord`]
 //! ```
 //!
 //! Values carry their own version. Written are the versions that Kafka 4.3 writes: key 1 with value 4 (value 1 where the
@@ -15,13 +15,17 @@
 //! Every length is checked against the bytes that remain before anything is reserved: these bytes come from a disk that
 //! others may have written to.
 
+mod modern;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
+use jackdaw_protocol::codec::CodecError;
 use jackdaw_protocol::wire::{Reader, WireError, Writer};
 use uuid::Uuid;
 
 use super::GroupId;
+pub use modern::{GroupType, ModernRecord, Part};
 
 const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
@@ -54,6 +58,8 @@ pub enum Record {
         /// `None`: there is no committed offset any more.
         value: Option<OffsetValue>,
     },
+    /// A part of a consumer, share or Streams group, or its removal.
+    Modern(ModernRecord),
 }
 
 /// A generation of a group that has its assignment, or an empty group.
@@ -147,6 +153,9 @@ pub enum RecordError {
         /// Its version.
         version: i16,
     },
+    /// The value of a consumer, share or Streams group cannot be decoded.
+    #[error(transparent)]
+    Value(CodecError),
 }
 
 impl From<WireError> for RecordError {
@@ -164,6 +173,7 @@ impl Record {
     pub fn group(&self) -> &GroupId {
         match self {
             Record::Group { group, .. } | Record::Offset { group, .. } => group,
+            Record::Modern(record) => &record.group,
         }
     }
 
@@ -181,6 +191,7 @@ impl Record {
                 out.string(topic);
                 out.i32(*partition);
             }
+            Record::Modern(record) => return record.key(),
         }
         out.finish()
     }
@@ -190,10 +201,11 @@ impl Record {
         match self {
             Record::Group { value, .. } => value.as_ref().map(GroupValue::encode),
             Record::Offset { value, .. } => value.as_ref().map(OffsetValue::encode),
+            Record::Modern(record) => record.value.as_deref().map(<[u8]>::to_vec),
         }
     }
 
-    /// Reads a record. `Ok(None)` for a key of a kind that this broker does not serve.
+    /// Reads a record. `Ok(None)` for a key of an unknown type.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Record>, RecordError> {
         let mut input = Reader::new(key);
         let version = input.i16("key version")?;
@@ -208,7 +220,7 @@ impl Record {
                 group: input.string("group")?,
                 value: value.map(GroupValue::decode).transpose()?,
             })),
-            _ => Ok(None),
+            _ => Ok(ModernRecord::decode(version, &mut input, value)?.map(Record::Modern)),
         }
     }
 }

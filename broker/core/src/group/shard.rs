@@ -2,6 +2,9 @@
 
 mod accounting;
 mod deleted_topics;
+mod kinds;
+mod membership;
+mod subscribers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -11,14 +14,16 @@ use uuid::Uuid;
 
 use super::classic::{ClassicGroup, DescribedMember, Join, Leaving, StateName, Sync};
 use super::commit::offset_records;
-pub use super::commit::{Commit, CommitOffset};
+pub use super::commit::{Commit, CommitApi, CommitOffset};
 use super::offsets::{Offsets, OpenTransactions, PendingOffset};
-use super::records::{OffsetValue, Record};
+use super::records::{GroupType, OffsetValue, Part, Record, RecordError};
 use super::replaced::Replaced;
 use super::{Answer, GroupError, GroupId, JoinRefused, Step, TimerKey, TimerKind, limits};
 use crate::budget::{Account, Usage};
 use crate::{AsTopicPartition, TopicPartition};
 pub use deleted_topics::Successors;
+use membership::Membership;
+use subscribers::Subscribers;
 
 /// The groups of one partition, in memory.
 ///
@@ -41,11 +46,16 @@ pub struct Shard {
     account: Account,
     /// What `transactions` is charged with in `account`.
     transactions_charged: Usage,
+    subscribers: Subscribers,
+    /// The version of the last metadata image in which a topic was created or deleted.
+    topic_list_version: u64,
+    /// During a load: the keys in the log that belong to no group's current kind.
+    superseded: BTreeSet<(GroupId, GroupType, Part)>,
 }
 
 #[derive(Debug)]
 struct Group {
-    classic: ClassicGroup,
+    membership: Membership,
     offsets: Offsets,
     /// The end offset of its last record.
     written_to: i64,
@@ -77,6 +87,8 @@ pub struct ListedGroup {
     pub protocol_type: Arc<str>,
     /// Its state.
     pub state: StateName,
+    /// Its kind.
+    pub group_type: GroupType,
 }
 
 /// A group in DescribeGroups.
@@ -104,7 +116,14 @@ impl Shard {
             let member_id = join.member_id;
             return step.effects.replies.push((join.token, Answer::Join(Err(JoinRefused { error, member_id }))));
         }
-        self.change_group(group, step.now_ms, |group| group.classic.join(join, step));
+        if self.groups.get(group).is_some_and(|group| group.membership.modern().is_some()) {
+            self.make_classic(group, ClassicGroup::new(group.clone(), Some(step.now_ms)), step);
+        }
+        self.change_group(group, step.now_ms, |group| {
+            if let Some(classic) = group.membership.classic_mut() {
+                classic.join(join, step);
+            }
+        });
         self.drop_if_trace(group);
     }
 
@@ -121,17 +140,14 @@ impl Shard {
         let names = join.protocols.iter().map(|(name, _)| name);
         let names =
             names.chain([group, &join.member_id, &join.protocol_type, &join.client_id]).chain(&join.instance_id);
-        if let Some(long) = names.map(|name| name.len()).find(|len| *len > limits::MAX_NAME) {
-            let message = format!("a name of {long} bytes exceeds the limit of {} bytes", limits::MAX_NAME);
-            return Err(GroupError::InvalidRequest(message));
+        super::modern::check_names(names)?;
+        match self.groups.get(group).map(|group| &group.membership) {
+            Some(Membership::Classic(_)) => Ok(()),
+            Some(modern) if !modern.is_replaceable() => Err(GroupError::InconsistentGroupProtocol),
+            _ if !join.member_id.is_empty() => Err(GroupError::UnknownMemberId),
+            Some(_) => Ok(()),
+            None => self.check_room(),
         }
-        if self.groups.contains_key(group) {
-            return Ok(());
-        }
-        if !join.member_id.is_empty() {
-            return Err(GroupError::UnknownMemberId);
-        }
-        self.check_room()
     }
 
     fn check_room(&self) -> Result<(), GroupError> {
@@ -146,14 +162,24 @@ impl Shard {
 
     /// SyncGroup. The answer comes in the effects of this step or of a later one.
     pub fn sync(&mut self, group: &str, sync: Sync, step: &mut Step) {
-        let Some(present) = self.groups.get_mut(group) else {
+        let Some(classic) = self.groups.get_mut(group).and_then(|group| group.membership.classic_mut()) else {
             return step.effects.replies.push((sync.token, Answer::Sync(Err(GroupError::UnknownMemberId))));
         };
-        if let Err(error) = self.account.check(present.classic.sync_growth(&sync)) {
+        if let Err(error) = self.account.check(classic.sync_growth(&sync)) {
             return step.effects.replies.push((sync.token, Answer::Sync(Err(error.into()))));
         }
-        present.classic.sync(sync, step);
-        present.charge(group, &mut self.account);
+        classic.sync(sync, step);
+        self.charge(group);
+    }
+
+    fn classic_mut(&mut self, id: &str) -> Option<&mut ClassicGroup> {
+        self.groups.get_mut(id)?.membership.classic_mut()
+    }
+
+    fn charge(&mut self, id: &str) {
+        if let Some(group) = self.groups.get_mut(id) {
+            group.charge(id, &mut self.account);
+        }
     }
 
     /// Heartbeat.
@@ -165,37 +191,51 @@ impl Shard {
         generation: i32,
         step: &mut Step,
     ) -> Result<(), GroupError> {
-        let group = self.groups.get_mut(group).ok_or(GroupError::UnknownMemberId)?;
-        group.classic.heartbeat(member_id, instance_id, generation, step)
+        let classic = self.classic_mut(group).ok_or(GroupError::UnknownMemberId)?;
+        classic.heartbeat(member_id, instance_id, generation, step)
     }
 
     /// LeaveGroup: a verdict for each member.
     pub fn leave(&mut self, group: &GroupId, leaving: &[Leaving], step: &mut Step) -> Vec<Result<(), GroupError>> {
-        let Some(present) = self.groups.get_mut(group) else {
+        let Some(classic) = self.classic_mut(group) else {
             return vec![Err(GroupError::UnknownMemberId); leaving.len()];
         };
-        let verdicts = present.classic.leave(leaving, step);
-        present.charge(group, &mut self.account);
+        let verdicts = classic.leave(leaving, step);
+        self.charge(group);
         self.drop_if_trace(group);
         verdicts
     }
 
     /// A timer fired.
     pub fn timer_fired(&mut self, key: &TimerKey, step: &mut Step) {
-        let Some(group) = self.groups.get_mut(&key.group) else { return };
+        let Some(classic) = self.classic_mut(&key.group) else {
+            self.run(&key.group, step, |state, cx| state.timer_fired(&key.kind, cx));
+            return;
+        };
         match &key.kind {
-            TimerKind::Session(member_id) => group.classic.session_timeout(member_id, step),
-            TimerKind::Join => group.classic.join_timeout(step),
-            TimerKind::Sync => group.classic.sync_timeout(step),
+            TimerKind::Session(member_id) => classic.session_timeout(member_id, step),
+            TimerKind::Join => classic.join_timeout(step),
+            TimerKind::Sync => classic.sync_timeout(step),
+            TimerKind::Rebalance(_) | TimerKind::MemberSync(_) => {}
         }
-        group.charge(&key.group, &mut self.account);
+        self.charge(&key.group);
         self.drop_if_trace(&key.group);
     }
 
     /// OffsetCommit: a verdict for each offset. `GroupIdNotFound` if a generation is claimed of a group that is unknown.
     pub fn commit(&mut self, commit: Commit, step: &mut Step) -> Result<Vec<Result<(), GroupError>>, GroupError> {
+        self.commit_by(CommitApi::MemberEpochs, commit, step)
+    }
+
+    /// [`Shard::commit`] for a given version of OffsetCommit.
+    pub fn commit_by(
+        &mut self,
+        api: CommitApi,
+        commit: Commit,
+        step: &mut Step,
+    ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
         match self.groups.get_mut(&commit.group) {
-            Some(group) => group.classic.admit_commit(&commit.committer, false, step)?,
+            Some(group) => group.membership.admit_commit(&commit, api, step)?,
             None if commit.committer.generation >= 0 => return Err(GroupError::GroupIdNotFound),
             None => self.check_new(&commit.group)?,
         }
@@ -217,7 +257,7 @@ impl Shard {
         step: &mut Step,
     ) -> Result<Vec<Result<Record, GroupError>>, GroupError> {
         match self.groups.get_mut(&commit.group) {
-            Some(group) => group.classic.admit_commit(&commit.committer, true, step)?,
+            Some(group) => group.membership.admit_commit(&commit, CommitApi::Transaction, step)?,
             None if commit.committer.generation >= 0 => return Err(GroupError::IllegalGeneration),
             None => self.check_new(&commit.group)?,
         }
@@ -233,6 +273,14 @@ impl Shard {
             return Err(GroupError::InvalidGroupId);
         }
         if self.transactions.hold_any(group) { Ok(()) } else { self.check_room() }
+    }
+
+    /// Checks the member and epoch of an OffsetFetch. Only consumer and Streams groups check them.
+    pub fn admit_fetch(&self, group: &str, member_id: &str, epoch: i32) -> Result<(), GroupError> {
+        match self.groups.get(group).and_then(|group| group.membership.modern()) {
+            Some(modern) if modern.state.group_type() != GroupType::Share => modern.state.admit_fetch(member_id, epoch),
+            _ => Ok(()),
+        }
     }
 
     /// OffsetFetch of one partition.
@@ -305,10 +353,8 @@ impl Shard {
         step: &mut Step,
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
         let present = self.groups.get(group).ok_or(GroupError::GroupIdNotFound)?;
-        if !present.classic.is_empty() && !present.classic.uses_consumer_protocol() {
-            return Err(GroupError::NonEmptyGroup);
-        }
-        let in_use = |topic: &str| present.classic.is_subscribed_to(topic);
+        present.membership.check_offset_delete(group)?;
+        let in_use = |topic: &str| present.membership.is_subscribed_to(topic);
         let verdicts: Vec<_> = partitions
             .iter()
             .map(|it| if in_use(it.topic()) { Err(GroupError::GroupSubscribedToTopic) } else { Ok(()) })
@@ -330,9 +376,11 @@ impl Shard {
     pub fn delete_group(&mut self, group: &GroupId, step: &mut Step) -> Result<(), GroupError> {
         let mut offsets: BTreeSet<_> = self.transactions.of_group(group).map(TopicPartition::from).collect();
         match self.groups.get_mut(group) {
-            Some(present) if !present.classic.is_empty() => return Err(GroupError::NonEmptyGroup),
             Some(present) => {
-                present.classic.drop_pending(step);
+                present.membership.check_delete()?;
+                if let Some(classic) = present.membership.classic_mut() {
+                    classic.drop_pending(step);
+                }
                 offsets.extend(
                     present.offsets.iter().map(|(topic, partition, _)| TopicPartition::new(topic.clone(), partition)),
                 );
@@ -344,8 +392,15 @@ impl Shard {
         for TopicPartition { topic, partition } in offsets {
             self.write_tombstone(group, topic, partition, step);
         }
-        self.write(Record::Group { group: group.clone(), value: None }, step);
+        self.write_group_tombstones(group, step);
         Ok(())
+    }
+
+    /// Deletes a group that has no offsets. A modern group gets the classic tombstone too, because it may have superseded a
+    /// classic record.
+    fn write_group_tombstones(&mut self, id: &GroupId, step: &mut Step) {
+        self.make_classic(id, ClassicGroup::new(id.clone(), None), step);
+        self.write(Record::Group { group: id.clone(), value: None }, step);
     }
 
     /// Removes expired offsets, and empty groups that have none left. Looks at no more than `most` groups, beginning
@@ -362,34 +417,35 @@ impl Shard {
 
     fn expire_group(&mut self, id: &GroupId, step: &mut Step) {
         let Some(group) = self.groups.get(id) else { return };
-        for (topic, partition) in group.offsets.expired(&group.classic, step.now_ms, step.config.offsets_retention_ms) {
+        for (topic, partition) in group.membership.expired(&group.offsets, step) {
             if !self.transactions.hold(id, &topic, partition) {
                 self.write_tombstone(id, topic, partition, step);
             }
         }
         let Some(group) = self.groups.get(id) else { return };
-        if group.offsets.is_empty() && group.classic.is_abandoned() && !self.transactions.hold_any(id) {
-            self.write(Record::Group { group: id.clone(), value: None }, step);
+        if group.offsets.is_empty() && group.membership.is_abandoned() && !self.transactions.hold_any(id) {
+            self.write_group_tombstones(id, step);
         }
     }
 
     /// Every group with whether it has members, and what it committed.
     pub fn offsets(&self) -> impl Iterator<Item = (&GroupId, bool, &Offsets)> {
-        self.groups.iter().map(|(id, group)| (id, !group.classic.is_empty(), &group.offsets))
+        self.groups.iter().map(|(id, group)| (id, !group.membership.is_empty(), &group.offsets))
     }
 
     /// ListGroups.
     pub fn list(&self) -> impl Iterator<Item = ListedGroup> {
         self.groups.iter().map(|(id, group)| ListedGroup {
             group: id.clone(),
-            protocol_type: group.classic.protocol_type().cloned().unwrap_or_default(),
-            state: group.classic.state(),
+            protocol_type: group.membership.protocol_type(),
+            state: group.membership.state(),
+            group_type: group.membership.group_type(),
         })
     }
 
-    /// DescribeGroups; `None` for a group that is not there.
+    /// DescribeGroups; `None` for a group that is missing or not classic.
     pub fn describe(&self, group: &str) -> Option<DescribedGroup> {
-        let classic = &self.groups.get(group)?.classic;
+        let classic = self.groups.get(group)?.membership.classic()?;
         Some(DescribedGroup {
             state: classic.state(),
             protocol_type: classic.protocol_type().cloned().unwrap_or_default(),
@@ -398,15 +454,21 @@ impl Shard {
         })
     }
 
-    /// Applies one record of the log.
+    /// [`Shard::replay`] for a caller that does not report unreadable values.
     pub fn apply(&mut self, record: Record) {
+        let _ = self.replay(record);
+    }
+
+    /// Applies one record of the log. If the value of a modern group is unreadable, the group continues without it.
+    pub fn replay(&mut self, record: Record) -> Result<(), RecordError> {
         self.sequence += 1;
         match record {
             Record::Group { group, value: Some(value) } => {
                 let classic = ClassicGroup::from_value(group.clone(), value);
-                self.change_group(&group, -1, |group| group.classic = classic);
+                self.supersede(&group, Membership::Classic(classic));
             }
             Record::Group { group, value: None } => self.forget_membership(group),
+            Record::Modern(record) => return self.replay_modern(record),
             Record::Offset { group, topic, partition, value: Some(value) } => {
                 let sequence = self.sequence;
                 self.change_group(&group, -1, |group| group.offsets.put(topic, partition, value, sequence));
@@ -420,17 +482,16 @@ impl Shard {
                 }
             }
         }
+        Ok(())
     }
 
-    /// Whoever deletes a group deletes its offsets first. Where some are left, Kafka turned the group into one of a newer
-    /// protocol, whose members this broker does not know; its offsets still count.
+    /// A deletion removes the offsets first. If some remain, the group is changing its kind and keeps them.
     fn forget_membership(&mut self, id: GroupId) {
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        if group.offsets.is_empty() {
+        let Some(group) = self.groups.get(&id) else { return };
+        let has_offsets = !group.offsets.is_empty();
+        self.supersede(&id, Membership::Classic(ClassicGroup::new(id.clone(), None)));
+        if !has_offsets {
             self.remove(&id);
-        } else {
-            group.classic = ClassicGroup::new(id.clone(), None);
-            group.charge(&id, &mut self.account);
         }
     }
 
@@ -491,9 +552,12 @@ impl Shard {
         let committed = committed.map(|(_, _, value)| value.topic_id);
         self.read_topics = committed.chain(self.transactions.iter().map(|(.., value)| value.topic_id)).collect();
         for (id, group) in &mut self.groups {
-            group.classic.resume(step);
+            if let Some(classic) = group.membership.classic_mut() {
+                classic.resume(step);
+            }
             group.charge(id, &mut self.account);
         }
+        self.resume_modern(step);
     }
 
     /// The last step has stored the group, by a record that ends at this offset.
@@ -524,7 +588,7 @@ impl Shard {
 
     /// Whether the members have their assignments: a SyncGroup writes nothing then.
     pub fn is_stable(&self, group: &str) -> bool {
-        self.groups.get(group).is_some_and(|group| group.classic.is_stable())
+        self.groups.get(group).is_some_and(|group| group.membership.classic().is_none_or(ClassicGroup::is_stable))
     }
 
     /// The record that was read last is one of `group`, and ends at this offset.
@@ -568,7 +632,7 @@ impl Shard {
         let since = (now_ms >= 0).then_some(now_ms);
         let (written_to, read_to) = (self.removed_written_to, self.removed_read_to);
         let group = self.groups.entry(id.clone()).or_insert_with(|| Group {
-            classic: ClassicGroup::new(id.clone(), since),
+            membership: Membership::Classic(ClassicGroup::new(id.clone(), since)),
             offsets: Offsets::default(),
             written_to,
             stored_to: written_to,
@@ -581,7 +645,8 @@ impl Shard {
 
     /// A group that was only ever asked for must not stay for good: any name can be asked for.
     fn drop_if_trace(&mut self, id: &GroupId) {
-        let is_trace = |group: &Group| group.classic.is_trace() && group.offsets.is_empty();
+        let is_trace =
+            |group: &Group| group.membership.classic().is_some_and(ClassicGroup::is_trace) && group.offsets.is_empty();
         if self.groups.get(id).is_some_and(is_trace) {
             self.remove(id);
         }

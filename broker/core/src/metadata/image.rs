@@ -228,6 +228,37 @@ impl Image {
         })
     }
 
+    /// The names of the topics that were created, deleted or given more partitions since `before`, and whether any was
+    /// created or deleted. For an earlier version of this image, the cost is that of the changes since.
+    pub fn topics_resized_since(&self, before: &Image) -> (Vec<Arc<str>>, bool) {
+        let (mut names, mut list_changed) = (Vec::new(), false);
+        for change in before.by_id.diff(&self.by_id) {
+            match change {
+                DiffItem::Add(_, topic) | DiffItem::Remove(_, topic) => {
+                    names.push(topic.name.clone());
+                    list_changed = true;
+                }
+                DiffItem::Update { old, new } if old.1.partitions.len() != new.1.partitions.len() => {
+                    names.push(new.1.name.clone());
+                }
+                DiffItem::Update { .. } => {}
+            }
+        }
+        (names, list_changed)
+    }
+
+    /// Replaces or removes a topic, without the totals that the controller keeps.
+    #[cfg(test)]
+    pub(crate) fn set_topic_for_test(&mut self, name: &str, topic: Option<TopicImage>) {
+        if let Some(old) = self.by_name.remove(name) {
+            self.by_id.remove(&old.id);
+        }
+        if let Some(topic) = topic.map(Arc::new) {
+            self.by_id.insert(topic.id, topic.clone());
+            self.by_name.insert(topic.name.clone(), topic);
+        }
+    }
+
     /// The name of the topic with the largest `max.message.bytes` of its own, and that value.
     pub(crate) fn largest_max_message_bytes(&self) -> Option<(&str, u64)> {
         self.by_max_message_bytes.get_max().map(|(bytes, name)| (&**name, *bytes))

@@ -10,6 +10,7 @@ use jackdaw_protocol::messages::StrBytes;
 use crate::api::{Context, Reply};
 use crate::control_plane::auto_create;
 use crate::coordinator::Outcome;
+use crate::errors;
 
 /// Text that outlives the request: a slice would keep the whole frame in memory.
 pub(crate) fn owned(text: &StrBytes) -> Arc<str> {
@@ -45,6 +46,11 @@ pub(crate) fn reply<T: Send + 'static, R>(
         Outcome::Now(answer) => Reply::Now(words(answer)),
         Outcome::Later(coming) => Reply::Later(Box::pin(async move { words(coming.await) })),
     }
+}
+
+/// The error code and message of a failed heartbeat of a consumer, share or Streams group.
+pub(crate) fn error_fields(error: &GroupError) -> (i16, Option<StrBytes>) {
+    (errors::group(error).error.code(), Some(StrBytes::from_string(error.to_string())))
 }
 
 /// Makes `__consumer_offsets` before the first group is served.

@@ -1,26 +1,52 @@
 //! How the runtime drives the machine of groups.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
+use arc_swap::ArcSwap;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::group::effects::Job;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::group::shard::Shard;
 use jackdaw_broker_core::group::{
-    Answer, Effects, GroupConfig, GroupError, GroupId, JoinRefused, Step, TimerKey, Token, limits,
+    Answer, Effects, Environment, GroupConfig, GroupError, GroupId, JoinRefused, Step, TimerKey, Token, limits,
 };
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
-use tokio::sync::oneshot;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
 
 use crate::coordinator::batches;
 use crate::coordinator::limit_warning::Full;
 use crate::coordinator::load::{self, Entry};
 use crate::coordinator::machine::{Machine, Place, Unserved};
+use crate::coordinator::shards::Cell;
 use crate::partition::Partition;
 
 /// The least that a new group waits for its first members, whatever `group.initial.rebalance.delay.ms` says: those that
 /// start together share the first generation.
 const FIRST_JOIN_MS: u64 = 25;
+
+/// What the shards of all partitions share.
+pub(crate) struct Outside {
+    pub(super) full: Full,
+    config: Arc<ArcSwap<Config>>,
+    /// It is replaced before the shards are notified of changed topics.
+    pub(super) image: ArcSwap<Image>,
+    members: Arc<AtomicUsize>,
+    /// Offloaded work. A group has at most one job of each sort in flight.
+    pub(super) jobs: Mutex<VecDeque<(Arc<Cell<Shard>>, Job)>>,
+    pub(super) job_added: Notify,
+}
+
+impl Outside {
+    pub(super) fn new(full: Full, config: Arc<ArcSwap<Config>>) -> Outside {
+        let (image, members, jobs) = Default::default();
+        Outside { full, config, image, members, jobs, job_added: Notify::new() }
+    }
+}
 
 /// An answer of the machine and what must be durable before it is given.
 pub(crate) struct Released {
@@ -55,15 +81,15 @@ impl Machine for Shard {
     type Timer = TimerKey;
     /// Requests that are parked.
     type Beside = HashMap<Token, oneshot::Sender<Released>>;
-    type Outside = Full;
+    type Outside = Outside;
     type Error = GroupError;
 
     fn written_up_to(end_offset: i64) -> Shard {
         Shard::written_up_to(end_offset)
     }
 
-    /// Records of kinds or versions that this broker does not know are left out with a warning: the other groups of the
-    /// partition must not suffer for them.
+    /// Records of unknown types are skipped, as in Kafka. Unreadable records are skipped with a warning, so that the other
+    /// groups of the partition stay available.
     fn apply(&mut self, batch: &Batch) -> Result<(), String> {
         let header = batch.header();
         let (producer_id, is_transactional) = (header.producer_id(), header.is_transactional());
@@ -76,7 +102,9 @@ impl Machine for Shard {
                 Ok(Some(known)) if is_transactional => self.apply_transactional(producer_id, known),
                 Ok(Some(known)) => {
                     let group = known.group().clone();
-                    Shard::apply(self, known);
+                    if let Err(error) = self.replay(known) {
+                        tracing::warn!(offset, %error, "skipping an unreadable record in __consumer_offsets");
+                    }
                     self.was_read(&group, offset + 1);
                 }
                 Ok(None) => {}
@@ -87,8 +115,8 @@ impl Machine for Shard {
         })
     }
 
-    fn attach(&mut self, outside: &Full) {
-        Shard::attach(self, &outside.budget);
+    fn attach(&mut self, outside: &Outside) {
+        Shard::attach(self, &outside.full.budget);
     }
 
     fn resume(&mut self, step: &mut Step<'_>) {
@@ -103,7 +131,7 @@ impl Machine for Shard {
         Shard::expire(self, after, most, step)
     }
 
-    fn config(config: &Config, partition: &Partition, _: &Full) -> GroupConfig {
+    fn config(config: &Config, partition: &Partition, outside: &Outside) -> GroupConfig {
         GroupConfig {
             initial_rebalance_delay_ms: (config.group_initial_rebalance_delay_ms.max(0) as u64).max(FIRST_JOIN_MS),
             min_session_timeout_ms: config.group_min_session_timeout_ms,
@@ -112,6 +140,12 @@ impl Machine for Shard {
             offset_metadata_max_bytes: config.offset_metadata_max_bytes,
             offsets_retention_ms: i64::from(config.offsets_retention_minutes) * 60_000,
             max_record_bytes: batches::max_bytes(partition).saturating_sub(batches::BATCH_OVERHEAD),
+            environment: Environment {
+                broker: outside.config.load_full(),
+                image: outside.image.load_full(),
+                members: outside.members.clone(),
+                has_min_isr: partition.has_min_isr(),
+            },
         }
     }
 
@@ -135,8 +169,8 @@ impl Machine for Shard {
     fn written(&mut self, effects: &Effects, end_offset: i64, acknowledged: i64) {
         for record in &effects.records {
             Shard::written(self, record.group(), end_offset);
-            if let Record::Group { group, .. } = record {
-                self.stored(group, end_offset);
+            if !matches!(record, Record::Offset { .. }) {
+                self.stored(record.group(), end_offset);
             }
         }
         self.all_written(end_offset, acknowledged);
@@ -147,13 +181,17 @@ impl Machine for Shard {
     }
 
     fn release(&self, effects: Effects, place: Place<'_, Shard>) {
+        for job in effects.jobs {
+            place.outside.jobs.lock().push_back((place.cell.clone(), job));
+            place.outside.job_added.notify_one();
+        }
         for (token, answer) in effects.replies {
             let until = match &answer {
                 Answer::Join(_) => self.depends_on(place.key),
                 Answer::Sync(_) => self.assignment_depends_on(place.key),
             };
             if let Answer::Join(Err(JoinRefused { error, .. })) | Answer::Sync(Err(error)) = &answer {
-                log_if_limit(place.outside, place.key, error);
+                log_if_limit(&place.outside.full, place.key, error);
             }
             if let Some(parked) = place.beside.remove(&token) {
                 // Nobody listens if the connection is gone.

@@ -201,7 +201,7 @@ fn unknown_versions_are_refused_and_unknown_kinds_of_records_are_left_out() {
         GroupValue::decode(&[0xff, 0xff]),
         Err(RecordError::UnknownVersion { what: "GroupMetadataValue", version: -1 })
     );
-    assert_eq!(Record::decode(&[0, 3, 0, 1, b'g'], Some(&[0, 0])), Ok(None));
+    assert_eq!(Record::decode(&[0, 99, 0, 1, b'g'], Some(&[0, 0])), Ok(None));
 }
 
 #[test]

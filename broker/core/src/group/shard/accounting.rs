@@ -12,7 +12,7 @@ use crate::group::{GroupError, GroupId, footprint};
 impl Group {
     /// Brings the account up to date. Every change of the group's members or offsets ends with this call.
     pub(super) fn charge(&mut self, id: &str, account: &mut Account) {
-        account.update(&mut self.charged, self.classic.usage() + Usage::stored(self.offsets.bytes(id)));
+        account.update(&mut self.charged, self.membership.usage(id) + Usage::stored(self.offsets.bytes(id)));
     }
 }
 
@@ -27,8 +27,8 @@ impl Shard {
     }
 
     pub(super) fn check_join_budget(&self, id: &GroupId, join: &Join) -> Result<(), GroupError> {
-        let growth = match self.groups.get(id) {
-            Some(group) => group.classic.join_growth(join),
+        let growth = match self.groups.get(id).and_then(|group| group.membership.classic()) {
+            Some(classic) => classic.join_growth(join),
             None => ClassicGroup::new(id.clone(), None).join_growth(join) + Usage::stored(footprint::group(id)),
         };
         Ok(self.account.check(growth)?)

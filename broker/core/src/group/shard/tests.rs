@@ -407,7 +407,7 @@ fn all_state_comes_back_from_the_records() {
         records.extend(world.commit(group, topic, 0, 7).records);
     }
     world.consumer("g", "t");
-    records.push(world.shard.groups["g"].classic.to_record());
+    records.push(world.shard.groups["g"].membership.classic().unwrap().to_record());
     let (_, effects) = world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("u".into(), 0)], step));
     records.extend(effects.records);
 

@@ -113,6 +113,7 @@ impl Driver {
                 TimerKind::Session(member_id) => group.session_timeout(member_id, step),
                 TimerKind::Join => group.join_timeout(step),
                 TimerKind::Sync => group.sync_timeout(step),
+                other => panic!("a classic group set the timer {other:?}"),
             });
         }
         self.now_ms = until;

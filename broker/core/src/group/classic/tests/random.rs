@@ -140,7 +140,7 @@ impl World {
     fn fail_over(&mut self) {
         let stored = self.driver.records.iter().rev().find_map(|record| match record {
             Record::Group { value, .. } => value.clone(),
-            Record::Offset { .. } => None,
+            Record::Offset { .. } | Record::Modern(_) => None,
         });
         let now_ms = self.driver.now_ms;
         let group = match stored {

@@ -1,0 +1,232 @@
+//! What a modern group can read and do in one step.
+
+use std::any::Any;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+
+use super::record::Change;
+use super::stored::Stored;
+use crate::budget::{Account, Usage};
+use crate::config::Config;
+use crate::config::alter::Settings as Overrides;
+use crate::group::effects::Job;
+use crate::group::records::{GroupType, ModernRecord, Part, Record};
+use crate::group::{GroupError, GroupId, MemberId, Step, TimerChange, TimerKey, TimerKind, footprint, limits};
+use crate::metadata::image::Image;
+
+/// The most that a record needs in a batch in addition to its names and its value.
+const RECORD_OVERHEAD: usize = 48;
+
+/// One step of one group.
+pub(crate) struct Context<'a> {
+    pub(in crate::group) id: &'a GroupId,
+    pub(in crate::group) group_type: GroupType,
+    pub(in crate::group) step: Step<'a>,
+    pub(in crate::group) stored: &'a mut Stored,
+    pub(in crate::group) account: &'a Account,
+    /// The version of the last metadata image in which the shard saw a topic created or deleted.
+    pub(in crate::group) topic_list_version: u64,
+}
+
+/// The effective settings that all kinds of groups have.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Settings {
+    pub(crate) session_timeout_ms: i32,
+    pub(crate) heartbeat_interval_ms: i32,
+    pub(crate) assignment_interval_ms: i32,
+    pub(crate) max_size: usize,
+}
+
+type Done = Box<dyn FnOnce(&mut dyn Any, &mut Context) + Send>;
+
+/// The result of a [`Job`], ready to be applied to its group.
+pub(crate) struct Completion {
+    /// See [`Stored::identity`].
+    pub(in crate::group) identity: Weak<()>,
+    pub(in crate::group) done: Done,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn group(&self) -> &'a GroupId {
+        self.id
+    }
+
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.step.now_ms
+    }
+
+    pub(crate) fn image(&self) -> &'a Arc<Image> {
+        &self.step.config.environment.image
+    }
+
+    pub(crate) fn broker(&self) -> &'a Config {
+        &self.step.config.environment.broker
+    }
+
+    /// The group's own settings.
+    pub(crate) fn overrides(&self) -> Option<&'a Overrides> {
+        self.image().group_configs.get::<str>(self.id)
+    }
+
+    pub(crate) fn group_setting(&self, name: &str) -> Option<&'a str> {
+        self.overrides()?.get(name).map(|value| value.trim())
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        macro_rules! of {
+            ($kind:expr) => {{
+                let group = $kind.of_group(self.overrides());
+                Settings {
+                    session_timeout_ms: group.session_timeout_ms,
+                    heartbeat_interval_ms: group.heartbeat_interval_ms,
+                    assignment_interval_ms: group.assignment_interval_ms,
+                    max_size: $kind.max_size.min(limits::MAX_MEMBERS),
+                }
+            }};
+        }
+        match self.group_type {
+            GroupType::Classic | GroupType::Consumer => of!(self.broker().consumer_groups),
+            GroupType::Share => of!(self.broker().share_groups),
+            GroupType::Streams => of!(self.broker().streams_groups),
+        }
+    }
+
+    pub(super) fn is_heartbeat_interval_set(&self) -> bool {
+        self.is_set(match self.group_type {
+            GroupType::Classic | GroupType::Consumer => "group.consumer.heartbeat.interval.ms",
+            GroupType::Share => "group.share.heartbeat.interval.ms",
+            GroupType::Streams => "group.streams.heartbeat.interval.ms",
+        })
+    }
+
+    pub(super) fn is_assignment_interval_set(&self) -> bool {
+        self.is_set(match self.group_type {
+            GroupType::Classic | GroupType::Consumer => "group.consumer.assignment.interval.ms",
+            GroupType::Share => "group.share.assignment.interval.ms",
+            GroupType::Streams => "group.streams.assignment.interval.ms",
+        })
+    }
+
+    /// Whether the broker setting `name`, or the group setting that overrides it, was set explicitly.
+    fn is_set(&self, name: &str) -> bool {
+        let values = &self.broker().values;
+        values.fixed.contains_key(name)
+            || values.dynamic.contains_key(name)
+            || values.dynamic_default.contains_key(name)
+            || self.group_setting(name.trim_start_matches("group.")).is_some()
+    }
+
+    pub(super) fn members_on_broker(&self) -> usize {
+        self.step.config.environment.members.load(Ordering::Relaxed)
+    }
+
+    /// Checks that a group of `members` may take another.
+    pub(crate) fn check_capacity(&self, members: usize) -> Result<(), GroupError> {
+        if members < self.settings().max_size { Ok(()) } else { Err(GroupError::GroupMaxSizeReached) }
+    }
+
+    /// Writes all of `changes` or none. They may be split over several batches, of which a failover can keep a prefix.
+    pub(crate) fn write(&mut self, changes: impl IntoIterator<Item = Change>) -> Result<(), GroupError> {
+        let changes: Vec<Change> = changes.into_iter().collect();
+        if !changes.is_empty() && !self.step.config.environment.has_min_isr {
+            let why = "the group's partition of __consumer_offsets has fewer in-sync replicas than min.insync.replicas";
+            return Err(GroupError::NotAvailable(why.into()));
+        }
+        let (mut old, mut new) = (Usage::default(), Usage::default());
+        for change in &changes {
+            self.check_size(self.size_of(change))?;
+            if !change.is_valid {
+                let message = format!("a name exceeds the limit of {} bytes", limits::MAX_NAME);
+                return Err(GroupError::InvalidRequest(message));
+            }
+            super::check_names(change.part.name())?;
+            old = old + self.stored.usage_of(self.id, &change.part);
+            if let Some(value) = &change.value {
+                new = new + footprint::modern_record(self.id, &change.part, value.len());
+            }
+        }
+        let growth =
+            Usage { stored: new.stored.saturating_sub(old.stored), active: new.active.saturating_sub(old.active) };
+        self.account.check(growth)?;
+        self.write_unchecked(changes);
+        Ok(())
+    }
+
+    /// Like [`write`](Context::write), and fails unless the step's records up to here fit into one batch.
+    pub(crate) fn write_atomically(&mut self, changes: impl IntoIterator<Item = Change>) -> Result<(), GroupError> {
+        let changes: Vec<Change> = changes.into_iter().collect();
+        let earlier = self.step.effects.records.iter();
+        let earlier =
+            earlier.map(|record| RECORD_OVERHEAD + record.key().len() + record.value().map_or(0, |it| it.len()));
+        self.check_size(earlier.chain(changes.iter().map(|change| self.size_of(change))).sum())?;
+        self.write(changes)
+    }
+
+    /// Writes records that cannot be too large: tombstones and epochs. It skips the tombstones of keys that are not stored.
+    pub(crate) fn write_unchecked(&mut self, changes: impl IntoIterator<Item = Change>) {
+        for Change { part, value, is_valid } in changes {
+            if !is_valid || value.is_none() && !self.stored.contains(&part) {
+                continue;
+            }
+            self.stored.put(self.id, &part, value.as_ref().map(|value| value.len()));
+            let record = ModernRecord { group: self.id.clone(), group_type: self.group_type, part, value };
+            self.step.effects.records.push(Record::Modern(record));
+        }
+    }
+
+    fn size_of(&self, change: &Change) -> usize {
+        let name = change.part.name().map_or(0, |name| name.len());
+        RECORD_OVERHEAD + self.id.len() + name + change.value.as_ref().map_or(0, |value| value.len())
+    }
+
+    fn check_size(&self, size: usize) -> Result<(), GroupError> {
+        let limit = self.step.config.max_record_bytes;
+        if size <= limit { Ok(()) } else { Err(GroupError::RecordTooLarge { size, limit }) }
+    }
+
+    pub(crate) fn set_timer(&mut self, kind: TimerKind, after_ms: u64) {
+        self.change_timer(kind, Some(after_ms));
+    }
+
+    pub(crate) fn cancel_timer(&mut self, kind: TimerKind) {
+        self.change_timer(kind, None);
+    }
+
+    fn change_timer(&mut self, kind: TimerKind, after_ms: Option<u64>) {
+        self.step.effects.timers.push(TimerChange { key: TimerKey { group: self.id.clone(), kind }, after_ms });
+    }
+
+    /// Restarts the member's session timer.
+    pub(crate) fn extend_session(&mut self, member: &MemberId) {
+        let timeout_ms = self.settings().session_timeout_ms.max(0) as u64;
+        self.set_timer(TimerKind::Session(member.clone()), timeout_ms);
+    }
+
+    /// Tombstones the member's records and cancels its timers.
+    pub(crate) fn forget_member(&mut self, member: &MemberId) {
+        self.write_unchecked(
+            [Part::Current, Part::Target, Part::Member].map(|part| Change::delete(part(member.clone()))),
+        );
+        for timer in [TimerKind::Session, TimerKind::Rebalance, TimerKind::MemberSync] {
+            self.cancel_timer(timer(member.clone()));
+        }
+    }
+
+    /// Runs `work` outside the shard's lock, and `done` in a later step, unless the group was deleted or reloaded since.
+    pub(crate) fn offload<G: Any, R: Send + 'static>(
+        &mut self,
+        work: impl FnOnce() -> R + Send + 'static,
+        done: impl FnOnce(&mut G, R, &mut Context) + Send + 'static,
+    ) {
+        let identity = Arc::downgrade(&self.stored.identity);
+        self.step.effects.jobs.push(Job::new(self.id.clone(), move || {
+            let result = work();
+            let done: Done = Box::new(move |group, cx| {
+                if let Some(group) = group.downcast_mut() {
+                    done(group, result, cx);
+                }
+            });
+            Completion { identity, done }
+        }));
+    }
+}

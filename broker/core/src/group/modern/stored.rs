@@ -1,0 +1,55 @@
+//! The keys that a modern group has in the log, and the memory that their values stand for.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::budget::Usage;
+use crate::group::footprint;
+use crate::group::records::Part;
+
+#[derive(Debug, Default)]
+pub(crate) struct Stored {
+    /// The size of each key's value.
+    sizes: BTreeMap<Part, usize>,
+    usage: Usage,
+    /// Identifies this instance of the group. A group that is recreated or reloaded has another one.
+    pub(in crate::group) identity: Arc<()>,
+}
+
+impl Stored {
+    pub(in crate::group) fn is_empty(&self) -> bool {
+        self.sizes.is_empty()
+    }
+
+    pub(in crate::group) fn contains(&self, part: &Part) -> bool {
+        self.sizes.contains_key(part)
+    }
+
+    /// The keys, in the order in which they are tombstoned.
+    pub(in crate::group) fn parts(&self) -> impl Iterator<Item = &Part> {
+        self.sizes.keys()
+    }
+
+    pub(in crate::group) fn usage(&self) -> Usage {
+        self.usage
+    }
+
+    /// The memory that `part` uses now.
+    pub(super) fn usage_of(&self, group: &str, part: &Part) -> Usage {
+        self.sizes.get(part).map(|size| footprint::modern_record(group, part, *size)).unwrap_or_default()
+    }
+
+    /// Records a value of `size` bytes, or a tombstone.
+    pub(in crate::group) fn put(&mut self, group: &str, part: &Part, size: Option<usize>) {
+        self.usage = self.usage - self.usage_of(group, part);
+        match size {
+            Some(size) => {
+                self.usage = self.usage + footprint::modern_record(group, part, size);
+                self.sizes.insert(part.clone(), size);
+            }
+            None => {
+                self.sizes.remove(part);
+            }
+        }
+    }
+}
