@@ -57,7 +57,7 @@ impl Groups {
 
     /// The memory budget of the groups, which also covers the state of share partitions.
     pub(crate) fn budget(&self) -> Arc<Budget> {
-        self.shards.outside.budget.clone()
+        self.shards.outside.full.budget.clone()
     }
 
     /// A fresh name for a request that may be parked.
