@@ -4,11 +4,12 @@
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
-//! - `members`, `growth`: on the active controller, broker fencing and growth from one node.
+//! - `members`, `growth`, `features`: on the active controller, broker fencing, growth from one node, and feature levels.
 
 pub(crate) mod auto_create;
 pub(crate) mod call;
 pub(crate) mod confirm_coordinator;
+mod features;
 pub(crate) mod growth;
 pub(crate) mod join;
 pub(crate) mod lifecycle;

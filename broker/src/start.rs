@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::table::METRICS_LISTENER;
 use jackdaw_broker_core::config::{Config, Listener};
+use jackdaw_broker_core::controller::features;
 use jackdaw_broker_core::fetch::session::Sessions;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::quota::Quotas;
@@ -327,6 +328,8 @@ impl Running {
             tokio::task::block_in_place(|| broker.topics.wait_published());
             broker.set_metadata_state(MetadataState::Current);
         }
+        let levels = features::check_this_build(broker.topics.quorum().catalog().image());
+        levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         tokio::task::block_in_place(|| broker.host(earlier.as_ref()))?;
         broker.set_metadata_state(MetadataState::Current);
         tokio::task::block_in_place(|| broker.tls.restore(&broker.config(), |_| true))?;

@@ -9,9 +9,11 @@
 //! - `reassign`: partitions move to other brokers, and back.
 //! - `leaders`: elections that were asked for, and preferred leaders.
 //! - `internal_topics`: the coordinators' topics grow to their replication factor.
+//! - `features`: feature levels rise only when all nodes support them.
 //! - `recovery`: what changes when a new quorum is formed from one surviving controller.
 
 pub mod disks;
+pub mod features;
 pub mod internal_topics;
 pub mod isr;
 pub mod leaders;

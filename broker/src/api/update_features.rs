@@ -1,8 +1,9 @@
-//! UpdateFeatures, 0 to 2 (KIP-584): the levels that the cluster agrees on. All of a request stand, or none; refusals use
-//! Kafka's words.
+//! UpdateFeatures, 0 to 2 (KIP-584): the levels that the cluster agrees on. The updates of a request apply together or not
+//! at all; errors have Kafka's wording.
 //!
-//! Version 1 names the kind of a downgrade and may only check; version 2 answers without the single features.
+//! Version 1 names the kind of a downgrade and may only validate; the response of version 2 has no result for each feature.
 
+use jackdaw_broker_core::controller::features::{self as levels, Generations};
 use jackdaw_broker_core::metadata::features;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::Record;
@@ -26,8 +27,10 @@ impl Handler for UpdateFeaturesRequest {
         let only_checks = version >= NAMES_KINDS_SINCE && self.validate_only;
         let changed = ctx.broker.blocking(|| {
             ctx.broker.topics.change(|catalog| {
+                let image = catalog.image();
+                let nodes = levels::generations(image, ctx.broker.topics.quorum().voters_read());
                 let records =
-                    self.feature_updates.iter().map(|update| check(update, version, controller, catalog.image()));
+                    self.feature_updates.iter().map(|update| check(update, version, controller, image, &nodes));
                 match records.collect::<Result<Vec<_>, _>>() {
                     Ok(_) if only_checks => (Vec::new(), Ok(())),
                     Ok(records) => (records.into_iter().flatten().collect(), Ok(())),
@@ -63,14 +66,20 @@ impl Forwarded for UpdateFeaturesRequest {
 }
 
 /// The record of an update, if it changes anything.
-fn check(update: &FeatureUpdateKey, version: i16, controller: i32, image: &Image) -> Result<Option<Record>, String> {
+fn check(
+    update: &FeatureUpdateKey,
+    version: i16,
+    controller: i32,
+    image: &Image,
+    nodes: &Generations,
+) -> Result<Option<Record>, String> {
     let (name, level) = (update.feature.as_str(), update.max_version_level);
     let invalid = |reason: String| Err(format!("Invalid update version {level} for feature {name}. {reason}"));
     let downgrades = match version {
         NAMES_KINDS_SINCE.. => DOWNGRADES.contains(&update.upgrade_type),
         _ => update.allow_downgrade,
     };
-    let Some(feature) = features::ALL.iter().find(|feature| feature.name == name) else {
+    let Some(feature) = features::find(name).filter(|feature| feature.is_supported()) else {
         return invalid(format!("Local controller {controller} does not support this feature."));
     };
     let current = feature.level(image);
@@ -83,7 +92,11 @@ fn check(update: &FeatureUpdateKey, version: i16, controller: i32, image: &Image
         )
     } else if level < current && !feature.may_fall {
         Err(format!("Unsupported {name} downgrade from {current} to {level}."))
+    } else if let Some(node) = levels::node_without(feature, nodes).filter(|_| level > current) {
+        invalid(format!(
+            "Node {node} does not support this feature, or has not reported that it does: upgrade it, or remove it from the cluster."
+        ))
     } else {
-        Ok((level != current).then(|| Record::FeatureLevelChanged { name: name.to_owned(), level }))
+        Ok(levels::set(image, feature, level))
     }
 }

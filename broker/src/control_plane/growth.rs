@@ -1,5 +1,5 @@
 //! Grows a cluster from one node, on the active controller: adds the other voters after an import, and adds replicas to
-//! the internal topics.
+//! the internal topics. Its loop also runs the check of `features`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut lacking = [0_u32; 3];
     loop {
         broker.pause(INTERVAL).await;
+        super::features::enable_if_supported(&broker).await;
         let image = broker.topics.image();
         let may_grow = image.brokers.len() > 1 && broker.cluster.is_active_controller();
         for (required, checks) in internal_topics::all_required(&broker.config()).into_iter().zip(&mut lacking) {

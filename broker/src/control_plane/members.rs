@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use futures_util::future::select_ok;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
-use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
 use jackdaw_broker_core::controller::registration::{
     self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError,
 };
+use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
@@ -54,6 +54,7 @@ pub fn register(
     let now = broker.clock.monotonic();
     // The former process of this node has ended, or we would not be here.
     let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, wish.broker) };
+    let mut enabling = Vec::new();
     let decide = |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, wish, defaults)
     {
         Ok(mut granted) => {
@@ -63,12 +64,16 @@ pub fn register(
                 let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);
                 granted.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
             }
+            let voters = broker.topics.quorum().voters_read();
+            enabling = features::enable_with_registration(catalog.image(), voters, wish.broker, wish.extras.reads);
+            granted.records.extend(enabling.iter().cloned());
             (granted.records, Ok(granted.epoch))
         }
         Err(refused) => (Vec::new(), Err(refused)),
     };
     // This broker serves clients next, and leads nothing before its registration is published.
     let granted = if is_own { broker.topics.change(decide) } else { broker.topics.store().change(decide) }?;
+    super::features::log_enabled(&enabling);
     if let Ok(epoch) = &granted {
         broker.members.liveness.lock().heard(broker.clock.monotonic(), wish.broker, *epoch, connection);
         broker.members.news.notify_one();

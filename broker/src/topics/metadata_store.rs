@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use super::command_lock::{Turn, Turns};
 use super::error::ChangeError;
 use super::quorum::MetadataQuorum;
-use super::store::format_record;
+use super::store::{format_record, is_format_record};
 
 /// How many requests of each [`Caller`] may block a thread to change the metadata. Fencing waits behind at most these.
 const PERMITS: usize = 8;
@@ -113,7 +113,7 @@ impl MetadataStore {
         record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
         let base = image.version;
         let format = (base == 0).then(format_record);
-        let has_format = records.iter().any(|record| matches!(record, Record::FeatureLevelChanged { .. }));
+        let has_format = records.iter().any(is_format_record);
         let records: Vec<Record> = format.filter(|_| !has_format).into_iter().chain(records.iter().cloned()).collect();
         // While a reference to the catalog exists, applying a change copies it.
         writer.catalog = Arc::default();

@@ -295,7 +295,7 @@ impl MetadataQuorum {
     }
 
     /// The generation of records that each voter can read, as far as this node was told.
-    pub(super) fn voters_read(&self) -> BTreeMap<i32, Option<u16>> {
+    pub(crate) fn voters_read(&self) -> BTreeMap<i32, Option<u16>> {
         let members = self.as_voter().map(|quorum| quorum.status().members).unwrap_or_default();
         let voters = members.into_iter().filter(|(_, known)| known.member.voter);
         voters.filter_map(|(id, known)| Some((i32::try_from(id).ok()?, known.reads))).collect()

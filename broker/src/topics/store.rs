@@ -17,7 +17,8 @@ use uuid::Uuid;
 use super::quorum;
 use crate::topics::log_dirs::FailedDir;
 
-/// The level of `metadata.version` that a fresh data directory is formatted with: that of Kafka 4.1 (4.1-IV1).
+/// The level of `metadata.version` that a fresh data directory is formatted with. It is part of the stored format, and
+/// independent of the level that clients see.
 const METADATA_VERSION_LEVEL: i16 = 27;
 
 /// Records of an earlier release that are proposed together.
@@ -317,8 +318,7 @@ impl Store {
 /// How many of the records this state comes from; `None` if from others, or from all of them.
 fn taken_by(image: &Image, records: &[Record]) -> Option<usize> {
     let mut catalog = Catalog::default();
-    let is_format = |record: &Record| matches!(record, Record::FeatureLevelChanged { .. });
-    if !records.iter().take(TAKEN_OVER_AT_ONCE).any(is_format) {
+    if !records.iter().take(TAKEN_OVER_AT_ONCE).any(is_format_record) {
         catalog.apply(&format_record()).ok()?; // it came with the first command
     }
     for (taken, record) in records.iter().enumerate() {
@@ -359,6 +359,11 @@ fn read_batch(
         take(offset, Record::decode(stored).map_err(|source| MetadataError::Decode { offset, source })?)?;
     }
     Ok(())
+}
+
+/// Whether the record is a [`format_record`], of any level.
+pub(super) fn is_format_record(record: &Record) -> bool {
+    matches!(record, Record::FeatureLevelChanged { name, .. } if name == "metadata.version")
 }
 
 /// The first record of all.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::disks::{Full, Offline, full_records, offline_records};
+use super::features;
 use super::size_rule::{self, SizeConflict};
 use crate::metadata::election::least;
 use crate::metadata::image::Image;
@@ -231,6 +232,9 @@ fn check_form(image: &Image, cluster_id: &str, wish: &Application) -> Result<(),
         return invalid(
             "its release cannot read the metadata of this cluster: start it with the release of the other nodes, or a later one",
         );
+    }
+    if let Err(unsupported) = features::check_generation(image, wish.extras.reads) {
+        return invalid(&unsupported.to_string());
     }
     check_reachable(image, wish)?;
     if wish.extras.message_max_bytes == 0 {

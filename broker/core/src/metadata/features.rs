@@ -1,24 +1,24 @@
-//! The features whose levels a cluster agrees on (KIP-584).
+//! The features whose levels a cluster agrees on (KIP-584). The active controller changes them: see `controller::features`.
 
 use super::image::Image;
 
-/// A feature and the levels that this broker serves.
+/// A feature and the levels that this build supports.
 #[derive(Debug)]
 pub struct Feature {
     /// Kafka's name for it.
     pub name: &'static str,
     /// The lowest level.
     pub min: i16,
-    /// The highest level, which a cluster has where nothing was set.
+    /// The highest level.
     pub max: i16,
-    /// Whether the cluster may have a lower one.
+    /// Whether the cluster may have a level below `max`.
     pub may_fall: bool,
 }
 
-/// The oldest level that Kafka 4 knows (3.3-IV3) and that of Kafka 4.1 (4.1-IV1), whose protocol this broker speaks. Web
-/// consoles read the broker's version from it.
-pub const METADATA_VERSION: Feature = Feature { name: "metadata.version", min: 7, max: 27, may_fall: false };
-/// From 2 on the epoch of a transactional producer rises with every transaction (KIP-890).
+/// From the oldest level that Kafka 4 knows (3.3-IV3) to the first of Kafka 4.4 (4.4-IV0), whose protocol this broker speaks. Web
+/// consoles read the broker's version from it; it has no other effect. The tools of Kafka 4.3 cannot name a higher level.
+pub const METADATA_VERSION: Feature = Feature { name: "metadata.version", min: 7, max: 31, may_fall: false };
+/// From level 2 on, the epoch of a transactional producer rises with every transaction (KIP-890).
 pub const TRANSACTION_VERSION: Feature = Feature { name: "transaction.version", min: 0, max: 2, may_fall: true };
 
 /// Level 1 enables consumer groups (KIP-848).
@@ -34,6 +34,15 @@ pub const DEAD_LETTERS_LEVEL: i16 = 2;
 /// All of them.
 pub const ALL: &[Feature] = &[GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION];
 
+/// The features that are off until a record sets their level, each with the generation (`record_versions::READS`) from which nodes
+/// support it. The generation is all that a node reports, so a release that raises a `max` needs a new one.
+const GATED: &[(&str, u16)] = &[(GROUP_VERSION.name, 2), (SHARE_VERSION.name, 2), (STREAMS_VERSION.name, 2)];
+
+/// The feature of this name.
+pub fn find(name: &str) -> Option<&'static Feature> {
+    ALL.iter().find(|feature| feature.name == name)
+}
+
 impl Feature {
     /// Whether this build supports the feature. A `max` of 0 withholds the feature and its APIs.
     pub const fn is_supported(&self) -> bool {
@@ -45,8 +54,17 @@ impl Feature {
         self.level(image) > 0
     }
 
-    /// The level that the cluster has.
+    /// The cluster's level.
     pub fn level(&self, image: &Image) -> i16 {
-        if self.may_fall { image.features.get(self.name).copied().unwrap_or(self.max) } else { self.max }
+        match image.features.get(self.name).filter(|_| self.may_fall) {
+            Some(level) => (*level).min(self.max),
+            None if self.generation().is_some() => 0,
+            None => self.max,
+        }
+    }
+
+    /// The generation that a node needs for a level above 0; none if every release supports the feature.
+    pub(crate) fn generation(&self) -> Option<u16> {
+        GATED.iter().find(|(name, _)| *name == self.name).map(|(_, generation)| *generation)
     }
 }

@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use super::image::Image;
 use super::record::Record;
 
-/// The generation of records that this release reads: 1 has access rules and subscriptions to client metrics.
-pub const READS: u16 = 1;
+/// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
+/// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
+pub const READS: u16 = 2;
 
 /// A node could not read the change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

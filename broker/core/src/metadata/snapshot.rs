@@ -16,9 +16,9 @@ use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, Ra
 use super::record::{Registration, uuid_text};
 use super::record_versions;
 
-/// The highest version that is read. One is that of the generation of records which a node must be able to read to know all of it, so
-/// that an earlier release refuses what it would lose.
-const VERSION: u16 = record_versions::READS;
+/// The highest version that is read. A snapshot has the generation of the newest kind of records in it, so that an earlier release
+/// rejects what it would lose. Generation 2 added none.
+const VERSION: u16 = 1;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<Topics> {

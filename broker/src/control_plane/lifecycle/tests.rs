@@ -21,7 +21,7 @@ fn other(broker: &TestBroker, id: i32, port: u16) -> Application {
         listeners: vec![Endpoint { name: "PLAINTEXT".into(), host: "127.0.0.1".into(), port, security_protocol: 0 }],
         dirs: vec![Uuid::new_v4()],
         previous_epoch: -1,
-        extras: Extras { message_max_bytes: 1000, ..Extras::default() },
+        extras: Extras { reads: record_versions::READS, message_max_bytes: 1000, ..Extras::default() },
     }
 }
 
@@ -276,7 +276,12 @@ async fn the_refusal_of_a_registration_reaches_the_broker_in_words() {
     request.broker_id = BrokerId(2);
     request.incarnation_id = Uuid::new_v4();
     request.log_dirs = vec![Uuid::new_v4()];
-    let extras = |fetch| Extras { message_max_bytes: 1000, replica_fetch_max_bytes: Some(fetch), ..Extras::default() };
+    let extras = |fetch| Extras {
+        reads: record_versions::READS,
+        message_max_bytes: 1000,
+        replica_fetch_max_bytes: Some(fetch),
+        ..Extras::default()
+    };
     let small = serde_json::to_vec(&extras(1000)).unwrap();
     let request = request.with_unknown_tagged_field(REGISTRATION_TAG, small.into());
     let answer = broker.ask(4, request.clone()).await;
