@@ -1,4 +1,4 @@
-//! Configuration: every setting of Apache Kafka 4.3.1 under its Kafka name, parsed once, typed and documented.
+//! Configuration: every setting of Apache Kafka 4.4.0 under its Kafka name, parsed once, typed and documented.
 //!
 //! - [`table`]: the settings as data, by area. [`definition`]: the definition of one setting.
 //! - [`load`]: the sources of values and their precedence. [`broker`]: the typed result, [`Config`].

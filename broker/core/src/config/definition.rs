@@ -1,6 +1,6 @@
 //! What one setting is: name, type, default, bounds, who may change it and when, and what it does.
 //!
-//! The tables under `table/` are made of these. Names, types, defaults and bounds are Apache Kafka 4.3.1's,
+//! The tables under `table/` are made of these. Names, types, defaults and bounds are Apache Kafka 4.4.0's,
 //! the documentation is ours: it says what Jackdaw does with the setting, also where that is nothing.
 
 use std::fmt;
@@ -82,8 +82,7 @@ pub enum Feature {
 }
 
 /// A feature leaves this list when it is served. Its settings then say what they do.
-const NOT_SERVED: &[Feature] =
-    &[Feature::ConsumerProtocol, Feature::ShareGroups, Feature::StreamsGroups, Feature::TieredStorage];
+const NOT_SERVED: &[Feature] = &[Feature::TieredStorage];
 
 impl Feature {
     const fn name(self) -> &'static str {

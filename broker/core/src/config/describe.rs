@@ -139,7 +139,7 @@ pub fn group(overrides: &BTreeMap<String, String>, broker: &Config) -> Vec<Entry
         }
         Entry::new(def.name, value, synonyms, Some(def))
     };
-    table::group().values().map(entry).collect()
+    table::group().values().filter(|def| !def.internal || overrides.contains_key(def.name)).map(entry).collect()
 }
 
 /// Every setting of a subscription to client metrics.

@@ -71,16 +71,24 @@ const BEATS: &[(&str, &str)] = &[
     ("streams.heartbeat.interval.ms", "streams.session.timeout.ms"),
 ];
 
+/// Checks the name and type of one group setting.
+///
+/// # Errors
+/// An unknown name, with the nearest known one; a value out of type or bounds, with what is allowed.
+pub fn validate(name: &str, value: &str) -> Result<(), ConfigError> {
+    let Some(def) = table::group().get(name) else {
+        return Err(ConfigError::unknown("group", name, table::nearest(name, table::group())));
+    };
+    def.check(value).map_err(|allowed| ConfigError::invalid(name, value, allowed))
+}
+
 /// Checks all settings of a group: each by itself, against the broker's bounds and against each other.
 ///
 /// # Errors
 /// The first thing wrong.
 pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Result<(), ConfigError> {
     for (name, value) in overrides {
-        let Some(def) = table::group().get(name.as_str()) else {
-            return Err(ConfigError::unknown("group", name, table::nearest(name, table::group())));
-        };
-        def.check(value).map_err(|allowed| ConfigError::invalid(name, value, allowed))?;
+        validate(name, value)?;
     }
     let number = |name: &str| overrides.get(name).and_then(|value| value.trim().parse::<i64>().ok());
     for (name, least, most) in BOUNDED {

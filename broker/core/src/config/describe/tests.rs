@@ -1,13 +1,13 @@
-//! Compared with what Apache Kafka 4.3.1's own tool printed (`kafka-configs --describe --all`): the files beside this one.
+//! Compared with what Apache Kafka 4.4.0's own tool printed (`kafka-configs --describe --all`): the files beside this one.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use super::*;
 use crate::config::ConfigSources;
 
-const KAFKA_BROKER: &str = include_str!("../../../tests/fixtures/kafka-4.3.1/broker-configs.txt");
-const KAFKA_TOPIC: &str = include_str!("../../../tests/fixtures/kafka-4.3.1/topic-configs.txt");
-const KAFKA_GROUP: &str = include_str!("../../../tests/fixtures/kafka-4.3.1/group-configs.txt");
+const KAFKA_BROKER: &str = include_str!("../../../tests/fixtures/kafka-4.4.0/broker-configs.txt");
+const KAFKA_TOPIC: &str = include_str!("../../../tests/fixtures/kafka-4.4.0/topic-configs.txt");
+const KAFKA_GROUP: &str = include_str!("../../../tests/fixtures/kafka-4.4.0/group-configs.txt");
 
 /// The file of the node that was asked.
 const PROPERTIES: &[(&str, &str)] = &[
@@ -19,7 +19,7 @@ const PROPERTIES: &[(&str, &str)] = &[
     ("advertised.listeners", "PLAINTEXT://127.0.0.1:9092"),
     ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"),
     ("inter.broker.listener.name", "PLAINTEXT"),
-    ("log.dirs", "DIR/data"),
+    ("log.dirs", "DIR"),
     ("offsets.topic.replication.factor", "1"),
     ("transaction.state.log.replication.factor", "1"),
     ("transaction.state.log.min.isr", "1"),

@@ -41,7 +41,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::ListOf { words: &["consumer", "classic", "share", "streams"], may_be_empty: false },
         Medium,
         ReadOnly,
-        "Has no effect: only the classic group protocol is supported.",
+        "The group protocols that this broker serves. Without consumer or streams, their requests get \
+         UNSUPPORTED_VERSION. The classic protocol is always served, and share groups depend only on the feature \
+         share.version.",
     ),
     row(
         "group.coordinator.threads",

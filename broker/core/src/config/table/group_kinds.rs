@@ -1,9 +1,9 @@
 //! Groups of the newer kinds: consumer, share and streams.
 
-use super::{MAX_INT, row};
+use super::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Feature::{ConsumerProtocol, ShareGroups, StreamsGroups};
 use crate::config::definition::Importance::{Low, Medium};
-use crate::config::definition::Type::{Boolean, Class, Int, List, String};
+use crate::config::definition::Type::{Boolean, Class, Int, List, Long, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
 
@@ -39,13 +39,24 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(ConsumerProtocol),
     row(
+        "group.consumer.assignor.offload.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Has no effect: the broker decides where an assignment is computed.",
+    )
+    .internal(),
+    row(
         "group.consumer.assignors",
         List,
         Some("uniform,range"),
         Check::Any,
         Medium,
         ReadOnly,
-        "The assignors that distribute partitions among members.",
+        "The assignors that members may choose: uniform, range or both. The first is the default. Java classes are \
+         ignored with a warning.",
     )
     .needs(ConsumerProtocol),
     row(
@@ -170,13 +181,23 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(ShareGroups),
     row(
+        "group.share.assignor.offload.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Has no effect: the broker decides where an assignment is computed.",
+    )
+    .internal(),
+    row(
         "group.share.assignors",
         List,
         Some("simple"),
         Check::Any,
         Medium,
         ReadOnly,
-        "The assignors that distribute partitions among members.",
+        "Has no effect: simple is the only assignor of share groups, and Java classes are not loaded.",
     )
     .needs(ShareGroups),
     row(
@@ -189,6 +210,16 @@ pub(super) const DEFS: &[Def] = &[
         "The maximum number of delivery attempts for a record.",
     )
     .needs(ShareGroups),
+    row(
+        "group.share.dlq.manager.class.name",
+        String,
+        Some("org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"),
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Has no effect: Java classes are not loaded.",
+    )
+    .internal(),
     row(
         "group.share.heartbeat.interval.ms",
         Int,
@@ -367,7 +398,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "The class that stores the state of share groups.",
+        "Has no effect: Java classes are not loaded.",
     )
     .needs(ShareGroups)
     .internal(),
@@ -392,6 +423,16 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(ShareGroups),
     row(
+        "group.streams.acceptable.recovery.lag",
+        Long,
+        Some("10000"),
+        Check::Range(0, MAX_LONG),
+        Medium,
+        ReadOnly,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
+    row(
         "group.streams.assignment.interval.ms",
         Int,
         Some("1000"),
@@ -401,6 +442,16 @@ pub(super) const DEFS: &[Def] = &[
         "The minimum interval between assignment computations.",
     )
     .needs(StreamsGroups),
+    row(
+        "group.streams.assignor.offload.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Has no effect: the broker decides where an assignment is computed.",
+    )
+    .internal(),
     row(
         "group.streams.assignors",
         List,
@@ -481,6 +532,16 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(StreamsGroups),
     row(
+        "group.streams.max.warmup.replicas",
+        Int,
+        Some("20"),
+        Check::Range(0, MAX_INT),
+        Medium,
+        ReadOnly,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
+    row(
         "group.streams.min.assignment.interval.ms",
         Int,
         Some("0"),
@@ -511,6 +572,16 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(StreamsGroups),
     row(
+        "group.streams.min.task.offset.interval.ms",
+        Int,
+        Some("15000"),
+        Check::Range(1, MAX_INT),
+        Medium,
+        ReadOnly,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
+    row(
         "group.streams.num.standby.replicas",
         Int,
         Some("0"),
@@ -520,6 +591,16 @@ pub(super) const DEFS: &[Def] = &[
         "The number of standby replicas of each state store.",
     )
     .needs(StreamsGroups),
+    row(
+        "group.streams.num.warmup.replicas",
+        Int,
+        Some("2"),
+        Check::Range(0, MAX_INT),
+        Medium,
+        ReadOnly,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
     row(
         "group.streams.rack.aware.assignment.tags",
         List,
@@ -539,6 +620,16 @@ pub(super) const DEFS: &[Def] = &[
         "The session timeout of members.",
     )
     .needs(StreamsGroups),
+    row(
+        "group.streams.task.offset.interval.ms",
+        Int,
+        Some("60000"),
+        Check::Range(1, MAX_INT),
+        Medium,
+        ReadOnly,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
     row(
         "group.streams.topology.description.plugin.class",
         Class,

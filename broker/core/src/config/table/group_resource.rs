@@ -1,9 +1,9 @@
 //! Settings of one group, over the broker's defaults (KIP-848, KIP-932, KIP-1071).
 
-use super::{MAX_INT, row};
+use super::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Feature::{ConsumerProtocol, ShareGroups, StreamsGroups};
 use crate::config::definition::Importance::{Low, Medium};
-use crate::config::definition::Type::{Boolean, Int, List, String};
+use crate::config::definition::Type::{Boolean, Int, List, Long, String};
 use crate::config::definition::Update::ClusterWide;
 use crate::config::definition::{Check, Def};
 
@@ -18,6 +18,16 @@ pub(super) const DEFS: &[Def] = &[
         "The minimum interval between assignment computations.",
     )
     .needs(ConsumerProtocol),
+    row(
+        "consumer.assignor.offload.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Has no effect: the broker decides where an assignment is computed.",
+    )
+    .internal(),
     row(
         "consumer.heartbeat.interval.ms",
         Int,
@@ -70,6 +80,16 @@ pub(super) const DEFS: &[Def] = &[
         "The minimum interval between assignment computations.",
     )
     .needs(ShareGroups),
+    row(
+        "share.assignor.offload.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Has no effect: the broker decides where an assignment is computed.",
+    )
+    .internal(),
     row(
         "share.auto.offset.reset",
         String,
@@ -151,6 +171,16 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(ShareGroups),
     row(
+        "streams.acceptable.recovery.lag",
+        Long,
+        Some("10000"),
+        Check::Range(0, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
+    row(
         "streams.assignment.interval.ms",
         Int,
         Some("1000"),
@@ -169,6 +199,16 @@ pub(super) const DEFS: &[Def] = &[
         ClusterWide,
         "Has no effect: sticky is the only task assignor.",
     ),
+    row(
+        "streams.assignor.offload.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Has no effect: the broker decides where an assignment is computed.",
+    )
+    .internal(),
     row(
         "streams.heartbeat.interval.ms",
         Int,
@@ -200,6 +240,16 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(StreamsGroups),
     row(
+        "streams.num.warmup.replicas",
+        Int,
+        Some("2"),
+        Check::Range(0, MAX_INT),
+        Medium,
+        ClusterWide,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
+    row(
         "streams.rack.aware.assignment.tags",
         List,
         Some(""),
@@ -218,4 +268,14 @@ pub(super) const DEFS: &[Def] = &[
         "The session timeout of members.",
     )
     .needs(StreamsGroups),
+    row(
+        "streams.task.offset.interval.ms",
+        Int,
+        Some("60000"),
+        Check::Range(1, MAX_INT),
+        Medium,
+        ClusterWide,
+        "Has no effect: warm-up tasks are not assigned.",
+    )
+    .internal(),
 ];

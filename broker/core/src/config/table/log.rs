@@ -406,6 +406,15 @@ pub(super) const DEFS: &[Def] = &[
         "Default of the topic setting file.delete.delay.ms.",
     ),
     row(
+        "max.decompressed.message.bytes",
+        Int,
+        Some("2147483639"),
+        Check::Range(1, 2147483639),
+        Medium,
+        ClusterWide,
+        "Has no effect: a produced batch may decompress to 128 MiB, or to max.message.bytes if that is larger.",
+    ),
+    row(
         "message.max.bytes",
         Int,
         Some("1048588"),

@@ -19,6 +19,26 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(TieredStorage),
     row(
+        "log.remote.copy.lag.bytes",
+        Long,
+        Some("-1"),
+        Check::Range(-1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "The bytes of newer records after which a segment is copied to remote storage.",
+    )
+    .needs(TieredStorage),
+    row(
+        "log.remote.copy.lag.ms",
+        Long,
+        Some("0"),
+        Check::Range(-1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "The age at which a segment is copied to remote storage.",
+    )
+    .needs(TieredStorage),
+    row(
         "remote.fetch.max.wait.ms",
         Int,
         Some("500"),

@@ -152,6 +152,26 @@ pub(super) const DEFS: &[Def] = &[
         "The SASL mechanism with which this node authenticates to other brokers.",
     ),
     row(
+        "sasl.oauthbearer.allow.unverified.audience",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Low,
+        ReadOnly,
+        "Has no effect: without sasl.oauthbearer.expected.audience, the broker logs a warning at startup and \
+         accepts any audience.",
+    ),
+    row(
+        "sasl.oauthbearer.allow.unverified.issuer",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Low,
+        ReadOnly,
+        "Has no effect: without sasl.oauthbearer.expected.issuer, the broker logs a warning at startup and accepts \
+         any issuer.",
+    ),
+    row(
         "sasl.oauthbearer.assertion.algorithm",
         String,
         Some("RS256"),

@@ -47,8 +47,7 @@ fn a_name_that_is_too_long_to_be_meant_for_a_known_one_is_not_compared_with_all(
 fn a_setting_names_the_feature_that_it_waits_for() {
     assert_eq!(
         group()["share.auto.offset.reset"].documentation(),
-        "Has no effect until the broker supports share groups (KIP-932): where a group starts to read: latest, \
-         earliest or by_duration:PERIOD."
+        "Where a group starts to read: latest, earliest or by_duration:PERIOD."
     );
     assert_eq!(
         broker()["remote.log.reader.threads"].documentation(),
@@ -66,6 +65,7 @@ fn others(def: &Def) -> Vec<String> {
         ("advertised.listeners", ..) => vec!["PLAINTEXT://other:1".to_owned()],
         ("controller.quorum.voters", ..) => vec!["1@127.0.0.1:9093".to_owned()],
         ("cordoned.log.dirs", ..) => vec!["*".to_owned()],
+        ("group.consumer.assignors", ..) => vec!["range".to_owned()],
         ("listeners", ..) => vec!["PLAINTEXT://127.0.0.1:1".to_owned()],
         ("max.connections.per.ip.overrides", ..) => vec!["10.0.0.1:7".to_owned()],
         (METRICS_LISTENER, ..) => vec!["127.0.0.1:1".to_owned()],

@@ -174,6 +174,15 @@ pub(super) const DEFS: &[Def] = &[
         "The maximum time that a record stays uncompacted, regardless of min.cleanable.dirty.ratio.",
     ),
     row(
+        "max.decompressed.message.bytes",
+        Int,
+        Some("2147483639"),
+        Check::Range(1, 2147483639),
+        Medium,
+        ClusterWide,
+        "Has no effect: a produced batch may decompress to 128 MiB, or to max.message.bytes if that is larger.",
+    ),
+    row(
         "max.message.bytes",
         Int,
         Some("1048588"),
@@ -249,6 +258,26 @@ pub(super) const DEFS: &[Def] = &[
         ClusterWide,
         "Whether all disk blocks of a new segment file are allocated at once. Otherwise they are allocated in steps.",
     ),
+    row(
+        "remote.copy.lag.bytes",
+        Long,
+        Some("-1"),
+        Check::Range(-1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "The bytes of newer records after which a segment is copied to remote storage.",
+    )
+    .needs(TieredStorage),
+    row(
+        "remote.copy.lag.ms",
+        Long,
+        Some("0"),
+        Check::Range(-1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "The age at which a segment is copied to remote storage.",
+    )
+    .needs(TieredStorage),
     row(
         "remote.log.copy.disable",
         Boolean,

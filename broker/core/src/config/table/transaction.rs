@@ -55,7 +55,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_INT),
         Medium,
         ReadOnly,
-        "How long the share coordinator batches writes before it appends them. -1: adapt to the load.",
+        "Has no effect: concurrent writes of share state share one sync, without waiting for more.",
     )
     .needs(ShareGroups),
     row(
@@ -65,7 +65,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(524288, MAX_INT),
         Medium,
         ClusterWide,
-        "The largest buffer that the share coordinator keeps for its next writes.",
+        "Has no effect: the share coordinator caches no buffers.",
     )
     .needs(ShareGroups),
     row(
@@ -86,7 +86,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "How much of __share_group_state is read at a time while it is loaded.",
+        "Has no effect: a partition of __share_group_state is loaded in steps of 1 MiB.",
     )
     .needs(ShareGroups),
     row(
@@ -147,7 +147,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_SHORT),
         High,
         ReadOnly,
-        "The replication factor with which __share_group_state is created.",
+        "The replication factor of __share_group_state, limited to the number of brokers.",
     )
     .needs(ShareGroups),
     row(
@@ -167,7 +167,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Threads of the share coordinator.",
+        "Has no effect: the share coordinator runs on the broker's worker threads.",
     )
     .needs(ShareGroups),
     row(
