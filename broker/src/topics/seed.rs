@@ -24,6 +24,18 @@ pub struct SeedTopic {
     pub configs: BTreeMap<String, String>,
 }
 
+/// Everything that an import adds to the metadata.
+#[derive(Clone, Debug, Default)]
+pub struct Seed {
+    pub topics: Vec<SeedTopic>,
+    /// No lower producer id is allocated afterwards.
+    pub next_producer_id: i64,
+    /// The overrides of each group. A group that has overrides in the directory keeps them.
+    pub group_configs: BTreeMap<String, BTreeMap<String, String>>,
+    /// Levels that override the defaults of a new cluster. A directory that already has metadata keeps its levels.
+    pub feature_levels: BTreeMap<String, i16>,
+}
+
 /// What the metadata of a directory names already.
 #[derive(Debug)]
 pub struct Known {
@@ -98,24 +110,34 @@ pub fn seed(
     next_producer_id: i64,
     now_ms: i64,
 ) -> Result<(), MetadataError> {
+    add_seed(dir, node_id, &Seed { topics: topics.to_vec(), next_producer_id, ..Seed::default() }, now_ms)
+}
+
+/// Like [`seed`], with group configs and feature levels.
+///
+/// # Errors
+/// As [`seed`].
+pub fn add_seed(dir: &Arc<LogDir>, node_id: i32, seed: &Seed, now_ms: i64) -> Result<(), MetadataError> {
     let metadata = Metadata::open(dir, node_id)?;
-    let seeded = add(&metadata, node_id, topics, next_producer_id, now_ms);
+    let seeded = add(&metadata, node_id, seed, now_ms);
     metadata.close();
     seeded
 }
 
-fn add(
-    metadata: &Metadata,
-    node_id: i32,
-    topics: &[SeedTopic],
-    next_producer_id: i64,
-    now_ms: i64,
-) -> Result<(), MetadataError> {
+fn add(metadata: &Metadata, node_id: i32, seed: &Seed, now_ms: i64) -> Result<(), MetadataError> {
+    let Seed { topics, next_producer_id, group_configs, feature_levels } = seed;
     let mut catalog = metadata.catalog()?;
     let base = catalog.image().version;
     let mut records = Vec::new();
     if base == 0 {
         records.push(super::store::format_record());
+        let level = |(name, level): (&String, &i16)| Record::FeatureLevelChanged { name: name.clone(), level: *level };
+        records.extend(feature_levels.iter().map(level));
+    }
+    for (group, configs) in
+        group_configs.iter().filter(|(group, _)| catalog.image().group_configs.get(*group).is_none())
+    {
+        records.push(Record::GroupConfigsChanged { group: group.clone(), configs: configs.clone() });
     }
     for topic in topics {
         records.push(Record::TopicCreated {
@@ -128,8 +150,8 @@ fn add(
             records.push(Record::LeaderEpochsRaised { id: topic.id, epochs: topic.leader_epochs.clone() });
         }
     }
-    if next_producer_id > catalog.image().next_producer_id {
-        records.push(Record::ProducerIdsAllocated { broker: node_id, next: next_producer_id });
+    if *next_producer_id > catalog.image().next_producer_id {
+        records.push(Record::ProducerIdsAllocated { broker: node_id, next: *next_producer_id });
     }
     for record in &records {
         catalog.apply(record).map_err(|source: ApplyError| MetadataError::Apply { offset: -1, source })?;

@@ -17,6 +17,7 @@ const UNPACKED_MAX: usize = 256 << 20;
 /// Kinds of resources in configs.
 const TOPIC: i64 = 2;
 const BROKER: i64 = 4;
+const GROUP: i64 = 32;
 
 /// Why metadata cannot be read.
 #[derive(Debug, Error)]
@@ -66,12 +67,22 @@ pub(super) struct KafkaTopic {
     pub(super) partitions: BTreeMap<i32, KafkaPartition>,
 }
 
+/// The level of one feature.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct KafkaLevel {
+    pub(super) level: i16,
+    /// Whether the last change was an operator's downgrade. A snapshot does not keep this.
+    pub(super) is_downgraded: bool,
+}
+
 /// What the records add up to.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Image {
     pub(super) topics: BTreeMap<String, KafkaTopic>,
     /// By topic; they may come before the topic.
     pub(super) configs: BTreeMap<String, BTreeMap<String, String>>,
+    pub(super) group_configs: BTreeMap<String, BTreeMap<String, String>>,
+    pub(super) features: BTreeMap<String, KafkaLevel>,
     pub(super) next_producer_id: i64,
     /// The offset after the last record.
     pub(super) end_offset: i64,
@@ -203,6 +214,7 @@ impl Image {
             }
             "PartitionChangeRecord" => self.change_partition(fields)?,
             "ConfigRecord" => self.set_config(fields)?,
+            "FeatureLevelRecord" => self.set_feature(fields)?,
             "ProducerIdsRecord" => self.next_producer_id = number(fields, "nextProducerId")?,
             other => self.note_besides(other, fields),
         }
@@ -245,21 +257,35 @@ impl Image {
     fn set_config(&mut self, fields: &Map<String, Value>) -> Result<(), String> {
         let (kind, name) = (number(fields, "resourceType")?, text(fields, "resourceName")?);
         let (key, value) = (text(fields, "name")?, fields.get("value").and_then(Value::as_str));
-        if kind == TOPIC {
-            let configs = self.configs.entry(name).or_default();
+        if kind == TOPIC || kind == GROUP {
+            let resources = if kind == TOPIC { &mut self.configs } else { &mut self.group_configs };
+            let configs = resources.entry(name).or_default();
             match value {
                 Some(value) => configs.insert(key, value.to_owned()),
                 None => configs.remove(&key),
             };
             return Ok(());
         }
-        let what = if kind == BROKER { "dynamic broker configs" } else { "configs of groups and clients" };
+        let what = if kind == BROKER { "dynamic broker configs" } else { "client metrics configs" };
         let besides = self.besides.entry(what).or_default();
         let entry = if name.is_empty() { key } else { format!("{name}: {key}") };
         match value {
             Some(_) => besides.insert(entry),
             None => besides.remove(&entry),
         };
+        Ok(())
+    }
+
+    fn set_feature(&mut self, fields: &Map<String, Value>) -> Result<(), String> {
+        // The record of Kafka 2.8 has a range instead, and no feature that matters here.
+        let Ok(level) = number(fields, "featureLevel") else { return Ok(()) };
+        let (name, level) = (text(fields, "name")?, level as i16);
+        let is_downgraded = match self.features.get(&name) {
+            Some(before) if before.level == level => before.is_downgraded,
+            Some(before) => level < before.level,
+            None => false,
+        };
+        self.features.insert(name, KafkaLevel { level, is_downgraded });
         Ok(())
     }
 

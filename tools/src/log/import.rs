@@ -13,6 +13,8 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use jackdaw_broker::topics::MetadataError;
 use jackdaw_broker::topics::seed::accepted_configs;
+use jackdaw_broker_core::config::group;
+use jackdaw_broker_core::metadata::features;
 use jackdaw_storage::inspect::id_to_text;
 use jackdaw_storage::{OpenError, StorageError};
 use serde_json::json;
@@ -29,7 +31,7 @@ use target::Target;
 /// Import (migrate) topics from the log directories of a stopped Apache Kafka cluster
 ///
 /// Reads log directories of Kafka 2.8 to 4.x and imports topics with their data, ids and configs, and
-/// the committed offsets in __consumer_offsets. The metadata is read from __cluster_metadata-0
+/// groups of all kinds with their offsets and configs. The metadata is read from __cluster_metadata-0
 /// (@metadata-0 in the KRaft preview of 2.8). The log directories of a ZooKeeper cluster contain no
 /// metadata: topics are then derived from the partition directories, keep the ids stored there or get
 /// new ones, and have default configs. Messages in the formats of Kafka 0.8 to 0.10 are converted
@@ -40,8 +42,8 @@ use target::Target;
 /// 3. jackdaw serve --data-dir DIR
 ///
 /// The source is not modified, and is rejected while a broker is running on it. The import is atomic:
-/// it is rolled back if anything fails. Transaction state, share group state, ACLs, users and quotas
-/// are not imported; the command lists what it skips. Open transactions are completed in the copy:
+/// it is rolled back if anything fails. Transaction state, ACLs, users and quotas are not imported;
+/// the command lists what it skips. Open transactions are completed in the copy:
 /// committed if Kafka had decided to commit, otherwise aborted. If the sources do not contain the
 /// decision, aborting requires --unclean.
 ///
@@ -184,7 +186,8 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     let wishes = Wishes { patterns: &args.topic, create_missing, unclean, new_id: &new_topic_id };
     let mut plan = plan::plan(&sources, &wishes)?;
     leave_out_refused_configs(&mut plan);
-    target::node_of(&args.data_dir)?;
+    let is_new = target::node_of(&args.data_dir)?.is_none();
+    keep_applicable_features(&mut plan, is_new);
     target::check_names(&args.data_dir, &plan.topics)?;
     target::check_room(&args.data_dir, &plan.topics)?;
     tell(&plan, args)?;
@@ -216,6 +219,25 @@ fn leave_out_refused_configs(plan: &mut Plan<'_>) {
             plan.notes.push(format!("config {key} of topic {} is not imported: {reason}", topic.name));
         }
         topic.configs = accepted;
+    }
+    // The broker's bounds are not checked: they are unknown here, and the coordinator clamps values to them.
+    for (name, configs) in &mut plan.group_configs {
+        configs.retain(|key, value| {
+            let note = |error| plan.notes.push(format!("config {key} of group {name} is not imported: {error}"));
+            group::validate(key, value).map_err(note).is_ok()
+        });
+    }
+    plan.group_configs.retain(|_, configs| !configs.is_empty());
+}
+
+/// A new cluster enables all features, except those that an operator has downgraded in Kafka. An existing one keeps its levels.
+fn keep_applicable_features(plan: &mut Plan<'_>, is_new: bool) {
+    plan.downgraded_features.retain(|name, level| {
+        is_new && features::find(name).is_some_and(|known| known.may_fall && (known.min..known.max).contains(&*level))
+    });
+    for (name, level) in &plan.downgraded_features {
+        plan.notes
+            .push(format!("{name} was downgraded in Kafka and stays at {level}: raise it with kafka-features upgrade"));
     }
 }
 

@@ -9,15 +9,15 @@ use super::image::{Image, KafkaPartition};
 use super::source::{FoundPartition, Source};
 
 /// Topics of Kafka whose state means nothing to another broker.
-const LEFT_BEHIND: [(&str, &str); 3] = [
+const LEFT_BEHIND: [(&str, &str); 2] = [
     (
         "__transaction_state",
         "transaction state; transactional records are imported, and open transactions are completed",
     ),
-    ("__share_group_state", "share group state"),
     ("__remote_log_metadata", "tiered storage metadata; data in remote storage cannot be imported"),
 ];
 pub(super) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+pub(super) const SHARE_GROUP_STATE: &str = "__share_group_state";
 const TRANSACTIONS: &str = "__transaction_state";
 /// What befalls topics whose settings nobody knows, and the way out.
 const DEFAULT_SETTINGS: &str = "no source has metadata, so topics get default configs: the broker will soon delete records older \
@@ -69,6 +69,10 @@ pub(super) struct Plan<'a> {
     pub(super) topics: Vec<PlannedTopic<'a>>,
     pub(super) cluster_id: Option<String>,
     pub(super) next_producer_id: i64,
+    /// The overrides of each group.
+    pub(super) group_configs: BTreeMap<String, BTreeMap<String, String>>,
+    /// The features that an operator has downgraded in Kafka.
+    pub(super) downgraded_features: BTreeMap<String, i16>,
     /// Every source was stopped in order.
     pub(super) is_clean: bool,
     /// Copies of the partitions in which Kafka's coordinators remember transactions.
@@ -125,7 +129,36 @@ pub(super) fn plan<'a>(sources: &'a [Source], wishes: &Wishes<'_>) -> Result<Pla
     let is_clean = sources.iter().all(|source| source.is_clean);
     let transactions = copies.iter().filter(|((topic, _), _)| *topic == TRANSACTIONS).map(|(_, copy)| *copy).collect();
     let knows_decisions = wishes.unclean || knows_decisions(image, &copies);
-    Ok(Plan { topics, cluster_id, next_producer_id, is_clean, transactions, knows_decisions, notes })
+    let has_groups = wishes.patterns.is_empty() || topics.iter().any(|topic| topic.name == CONSUMER_OFFSETS);
+    let group_configs = group_configs(image, has_groups, &mut notes);
+    let features = image.into_iter().flat_map(|image| &image.features).filter(|(_, known)| known.is_downgraded);
+    let downgraded_features = features.map(|(name, known)| (name.clone(), known.level)).collect();
+    Ok(Plan {
+        topics,
+        cluster_id,
+        next_producer_id,
+        group_configs,
+        downgraded_features,
+        is_clean,
+        transactions,
+        knows_decisions,
+        notes,
+    })
+}
+
+/// Group configs are imported with the groups.
+fn group_configs(
+    image: Option<&Image>,
+    has_groups: bool,
+    notes: &mut Vec<String>,
+) -> BTreeMap<String, BTreeMap<String, String>> {
+    let mut groups = image.map(|image| image.group_configs.clone()).unwrap_or_default();
+    groups.retain(|_, configs| !configs.is_empty());
+    if !has_groups && !groups.is_empty() {
+        notes.push(format!("the configs of {} groups are not imported: add --topic {CONSUMER_OFFSETS}", groups.len()));
+        groups.clear();
+    }
+    groups
 }
 
 /// Whether every partition of Kafka's transactions has a copy here that had not fallen behind.
@@ -227,6 +260,12 @@ fn wanted<'a>(
             "committed offsets are not imported: add --topic {CONSUMER_OFFSETS} to import those of all groups"
         ));
     }
+    if names.contains(SHARE_GROUP_STATE) && !wanted.contains(&SHARE_GROUP_STATE) {
+        notes.push(format!(
+            "share groups lose their positions and start again at share.auto.offset.reset: add --topic {SHARE_GROUP_STATE} \
+             to import them"
+        ));
+    }
     Ok(wanted)
 }
 
@@ -245,6 +284,9 @@ fn topic<'a>(name: &str, image: Option<&Image>, copies: &Copies<'a>, wishes: &Wi
     let mut configs = image.and_then(|image| image.configs.get(name)).cloned().unwrap_or_default();
     if image.is_none() && name == CONSUMER_OFFSETS {
         configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
+    }
+    if image.is_none() && name == SHARE_GROUP_STATE {
+        configs.insert("retention.ms".to_owned(), "-1".to_owned());
     }
     PlannedTopic {
         name: name.to_owned(),

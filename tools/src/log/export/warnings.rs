@@ -9,7 +9,7 @@ use jackdaw_storage::inspect::{FileKind, directory_meta, snapshot_producers};
 use super::{Destination, ExportError, Topics, directory};
 use crate::escape;
 use crate::log::files::{self, FileError};
-use crate::log::plan::CONSUMER_OFFSETS;
+use crate::log::plan::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use crate::log::quorum::{Command, State};
 use crate::log::source::{FoundPartition, QUORUM};
 
@@ -44,6 +44,21 @@ pub(super) fn committed_offsets(all: &[FoundPartition], topics: &Topics<'_>) -> 
     let note = "committed offsets are not exported: read them with `jackdaw group describe`, and set them in Kafka \
          with kafka-consumer-groups.sh --reset-offsets";
     vec![note.to_owned()]
+}
+
+/// Share state refers to topics by id, so it is valid in Kafka only for topics that have the same id there.
+pub(super) fn share_state(all: &[FoundPartition], topics: &Topics<'_>) -> Vec<String> {
+    if !all.iter().any(|found| found.topic == SHARE_GROUP_STATE && found.recovery_point != Some(0)) {
+        return Vec::new();
+    }
+    let state = match topics.contains_key(SHARE_GROUP_STATE) {
+        true => "share group state applies only to topics that keep their ids, and group configs are not exported",
+        false => "share group state and group configs are not exported",
+    };
+    vec![format!(
+        "{state}: read the start offsets with `jackdaw group describe`, and set them in Kafka with \
+         kafka-share-groups.sh --reset-offsets"
+    )]
 }
 
 /// What a log that was closed says of its producers.

@@ -83,3 +83,25 @@ fn a_transaction_counts_when_it_has_ended() {
     assert!(image(&[begin.clone(), topic("t"), abort]).topics.is_empty());
     assert_eq!(image(&[begin, topic("t"), end]).topics.len(), 1);
 }
+
+#[test]
+fn group_configs_are_kept_apart_from_those_of_a_topic_of_the_same_name() {
+    let config =
+        |key: &str, value: Option<&str>| json!({"resourceType": 32, "resourceName": "t", "name": key, "value": value});
+    let now = image(&[
+        ("ConfigRecord", config("share.auto.offset.reset", Some("earliest"))),
+        ("ConfigRecord", config("share.isolation.level", Some("read_committed"))),
+        ("ConfigRecord", config("share.isolation.level", None)),
+    ]);
+    assert_eq!(now.group_configs["t"], BTreeMap::from([("share.auto.offset.reset".to_owned(), "earliest".to_owned())]));
+    assert!(now.configs.is_empty() && now.besides.is_empty());
+}
+
+#[test]
+fn a_feature_is_downgraded_until_its_level_rises_again() {
+    for (levels, is_downgraded) in [(&[1][..], false), (&[2, 1], true), (&[1, 0, 0], true), (&[1, 0, 1], false)] {
+        let record = |level: &i16| ("FeatureLevelRecord", json!({"name": "f", "featureLevel": level}));
+        let now = image(&levels.iter().map(record).collect::<Vec<_>>());
+        assert_eq!(now.features["f"], KafkaLevel { level: levels[levels.len() - 1], is_downgraded }, "{levels:?}");
+    }
+}

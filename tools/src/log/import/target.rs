@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use jackdaw_broker::topics::seed::{self, SeedTopic};
+use jackdaw_broker::topics::seed::{self, Seed, SeedTopic};
 use jackdaw_broker_core::metadata::catalog::PRODUCER_ID_BLOCK;
 use jackdaw_storage::inspect::{
     checkpoint_entries, directory_meta, encode_checkpoint, encode_topic_id_file, id_to_text, partition_dir,
@@ -254,8 +254,13 @@ impl Target {
             // Ids are given out in blocks; none of a producer that is in the copies may be given again.
             let after =
                 (staged.largest_producer_id.saturating_add(PRODUCER_ID_BLOCK)) / PRODUCER_ID_BLOCK * PRODUCER_ID_BLOCK;
-            let next_producer_id = plan.next_producer_id.max(after);
-            seed::seed(&dir, node_id, &seeds(&plan.topics), next_producer_id, now_ms)?;
+            let seed = Seed {
+                topics: seeds(&plan.topics),
+                next_producer_id: plan.next_producer_id.max(after),
+                group_configs: plan.group_configs.clone(),
+                feature_levels: plan.downgraded_features.clone(),
+            };
+            seed::add_seed(&dir, node_id, &seed, now_ms)?;
             Ok(dir.close()?)
         });
         // Whether it went well or not, the metadata tells what holds.
