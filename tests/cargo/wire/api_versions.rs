@@ -83,7 +83,7 @@ fn versions_of_metadata_and_transactions_are_finalized_and_those_of_unfinished_f
         response.finalized_features.iter().map(|feature| (feature.name.as_str(), feature.max_version_level)).collect();
     assert!(finalized.iter().any(|(name, level)| *name == "metadata.version" && *level >= 25), "{finalized:?}");
     assert!(finalized.contains(&("transaction.version", 2)), "{finalized:?}");
-    for later in ["group.version", "share.version"] {
+    for later in ["eligible.leader.replicas.version", "kraft.version"] {
         assert!(finalized.iter().all(|(name, _)| *name != later), "{finalized:?}");
     }
 }

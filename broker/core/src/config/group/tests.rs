@@ -161,7 +161,7 @@ fn a_group_overrides_the_brokers_default_and_a_stored_value_is_clamped_to_the_br
         let [min, default, max] = broker.map(|(_, value)| value);
         assert_eq!(effective(&config, None), default, "{name}");
         for (stored, expected) in [(min - 1, min), (default + 1, default + 1), (max + 1, max)] {
-            let own = overrides(&[(name, &stored.to_string())]);
+            let own = overrides(&[(*name, stored.to_string().as_str())]);
             assert_eq!(effective(&config, Some(&own)), expected, "{name}={stored}");
             assert_eq!(validate_all(&own, &config).is_ok(), stored == expected, "{name}={stored}");
         }
