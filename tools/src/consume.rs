@@ -21,6 +21,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
+use crate::client::share::AcknowledgeType;
 use crate::client::{ClientError, Committed, READ_COMMITTED, READ_UNCOMMITTED, Topic};
 use crate::output::{self, CliError, ConnectArgs};
 use crate::stop::Stop;
@@ -60,6 +61,9 @@ pub(crate) struct ConsumeArgs {
     /// Join this share group, and accept each record after it is printed. The members share the records like a queue
     #[arg(long, value_name = "GROUP", conflicts_with = "group")]
     share_group: Option<String>,
+    /// Reject the printed records instead of accepting them, which sends them to the group's dead-letter topic, if any
+    #[arg(long, requires = "share_group", conflicts_with = "group")]
+    reject: bool,
     /// Read this partition only; may be repeated
     #[arg(short, long)]
     partition: Vec<i32>,
@@ -108,7 +112,8 @@ pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
     };
     let sink = Sink::new(if args.json { Printer::Json } else { args.format.clone() }, args.max_messages);
     if let Some(group) = &args.share_group {
-        return share::run(&client, group, topic, sink, args.exit, &mut stop).await;
+        let kind = if args.reject { AcknowledgeType::Reject } else { AcknowledgeType::Accept };
+        return share::run(&client, group, topic, sink, kind, args.exit, &mut stop).await;
     }
     let isolation = if args.isolation == Some(Isolation::Uncommitted) { READ_UNCOMMITTED } else { READ_COMMITTED };
     let session = Session {

@@ -3,6 +3,8 @@
 mod access;
 mod admin;
 mod escaping;
+mod group_types;
+mod share_groups;
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};

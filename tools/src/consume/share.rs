@@ -1,4 +1,4 @@
-//! `jackdaw consume --share-group`: accepts each record after it has been written and flushed, and releases the others.
+//! `jackdaw consume --share-group`: acknowledges each record after it has been written and flushed, and releases the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,6 +31,7 @@ pub(super) async fn run(
     group: &str,
     topic: Topic,
     sink: Sink,
+    kind: AcknowledgeType,
     until_end: bool,
     stop: &mut Stop,
 ) -> Result<(), CliError> {
@@ -42,7 +43,7 @@ pub(super) async fn run(
     let options = ShareOptions { is_exact: sink.left.is_some(), ..ShareOptions::default() };
     let name = topic.name.clone();
     let consumer = ShareConsumer::start(client, group, topic, options);
-    let mut reader = Reader { client, group, topic: &name, consumer, sink, unfinished };
+    let mut reader = Reader { client, group, topic: &name, consumer, sink, kind, unfinished };
     let consumed = tokio::select! {
         consumed = reader.consume() => consumed,
         () = stop.asked() => Ok(()),
@@ -97,8 +98,7 @@ async fn starts_at_end(client: &Client, group: &str) -> bool {
 
 /// Fails if printed records could not be acknowledged.
 fn check(outcomes: &[Outcome]) -> Result<(), CliError> {
-    let failed =
-        || outcomes.iter().filter(|it| it.acknowledgement.kind == AcknowledgeType::Accept && it.result.is_err());
+    let failed = || outcomes.iter().filter(|it| it.acknowledgement.kind != AcknowledgeType::Gap && it.result.is_err());
     let Some(Outcome { result: Err(error), .. }) = failed().next() else { return Ok(()) };
     let count: i64 = failed().map(|it| it.acknowledgement.offsets.end() - it.acknowledgement.offsets.start() + 1).sum();
     Err(CliError::Failed(format!("{count} printed records were not acknowledged and may be delivered again: {error}")))
@@ -110,6 +110,8 @@ struct Reader<'a> {
     topic: &'a str,
     consumer: ShareConsumer,
     sink: Sink,
+    /// The acknowledgement of printed records.
+    kind: AcknowledgeType,
     /// With `--exit`: the end offsets at startup of the partitions that have not been delivered up to there.
     unfinished: Option<BTreeMap<i32, i64>>,
 }
@@ -161,7 +163,7 @@ impl Reader<'_> {
         self.sink.flush()?;
         for range in delivery.acquired.iter().take_while(|range| *range.offsets.start() <= last_printed) {
             let offsets = *range.offsets.start()..=last_printed.min(*range.offsets.end());
-            self.consumer.acknowledge(delivery, offsets, AcknowledgeType::Accept);
+            self.consumer.acknowledge(delivery, offsets, self.kind);
         }
         // A leader delivers the lowest available offsets first.
         let last = delivery.gaps.last().map_or(last_printed, |gap| last_printed.max(*gap.end()));

@@ -6,20 +6,20 @@ use serde_json::json;
 use super::*;
 
 impl Cli {
-    fn json(&self, arguments: &[&str]) -> Value {
+    pub(super) fn json(&self, arguments: &[&str]) -> Value {
         let out = self.ok(&[arguments, &["--json"]].concat());
         serde_json::from_str(&out).unwrap_or_else(|error| panic!("{arguments:?} --json: {error}: {out:?}"))
     }
 
     /// A command that must fail; what it complained of.
-    fn refused(&self, code: i32, arguments: &[&str]) -> String {
+    pub(super) fn refused(&self, code: i32, arguments: &[&str]) -> String {
         let outcome = self.run(arguments);
         assert_eq!(outcome.code, code, "{arguments:?}: {}{}", outcome.out, outcome.err);
         outcome.err
     }
 
     /// A topic of one partition with the values 1 to `count`, whose times are as many seconds.
-    fn numbered(&self, topic: &str, count: i32) {
+    pub(super) fn numbered(&self, topic: &str, count: i32) {
         self.ok(&["topic", "create", topic, "-p", "1"]);
         let line = |n: i32| format!("{{\"value\":\"{n}\",\"timestamp\":{}}}\n", 1000 * n);
         self.write(&["produce", topic, "--json"], &(1..=count).map(line).collect::<String>());
