@@ -3,4 +3,6 @@
 //! [`state`] is what the leader of a partition and the share coordinator exchange.
 
 pub mod coordinator;
+pub mod partition;
+pub mod session;
 pub mod state;
