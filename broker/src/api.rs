@@ -32,6 +32,7 @@ use jackdaw_protocol::messages::{
     DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
     ReadShareGroupStateSummaryRequest, WriteShareGroupStateRequest,
 };
+use jackdaw_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use jackdaw_protocol::splice::Appender;
 use jackdaw_security::acl::Operation::{self, *};
 use jackdaw_security::acl::ResourceType::{self, *};
@@ -114,6 +115,8 @@ mod remove_raft_voter;
 mod renew_delegation_token;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
+mod share_acknowledge;
+mod share_fetch;
 pub(crate) mod shared;
 mod sync_group;
 mod txn_offset_commit;
@@ -423,6 +426,8 @@ pub static TABLE: &[Row] = &[
         .asks(&[(ClusterAction, Cluster)]),
     row::<ListConfigResourcesRequest>("ListConfigResources").asks(&[(DescribeConfigs, Cluster)]),
     row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").asks(&[(Describe, Topic)]),
+    row::<ShareFetchRequest>("ShareFetch").of_feature(&SHARE_VERSION).asks(&[(Read, Group), (Read, Topic)]),
+    row::<ShareAcknowledgeRequest>("ShareAcknowledge").of_feature(&SHARE_VERSION).asks(&[(Read, Group), (Read, Topic)]),
     forwarded_row::<AddRaftVoterRequest>("AddRaftVoter").asks(&[(Alter, Cluster)]),
     forwarded_row::<RemoveRaftVoterRequest>("RemoveRaftVoter").asks(&[(Alter, Cluster)]),
     row::<InitializeShareGroupStateRequest>("InitializeShareGroupState")

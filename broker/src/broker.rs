@@ -30,6 +30,7 @@ use crate::net::{Registry, RequestBudget, Tls, is_at};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::retained_sets::RetainedSets;
 use crate::partition::{Flusher, Reader};
+use crate::share_leader::ShareLeader;
 use crate::topics::Topics;
 
 /// The body of an answer that this node gives itself.
@@ -87,6 +88,7 @@ pub struct Broker {
     pub(crate) flushers: Vec<Arc<Flusher>>,
     pub(crate) cluster_id: String,
     pub(crate) metadata_cache: MetadataCache,
+    pub(crate) share_leader: ShareLeader,
     pub(crate) ports: ArcSwap<Vec<(Arc<str>, u16)>>,
 }
 

@@ -8,7 +8,7 @@
 //!
 //! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata
 //! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], [`cluster`],
-//!    [`coordinator`], [`metrics`]
+//!    [`coordinator`], [`metrics`], `share_leader`
 //! 3. [`broker`]: the state that all parts share
 //! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `share_state`, `tasks`, `http`; [`errors`] has the wire
 //!    codes
@@ -35,6 +35,7 @@ pub mod partition;
 pub mod peer;
 pub mod replication;
 mod server;
+mod share_leader;
 mod share_state;
 pub mod start;
 mod tasks;

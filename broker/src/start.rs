@@ -40,6 +40,7 @@ use crate::partition::retained_sets::RetainedSets;
 use crate::replication;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
+use crate::share_leader::ShareLeader;
 use crate::tasks::{
     credential_upkeep, housekeeping, key_refresh, leader_balance, producer_expiry, retention, sketches,
     state_change_log,
@@ -230,6 +231,7 @@ impl Broker {
             ask_here: local_dispatch::answer,
             cold_reads: ColdReads::new(&flushers),
             retained_fetches: RetainedSets::default(),
+            share_leader: ShareLeader::default(),
             connections: Registry::default(),
             authorizer: Authorizer::of(&config.load()),
             tls,

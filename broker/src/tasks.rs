@@ -3,6 +3,7 @@
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
+//! - `share_partition`: loads and stores one share partition, and writes its dead letters.
 //! - `leader_balance`: automatic leader elections.
 //! - `state_change_log`: log lines for controller elections and fencing.
 //! - `credential_upkeep`, `key_refresh`: SCRAM users, delegation tokens and OAUTHBEARER keys.
@@ -14,5 +15,6 @@ pub(crate) mod key_refresh;
 pub(crate) mod leader_balance;
 pub(crate) mod producer_expiry;
 pub(crate) mod retention;
+pub(crate) mod share_partition;
 pub(crate) mod sketches;
 pub(crate) mod state_change_log;

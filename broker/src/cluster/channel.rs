@@ -64,6 +64,8 @@ enum Calls {
     Short,
     /// Ends of transactions, which are answered when the replicas have them.
     Markers,
+    /// Dead letters of share groups, which are acknowledged when they are replicated.
+    DeadLetters,
     /// Offset requests that are relayed to a group's coordinator, which responds when the commits are replicated.
     Offsets,
     /// Requests to a share coordinator, which responds when its writes are replicated.
@@ -208,6 +210,11 @@ impl Channel {
     /// timeout.
     pub fn broker_for_markers(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::Markers)
+    }
+
+    /// The connection for dead letters, so that a slow dead-letter partition delays no other call.
+    pub(crate) fn broker_for_dead_letters(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::DeadLetters)
     }
 
     /// The connection for relayed offset requests, so that a commit that waits for replicas delays no short call.

@@ -19,6 +19,7 @@ struct Rule {
 const PURE: &[&str] = &[
     "broker/core/src/controller/",
     "broker/core/src/group/",
+    "broker/core/src/share/",
     "broker/core/src/txn/",
     "broker/core/src/fetch/partitions.rs",
     "broker/core/src/fetch/session.rs",

@@ -46,7 +46,7 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
         return Some(Bytes::new());
     }
     let key = ApiKey::try_from(key).ok()?;
-    let areas = [data, groups, transactions, topics, settings, replicas, access, nodes];
+    let areas = [data, groups, transactions, topics, settings, replicas, share_sessions, access, nodes];
     areas.into_iter().find_map(|area| area(key, version, thing))
 }
 
@@ -296,6 +296,23 @@ fn replicas(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
             let topic = alter_partition_request::TopicData::default().with_topic_id(it.id);
             let topics = vec![topic.with_partitions(vec![partition])];
             body(version, AlterPartitionRequest::default().with_topics(topics))
+        }
+        _ => None,
+    }
+}
+
+fn share_sessions(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
+    let (group, member) = (Some(it.group()), Some(it.text()));
+    match key {
+        ApiKey::ShareFetch => {
+            let topic = share_fetch_request::FetchTopic::default().with_topic_id(it.id);
+            let topics = vec![topic.with_partitions(vec![Default::default()])];
+            let request = ShareFetchRequest::default().with_group_id(group).with_member_id(member);
+            body(version, request.with_max_records(1).with_topics(topics))
+        }
+        ApiKey::ShareAcknowledge => {
+            let request = ShareAcknowledgeRequest::default().with_group_id(group).with_member_id(member);
+            body(version, request.with_share_session_epoch(1))
         }
         _ => None,
     }

@@ -1,0 +1,102 @@
+//! The order in which members get the records of a share partition.
+//!
+//! A member that finds nothing joins the partition's queue, and its session does not visit the partition again until it
+//! is notified. When records become available, only the first waiting member is woken. It has the *turn*: others do not
+//! overtake it, and it passes the turn on if it leaves records.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use jackdaw_broker_core::share::partition::Owner;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use uuid::Uuid;
+
+/// A topic's id and a partition's index.
+pub(crate) type PartitionId = (Uuid, i32);
+
+/// Where share partitions notify a session.
+pub(crate) struct Inbox {
+    pub(crate) owner: Owner,
+    state: Mutex<Notices>,
+}
+
+#[derive(Default)]
+struct Notices {
+    ready: Vec<PartitionId>,
+    /// Set while a fetch waits and is being polled, so that it will use a turn at once.
+    waiting: Option<Arc<Notify>>,
+}
+
+impl Inbox {
+    pub(super) fn new(owner: Owner) -> Inbox {
+        Inbox { owner, state: Mutex::default() }
+    }
+
+    /// Marks a partition as ready, and returns whether that woke a fetch.
+    fn notify(&self, partition: PartitionId) -> bool {
+        let mut state = self.state.lock();
+        state.ready.push(partition);
+        state.waiting.as_ref().inspect(|fetch| fetch.notify_one()).is_some()
+    }
+
+    pub(super) fn take_ready(&self) -> Vec<PartitionId> {
+        std::mem::take(&mut self.state.lock().ready)
+    }
+
+    /// Replaces the waiting fetch, and wakes the previous one.
+    pub(super) fn set_waiting(&self, fetch: Option<Arc<Notify>>) {
+        if let Some(previous) = std::mem::replace(&mut self.state.lock().waiting, fetch) {
+            previous.notify_one();
+        }
+    }
+}
+
+/// The queue of one share partition.
+#[derive(Default)]
+pub(super) struct Turns {
+    queue: VecDeque<Arc<Inbox>>,
+    turn: Option<Owner>,
+}
+
+impl Turns {
+    /// Whether a member waits, and none has the turn.
+    pub(super) fn can_offer(&self) -> bool {
+        self.turn.is_none() && !self.queue.is_empty()
+    }
+
+    pub(super) fn belongs_to_another(&self, owner: Owner) -> bool {
+        self.turn.is_some_and(|turn| turn != owner)
+    }
+
+    pub(super) fn join(&mut self, inbox: &Arc<Inbox>) {
+        if !self.queue.iter().any(|queued| queued.owner == inbox.owner) {
+            self.queue.push_back(inbox.clone());
+        }
+    }
+
+    pub(super) fn leave(&mut self, owner: Owner) {
+        self.queue.retain(|queued| queued.owner != owner);
+        self.end_turn(owner);
+    }
+
+    /// Returns whether `owner` had the turn.
+    pub(super) fn end_turn(&mut self, owner: Owner) -> bool {
+        self.turn.take_if(|turn| *turn == owner).is_some()
+    }
+
+    /// Gives the turn to the first member that waits. Those before it visit the partition with their next fetch.
+    pub(super) fn offer(&mut self, partition: PartitionId) {
+        while self.turn.is_none()
+            && let Some(inbox) = self.queue.pop_front()
+        {
+            self.turn = inbox.notify(partition).then_some(inbox.owner);
+        }
+    }
+
+    pub(super) fn notify_all(&mut self, partition: PartitionId) {
+        for inbox in self.queue.drain(..) {
+            inbox.notify(partition);
+        }
+    }
+}

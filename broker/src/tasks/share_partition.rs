@@ -1,0 +1,180 @@
+//! The task of one share partition. It loads the state, writes its changes, expires locks, watches the log for waiting
+//! members, and ends with the leader epoch or the last session.
+
+mod dead_letters;
+
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::config::group::ShareOffsetReset;
+use jackdaw_broker_core::share::partition::{SharePartition, Update};
+use jackdaw_broker_core::share::state::{StateError, StateWrite};
+use tokio::time::sleep;
+
+use crate::broker::Broker;
+use crate::partition::{FetchWaiter, Partition, Reader};
+use crate::share_leader::partition::{Call, LedPartition, Settings, ShareError};
+use crate::{share_leader, share_state};
+
+/// The pause after a failed call to the share coordinator.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+type Job<'a, T> = Option<Pin<Box<dyn Future<Output = T> + Send + 'a>>>;
+
+struct Task {
+    broker: Arc<Broker>,
+    led: Arc<LedPartition>,
+    partition: Arc<Partition>,
+}
+
+/// Starts the task of a new share partition.
+pub(crate) fn start(broker: Arc<Broker>, led: Arc<LedPartition>, partition: Arc<Partition>) {
+    tokio::spawn(async move {
+        let task = Task { broker, led, partition };
+        let error = tokio::select! {
+            biased;
+            result = task.run() => result.err(),
+            () = task.broker.connections.stopping() => None,
+        };
+        task.led.close(error.map(ShareError::State));
+        task.broker.share_leader.remove(&task.led);
+    });
+}
+
+/// Waits for a job and clears it. Never returns if there is none.
+async fn finish<T>(job: &mut Job<'_, T>) -> T {
+    let Some(running) = job else { return std::future::pending().await };
+    let result = running.await;
+    *job = None;
+    result
+}
+
+/// Whether the stored state is no longer the one that this leader has read.
+fn is_outdated(error: &StateError) -> bool {
+    use StateError::{FencedLeaderEpoch, FencedStateEpoch, Uninitialized, UnknownPartition};
+    matches!(error, FencedLeaderEpoch | FencedStateEpoch | Uninitialized | UnknownPartition)
+}
+
+impl Task {
+    fn settings(&self) -> Settings {
+        share_leader::settings(&self.broker.config(), &self.broker.topics.glance().image, &self.led.key.group)
+    }
+
+    /// Returns the error for the waiting members, if the state cannot be loaded.
+    async fn run(&self) -> Result<(), StateError> {
+        while self.led.is_current(&self.partition) && !self.broker.share_leader.close_if_unused(&self.led) {
+            match self.load().await {
+                Ok(state_epoch) => self.serve(state_epoch).await,
+                Err(StateError::NotAvailable(_)) => sleep(RETRY_PAUSE).await,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the state epoch.
+    async fn load(&self) -> Result<i32, StateError> {
+        let mut stored = share_state::read(&self.broker, &self.led.key, self.led.leader_epoch).await?;
+        let settings = self.settings();
+        if stored.start_offset < 0 {
+            stored.start_offset = self.reset_offset(settings.config.auto_offset_reset).await?;
+            // Stored before any delivery: the next leader would choose a later offset, and skip records.
+            let update = Update { start_offset: stored.start_offset, delivery_complete_count: 0, batches: Vec::new() };
+            self.write(stored.state_epoch, update).await?;
+        }
+        let state = SharePartition::new(stored.start_offset, &stored.batches, &settings.limits);
+        self.led.activate(self.partition.clone(), state, &settings);
+        Ok(stored.state_epoch)
+    }
+
+    async fn reset_offset(&self, reset: ShareOffsetReset) -> Result<i64, StateError> {
+        let partition = &self.partition;
+        partition.check_high_watermark().map_err(|error| StateError::NotAvailable(error.to_string()))?;
+        let latest = partition.log().high_watermark();
+        match reset {
+            ShareOffsetReset::Latest => Ok(latest),
+            ShareOffsetReset::Earliest => Ok(partition.log().log_start_offset()),
+            ShareOffsetReset::ByDuration(ms) => {
+                let timestamp = self.broker.clock.now_ms().saturating_sub(ms).max(0);
+                let found = partition.on_disk_thread(|| partition.log().offset_for_timestamp(timestamp)).await;
+                let found =
+                    found.map_err(|error| StateError::Invalid(format!("cannot find the start offset: {error}")))?;
+                Ok(found.map_or(latest, |found| found.offset.min(latest)))
+            }
+        }
+    }
+
+    async fn write(&self, state_epoch: i32, update: Update) -> Result<(), StateError> {
+        let Update { start_offset, delivery_complete_count, batches } = update;
+        let leader_epoch = self.led.leader_epoch;
+        let write = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
+        share_state::write(&self.broker, &self.led.key, write).await
+    }
+
+    /// Returns when the share partition is closed.
+    async fn serve(&self, state_epoch: i32) {
+        let (mut call, mut archive): (Job<'_, ()>, Job<'_, ()>) = (None, None);
+        let (mut timer, mut timer_ms) = (pin!(sleep(Duration::ZERO)), None);
+        let mut watch = None;
+        loop {
+            // Registered before the step reads the log, so that no append is missed.
+            let (waiter, _) = watch.get_or_insert_with(|| {
+                let waiter = FetchWaiter::new(1);
+                let watch = self.partition.watch(&waiter, Reader::Consumer);
+                (waiter, watch)
+            });
+            let now_ms = self.broker.clock.monotonic().as_millis() as u64;
+            let Some(work) = self.led.step(&self.settings(), now_ms, call.is_none(), archive.is_none()) else { return };
+            if !work.has_sessions && self.broker.share_leader.close_if_unused(&self.led) {
+                return;
+            }
+            if let Some(due) = work.call {
+                call = Some(Box::pin(self.call(state_epoch, due)));
+            }
+            if !work.undeliverable.is_empty() {
+                archive =
+                    Some(Box::pin(dead_letters::archive(&self.broker, &self.led, &self.partition, work.undeliverable)));
+            }
+            if timer_ms.replace(work.wakes_at_ms) != Some(work.wakes_at_ms) {
+                timer.set(sleep(Duration::from_millis(work.wakes_at_ms.saturating_sub(now_ms))));
+            }
+            tokio::select! {
+                () = finish(&mut call) => {}
+                () = finish(&mut archive) => {}
+                () = self.led.changed.notified() => {}
+                () = waiter.satisfied() => watch = None,
+                () = &mut timer => timer_ms = None,
+            }
+        }
+    }
+
+    async fn call(&self, state_epoch: i32, call: Call) {
+        match call {
+            Call::Write(update, waiters) => {
+                let result = self.write(state_epoch, update).await;
+                match &result {
+                    Err(error) if is_outdated(error) => self.led.close(None),
+                    _ => self.led.end_write(result.is_ok()),
+                }
+                for waiter in waiters {
+                    let _ = waiter.send(result.clone());
+                }
+                if let Some(error) = result.err().filter(|error| !is_outdated(error)) {
+                    let (group, topic, partition) =
+                        (&self.led.key.group, self.partition.topic(), self.partition.index());
+                    tracing::warn!(?group, %topic, partition, %error, "cannot store the state of a share partition");
+                    sleep(RETRY_PAUSE).await;
+                }
+            }
+            Call::Verify(start_offset) => {
+                let is_unchanged = match share_state::read(&self.broker, &self.led.key, self.led.leader_epoch).await {
+                    Ok(stored) => (stored.state_epoch, stored.start_offset) == (state_epoch, start_offset),
+                    // If the state has changed, the next write is fenced.
+                    Err(error) => !is_outdated(&error),
+                };
+                if is_unchanged { self.led.end_verification() } else { self.led.close(None) }
+            }
+        }
+    }
+}
