@@ -8,6 +8,8 @@ pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod lost;
 pub(crate) mod offsets;
+pub(crate) mod owners;
 pub(crate) mod polls;
 pub(crate) mod reads;
 pub(crate) mod sends;
+pub(crate) mod share;

@@ -125,6 +125,50 @@ pub enum Micro {
     Committed(BTreeMap<String, Option<i64>>),
     /// `["ends", {KEY: {"lso": 5, "high": 7}}]`: the offsets of logs.
     Ends(BTreeMap<String, Ends>),
+    /// `["member", {"id": "m1", "epoch": 5, "keys": [KEY, ...]}]`: the response to a consumer group heartbeat (KIP-848).
+    Member(Member),
+    /// `["acquire", KEY, [[OFFSET, VALUE, DELIVERY_COUNT], ...], SINCE]`: records that a share group member acquired.
+    Acquire {
+        /// The partition.
+        key: String,
+        /// The offset, value and delivery count of each record.
+        records: Vec<(i64, i64, u16)>,
+        /// When the fetch was sent, if that was before the invocation.
+        since: Option<i64>,
+    },
+    /// `["accept", KEY, FIRST, LAST]` or `["release", KEY, FIRST, LAST]`: an acknowledgement of acquired records.
+    Acknowledge {
+        /// Whether the records are accepted or released.
+        is_accept: bool,
+        /// The partition.
+        key: String,
+        /// The first and the last offset.
+        offsets: (i64, i64),
+    },
+    /// `["finished", KEY, OFFSET, DELIVERY_LIMIT]`: the broker reports that a share group has finished all records below an offset.
+    Finished {
+        /// The partition.
+        key: String,
+        /// The first offset that may be unfinished.
+        offset: i64,
+        /// The delivery count at which the group archives a record.
+        delivery_limit: u16,
+    },
+}
+
+/// A member of a consumer group (KIP-848) after a successful heartbeat.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Member {
+    /// The member id, or the instance id of a static member.
+    pub id: String,
+    /// The member epoch.
+    pub epoch: i32,
+    /// The whole assignment.
+    pub keys: Vec<String>,
+    /// Whether the heartbeat was a join, with epoch 0.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub joined: bool,
 }
 
 /// Offsets of a log as ListOffsets gives them.
@@ -153,6 +197,15 @@ impl Serialize for Micro {
             Micro::Commit(offsets) => ("commit", offsets).serialize(serializer),
             Micro::Committed(offsets) => ("committed", offsets).serialize(serializer),
             Micro::Ends(ends) => ("ends", ends).serialize(serializer),
+            Micro::Member(member) => ("member", member).serialize(serializer),
+            Micro::Acquire { key, records, since: None } => ("acquire", key, records).serialize(serializer),
+            Micro::Acquire { key, records, since } => ("acquire", key, records, since).serialize(serializer),
+            Micro::Acknowledge { is_accept, key, offsets: (first, last) } => {
+                (if *is_accept { "accept" } else { "release" }, key, first, last).serialize(serializer)
+            }
+            Micro::Finished { key, offset, delivery_limit } => {
+                ("finished", key, offset, delivery_limit).serialize(serializer)
+            }
         }
     }
 }
@@ -163,7 +216,8 @@ impl<'de> Deserialize<'de> for Micro {
     }
 }
 
-const MICRO_NAMES: &[&str] = &["send", "poll", "commit", "committed", "ends"];
+const MICRO_NAMES: &[&str] =
+    &["send", "poll", "commit", "committed", "ends", "member", "acquire", "accept", "release", "finished"];
 
 struct MicroVisitor;
 
@@ -186,6 +240,22 @@ impl<'de> Visitor<'de> for MicroVisitor {
             "commit" => Micro::Commit(needed(&mut seq, "the offsets committed, {KEY: OFFSET}")?),
             "committed" => Micro::Committed(seq.next_element()?.unwrap_or_default()),
             "ends" => Micro::Ends(seq.next_element()?.unwrap_or_default()),
+            "member" => Micro::Member(needed(&mut seq, "the member's id, epoch and keys")?),
+            "acquire" => Micro::Acquire {
+                key: needed(&mut seq, "the key of the acquired records")?,
+                records: needed(&mut seq, "the list of [OFFSET, VALUE, DELIVERY_COUNT]")?,
+                since: seq.next_element()?,
+            },
+            "accept" | "release" => Micro::Acknowledge {
+                is_accept: name == "accept",
+                key: needed(&mut seq, "the key of the acknowledged records")?,
+                offsets: (needed(&mut seq, "the first offset")?, needed(&mut seq, "the last offset")?),
+            },
+            "finished" => Micro::Finished {
+                key: needed(&mut seq, "the key of the finished records")?,
+                offset: needed(&mut seq, "the first unfinished offset")?,
+                delivery_limit: needed(&mut seq, "the delivery limit")?,
+            },
             other => return Err(de::Error::unknown_variant(other, MICRO_NAMES)),
         };
         match seq.next_element::<de::IgnoredAny>()? {

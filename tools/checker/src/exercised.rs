@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::entry::Function;
-use crate::history::{History, Op, Outcome, Send};
+use crate::history::{History, Op, Outcome, Send, ShareStep};
 use crate::report::Kind;
 
 /// Something that the clients did not do, and the kinds of anomaly that only show in it.
@@ -49,7 +49,23 @@ const NEEDS: &[(Missing, Shows)] = &[
     (needs("end offsets observed with their leader epochs", &[Kind::WatermarkRegressed]), |_, op| {
         op.is_ok() && op.rare().ends.iter().any(|(_, ends)| ends.epoch.is_some())
     }),
+    (needs("assignments in a KIP-848 consumer group", &[Kind::DoubleOwner, Kind::MemberEpochRegressed]), |_, op| {
+        op.is_ok() && op.rare().memberships.iter().any(|membership| !membership.keys.is_empty())
+    }),
+    (needs("accepted records in a share group", &[Kind::ShareRedelivered]), |_, op| {
+        has_share_step(op, |step| matches!(step, ShareStep::Acknowledge { is_accept: true, .. }))
+    }),
+    (needs("released records in a share group", &[Kind::DeliveryCountRegressed]), |_, op| {
+        has_share_step(op, |step| matches!(step, ShareStep::Acknowledge { is_accept: false, .. }))
+    }),
+    (needs("the finished offsets of a share group", &[Kind::ShareLost]), |_, op| {
+        has_share_step(op, |step| matches!(step, ShareStep::Finished { .. }))
+    }),
 ];
+
+fn has_share_step(op: &Op, is_wanted: fn(ShareStep) -> bool) -> bool {
+    op.is_ok() && op.rare().share.iter().any(|(_, step)| is_wanted(*step))
+}
 
 const fn needs(what: &'static str, kinds: &'static [Kind]) -> Missing {
     Missing { what, kinds }

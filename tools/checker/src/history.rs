@@ -99,12 +99,34 @@ pub(crate) struct Rare {
     pub(crate) commits: Vec<(Key, i64)>,
     pub(crate) committed: Vec<(Key, Option<i64>)>,
     pub(crate) ends: Vec<(Key, Ends)>,
+    pub(crate) memberships: Vec<Membership>,
+    pub(crate) share: Vec<(Key, ShareStep)>,
+}
+
+/// The state of a consumer group member after a heartbeat.
+#[derive(Debug, Clone)]
+pub(crate) struct Membership {
+    /// A number in [`History::members`].
+    pub(crate) member: u32,
+    pub(crate) epoch: i32,
+    /// Sorted.
+    pub(crate) keys: Vec<Key>,
+    pub(crate) joined: bool,
+}
+
+/// What an operation did or observed in one partition of a share group. See [`Micro`](crate::entry::Micro).
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ShareStep {
+    Acquire { offset: Offset, value: i64, count: u16, since: i64 },
+    Acknowledge { is_accept: bool, first: Offset, last: Offset },
+    Finished { offset: Offset, delivery_limit: u16 },
 }
 
 impl Rare {
     pub(crate) fn is_empty(&self) -> bool {
         let lists = [self.keys.len(), self.rebalanced.len(), self.commits.len(), self.committed.len(), self.ends.len()];
-        lists == [0; 5] && !self.seek_to_beginning && self.node.is_none()
+        let group_lists = [self.memberships.len(), self.share.len()];
+        lists == [0; 5] && group_lists == [0; 2] && !self.seek_to_beginning && self.node.is_none()
     }
 }
 
@@ -116,6 +138,8 @@ static NOTHING: Rare = Rare {
     commits: Vec::new(),
     committed: Vec::new(),
     ends: Vec::new(),
+    memberships: Vec::new(),
+    share: Vec::new(),
 };
 
 impl Op {
@@ -177,6 +201,7 @@ pub struct History {
     pub(crate) keys: Names,
     pub(crate) groups: Names,
     pub(crate) nodes: Names,
+    pub(crate) members: Names,
     /// Lines read, blank ones too.
     pub(crate) lines: u32,
     pub(crate) faults: u64,

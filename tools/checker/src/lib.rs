@@ -71,6 +71,8 @@ pub fn check(history: &History, limits: &Limits) -> Result<Report, HistoryError>
     let worst_lag = anomalies::lag::check(history, &versions, limits.realtime_lag_max, &mut findings);
     anomalies::commits::check(history, limits.request_max, &mut findings);
     anomalies::groups::check(history, &versions, &mut findings);
+    anomalies::owners::check(history, &mut findings);
+    anomalies::share::check(history, &versions, &mut findings);
     let longest_wait = anomalies::ends::check(history, limits.lso_wait_max, &mut findings);
     let mut summary = Summary::new(history);
     summary.worst_realtime_lag_ms = millis(worst_lag.unwrap_or(0));

@@ -6,7 +6,7 @@ use std::io::{self, BufRead, Read as _};
 use thiserror::Error;
 
 use crate::entry::{Entry, EntryType, Function, Mark, Micro};
-use crate::history::{Group, History, Key, Moment, Node, Offset, Op, Outcome, Rare, Read, Send};
+use crate::history::{Group, History, Key, Membership, Moment, Node, Offset, Op, Outcome, Rare, Read, Send, ShareStep};
 
 /// The longest line read, in bytes. A longer one is no history, and would fill the memory before it could be refused.
 pub const LINE_BYTES_MAX: u64 = 64 << 20;
@@ -260,6 +260,38 @@ impl Reader {
                         valid(ends.high)?;
                         rare.ends.push((Key(history.keys.number(&key)), ends));
                     }
+                }
+                Micro::Member(member) => {
+                    op.group.ok_or(Cause::NoGroup("member"))?;
+                    let mut keys: Vec<Key> = member.keys.iter().map(|key| Key(history.keys.number(key))).collect();
+                    keys.sort_unstable();
+                    let (epoch, joined) = (member.epoch, member.joined);
+                    rare.memberships.push(Membership {
+                        member: history.members.number(&member.id),
+                        epoch,
+                        keys,
+                        joined,
+                    });
+                }
+                Micro::Acquire { key, records, since } => {
+                    op.group.ok_or(Cause::NoGroup("acquire"))?;
+                    let (key, since) = (Key(history.keys.number(&key)), since.unwrap_or(op.invoked.time));
+                    for (offset, value, count) in records {
+                        rare.share.push((key, ShareStep::Acquire { offset: valid(offset)?, value, count, since }));
+                    }
+                }
+                Micro::Acknowledge { is_accept, key, offsets: (first, last) } => {
+                    op.group.ok_or(Cause::NoGroup(if is_accept { "accept" } else { "release" }))?;
+                    if last < first {
+                        return Err(Cause::Json(format!("the last offset, {last}, is below the first, {first}")));
+                    }
+                    let step = ShareStep::Acknowledge { is_accept, first: valid(first)?, last: valid(last)? };
+                    rare.share.push((Key(history.keys.number(&key)), step));
+                }
+                Micro::Finished { key, offset, delivery_limit } => {
+                    op.group.ok_or(Cause::NoGroup("finished"))?;
+                    let step = ShareStep::Finished { offset: valid(offset)?, delivery_limit };
+                    rare.share.push((Key(history.keys.number(&key)), step));
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::history::{History, Key, Op, OpId, Outcome, Read};
+use crate::history::{History, Key, Op, OpId, Outcome, Read, ShareStep};
 
 /// Operations shown of one anomaly, and records shown of one operation. The line numbers lead to more.
 const OPERATIONS_MAX: usize = 12;
@@ -47,6 +47,7 @@ fn operation(history: &History, op: &Op, key: Option<Key>) -> String {
         put(&mut text, format_args!("  group {}", history.group(group)));
     }
     micro_operations(history, op, key, &mut text);
+    group_steps(history, op, key, &mut text);
     text
 }
 
@@ -90,6 +91,35 @@ fn micro_operations(history: &History, op: &Op, key: Option<Key>, text: &mut Str
     }
     for of in rare.keys.iter().filter(|of| wanted(**of)) {
         put(text, format_args!("  {}", history.key(*of)));
+    }
+}
+
+/// The heartbeat responses and share group steps of an operation.
+fn group_steps(history: &History, op: &Op, key: Option<Key>, text: &mut String) {
+    let rare = op.rare();
+    for membership in &rare.memberships {
+        let (member, epoch) = (history.members.text(membership.member), membership.epoch);
+        put(text, format_args!("  member {member} epoch {epoch} with {} keys", membership.keys.len()));
+    }
+    let steps: Vec<_> = rare.share.iter().filter(|(of, _)| key.is_none_or(|key| key == *of)).collect();
+    for (of, step) in steps.iter().take(RECORDS_MAX) {
+        let of = history.key(*of);
+        match *step {
+            ShareStep::Acquire { offset, value, count, .. } => {
+                put(text, format_args!("  acquire {of} {value}@{} (delivery {count})", offset.get()));
+            }
+            ShareStep::Acknowledge { is_accept, first, last } => {
+                let verb = if is_accept { "accept" } else { "release" };
+                put(text, format_args!("  {verb} {of} {}..={}", first.get(), last.get()));
+            }
+            ShareStep::Finished { offset, .. } => put(text, format_args!("  finished {of} below {}", offset.get())),
+        }
+    }
+    if steps.len() > RECORDS_MAX {
+        put(text, format_args!(" ... ({} steps)", steps.len()));
+    }
+    if let Some(node) = rare.node.filter(|_| !steps.is_empty()) {
+        put(text, format_args!(" on {}", history.nodes.text(node.0)));
     }
 }
 

@@ -111,6 +111,18 @@ kinds! {
     LsoStall "lso-stall" Error "the last stable offset stalled below the high watermark",
     /// Ours: start, last stable offset or high watermark went back on one broker within one leader epoch.
     WatermarkRegressed "watermark-regressed" Error "a start offset, LSO or high watermark decreased within a leader epoch",
+    /// Ours: two members of a consumer group (KIP-848) owned one partition in one epoch.
+    DoubleOwner "double-owner" Error "two members of a consumer group owned a partition in the same epoch",
+    /// Ours: a heartbeat other than a join lowered a member's epoch.
+    MemberEpochRegressed "member-epoch-regressed" Error "a member's epoch decreased without a rejoin",
+    /// Ours: a share group delivered a record after its accept had succeeded.
+    ShareRedelivered "share-redelivered" Error "a share group delivered a record again after it was accepted",
+    /// Ours: a share group delivered a released record without raising its delivery count.
+    DeliveryCountRegressed "delivery-count-regressed" Error "a record's delivery count did not rise after its release",
+    /// Ours: either of the previous two, by a broker that may no longer have been the leader.
+    ShareStaleDelivery "share-stale-delivery" Allowed "a deposed leader may have delivered a record from outdated state",
+    /// Ours: a share group finished a record that no member accepted, before the delivery limit.
+    ShareLost "share-lost" Error "a share group finished a record that no member accepted",
 }
 
 impl Serialize for Kind {

@@ -5,6 +5,8 @@ mod by_hand;
 mod cycles;
 mod groups;
 mod mutations;
+mod owners;
 mod reading;
 mod script;
+mod share;
 mod simulated;

@@ -49,7 +49,7 @@ impl Script {
             Micro::Poll(_) => Micro::Poll(Default::default()),
             Micro::Committed(_) => Micro::Committed(Default::default()),
             Micro::Ends(_) => Micro::Ends(Default::default()),
-            commit @ Micro::Commit(_) => commit,
+            unchanged => unchanged,
         };
         self.entry(process, EntryType::Invoke, function).ops = Some(ops.into_iter().map(before).collect());
         self
