@@ -131,7 +131,7 @@ fn simulate(assign: Assign, equal_subscriptions: bool, check: impl Fn(&Group, &G
                 match random.random_range(0..8) {
                     0 => drop(group.counts.remove(&topic(random.random_range(0..5)))),
                     1 | 2 => {
-                        drop(group.counts.insert(topic(random.random_range(0..5)), random.random_range(0..largest)))
+                        group.counts.insert(topic(random.random_range(0..5)), random.random_range(0..largest));
                     }
                     3 if !group.consumers.is_empty() => drop(group.consumers.remove(member)),
                     4 if !group.consumers.is_empty() => {
