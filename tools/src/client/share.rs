@@ -52,6 +52,8 @@ impl Default for ShareOptions {
 #[derive(Debug, Default)]
 pub(crate) struct Polled {
     pub(crate) deliveries: Vec<Delivery>,
+    /// A time before the request that acquired `deliveries` was sent.
+    pub(crate) requested_at: Option<Instant>,
     /// The outcomes of earlier acknowledgements.
     pub(crate) outcomes: Vec<Outcome>,
 }
@@ -120,8 +122,7 @@ impl ShareConsumer {
             () = self.membership.changed() => None,
             () = tokio::time::sleep(self.options.max_wait + RETRY_BACKOFF) => None,
         };
-        let (deliveries, results) =
-            exchange.map(|exchange| (exchange.deliveries, exchange.results)).unwrap_or_default();
+        let Exchange { deliveries, results, requested_at, .. } = exchange.unwrap_or_default();
         for (partition, result) in results {
             match result {
                 Ok(()) => drop(self.failures.remove(&partition)),
@@ -133,7 +134,7 @@ impl ShareConsumer {
                 self.acknowledge(delivery, gap.clone(), AcknowledgeType::Gap);
             }
         }
-        Ok(Polled { deliveries, outcomes: std::mem::take(&mut self.outcomes) })
+        Ok(Polled { deliveries, requested_at, outcomes: std::mem::take(&mut self.outcomes) })
     }
 
     /// Queues an acknowledgement of acquired records for the next poll, commit or close.

@@ -110,6 +110,12 @@ pub(super) struct Fixed {
     /// Partition assignor of the librdkafka consumer group
     #[arg(long, value_enum, value_name = "NAME")]
     assignor: Option<Assignor>,
+    /// Number of members in the built-in KIP-848 consumer group; 0 disables the group
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=16))]
+    consumer_members: Option<u32>,
+    /// Number of members in the built-in share group; 0 disables the group
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=16))]
+    share_members: Option<u32>,
 }
 
 fn node_count(text: &str) -> Result<usize, String> {
@@ -138,6 +144,8 @@ pub(super) struct Drawn {
     pub(super) retention: u32,
     pub(super) weak_acks: u32,
     pub(super) assignor: Assignor,
+    pub(super) consumer_members: u32,
+    pub(super) share_members: u32,
 }
 
 impl Fixed {
@@ -161,6 +169,8 @@ impl Fixed {
             retention: fixed_or(self.retention, pick(&[100_000, 400_000], &mut random)),
             weak_acks: fixed_or(self.weak_acks, pick(&[10, 50, 90], &mut random)),
             assignor: fixed_or(self.assignor, pick(Assignor::value_variants(), &mut random)),
+            consumer_members: fixed_or(self.consumer_members, random.random_range(2..=4)),
+            share_members: fixed_or(self.share_members, random.random_range(2..=4)),
         }
     }
 }
@@ -178,12 +188,12 @@ impl Drawn {
     pub(super) fn flags(&self) -> String {
         let Drawn { nodes, partitions, min_isr, codec, record_size, .. } = self;
         let Drawn { keys, in_flight, members, segment_size, session, transactional, copiers, .. } = self;
-        let Drawn { retention, weak_acks, assignor, .. } = self;
+        let Drawn { retention, weak_acks, assignor, consumer_members, share_members, .. } = self;
         format!(
             "--nodes {nodes} --partitions {partitions} --min-isr {min_isr} --codec {} --record-size {record_size} --keys {keys} \
              --in-flight {in_flight} --members {members} --segment-size {segment_size} --session {session} \
              --transactional {transactional} --copiers {copiers} --retention {retention} --weak-acks {weak_acks} \
-             --assignor {}",
+             --assignor {} --consumer-members {consumer_members} --share-members {share_members}",
             codec.name(),
             assignor.name()
         )

@@ -17,11 +17,12 @@ use super::faults::nemesis::Nemesis;
 use super::faults::schedule::{Kind, Schedule};
 use super::faults::sequence::Course;
 use super::report::verdict::{self, Ended};
+use super::workloads::broker_assigned::{self, BrokerAssigned};
 use super::workloads::clients::Workload;
 use super::workloads::history::Recorder;
 use super::workloads::load::{Key, Load, key_name};
 use super::workloads::transactional_producer::TRANSACTION;
-use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka};
+use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, share_group};
 use super::{RunArgs, RunError};
 use crate::client::READ_COMMITTED;
 use crate::output;
@@ -51,7 +52,8 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     let seed = setup::seed(args);
     let (kinds, left_out) = means.kinds(args);
     let python = rdkafka::python();
-    let left_out: Vec<String> = left_out.into_iter().chain(python.is_none().then(|| NO_PYTHON.to_owned())).collect();
+    let mut left_out: Vec<String> =
+        left_out.into_iter().chain(python.is_none().then(|| NO_PYTHON.to_owned())).collect();
     if kinds.is_empty() || args.strict && !left_out.is_empty() {
         let why = if args.strict { "--strict does not allow skipping" } else { "no fault kinds remain" };
         return Err(RunError::Broken(format!("{why}: {}", left_out.join("; "))));
@@ -72,7 +74,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     let mut nemesis = Nemesis::new(made.plan, made.nodes, made.links, admin, keys.clone(), seed);
     bar.set_message("starting");
     nemesis.start_all()?;
-    prepare(args, &mut nemesis).await?;
+    let groups = prepare(args, &mut nemesis, &mut left_out).await?;
     let producers = args.drawn.partitions.unsigned_abs().min(PRODUCERS_MAX);
     let load = Arc::new(Load {
         bootstrap,
@@ -85,6 +87,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
         producers,
         consumers: CONSUMERS,
         members: args.drawn.members,
+        groups,
         drawn: args.drawn.clone(),
         share_of_large: args.drawn.share_of_large(f64::from(args.rate), args.duration as f64),
         enough: Arc::default(),
@@ -131,11 +134,16 @@ pub(super) fn say(bar: &ProgressBar, text: &str) {
     bar.suspend(|| output::complain(&text));
 }
 
-/// Waits for the cluster, and makes the topic.
-async fn prepare(args: &RunArgs, nemesis: &mut Nemesis) -> Result<(), RunError> {
+/// Waits for the cluster, and creates the topics. Adds the groups that the cluster does not support to `left_out`.
+async fn prepare(
+    args: &RunArgs,
+    nemesis: &mut Nemesis,
+    left_out: &mut Vec<String>,
+) -> Result<BrokerAssigned, RunError> {
     let failed =
         |why| RunError::Broken(format!("the cluster did not start: {why}; its logs are in {}", args.out.display()));
     nemesis.settle(START).await.map_err(failed)?;
+    let groups = broker_assigned::prepare(&mut nemesis.admin, &args.drawn, &args.settings, left_out).await?;
     let given = args.topic_configs.iter().filter_map(|config| config.split_once('='));
     let drawn = args.drawn.topic_settings();
     let mut configs: BTreeMap<String, String> = drawn.iter().cloned().collect();
@@ -153,7 +161,7 @@ async fn prepare(args: &RunArgs, nemesis: &mut Nemesis) -> Result<(), RunError> 
         nemesis.has_transactions = true;
     }
     nemesis.settle(START).await.map_err(failed)?;
-    Ok(())
+    Ok(groups)
 }
 
 /// Waits for the heal: all nodes vote, every partition is whole, and, while there is load, has acknowledged a send again. A node
@@ -200,6 +208,10 @@ async fn finish(
     ended.complaints.append(&mut final_phase::transactions_end(nemesis, &load.sources).await?);
     let ends = final_phase::ends(nemesis, load).await?;
     ended.complaints.extend(final_phase::catch_up(&ends, load, recorder, workload.number()).await);
+    if load.groups.share_members > 0 {
+        let process = recorder.process(workload.number(), Some(share_group::GROUP));
+        ended.complaints.extend(share_group::catch_up(&ends, load, &process, final_phase::CATCH_UP).await);
+    }
     workload.stop(LAST_OPERATIONS).await;
     ended.complaints.append(&mut final_phase::transactions_end(nemesis, &load.copies).await?);
     if !load.copies.is_empty() {

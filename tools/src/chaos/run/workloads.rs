@@ -2,13 +2,16 @@
 //!
 //! - `load` describes the load, `clients` starts and stops the clients, `client` is their connection, and `history` records them.
 //! - Plain clients: `producer`, `consumer`, `group_member`, `observer` and `rdkafka`.
+//! - Groups that the broker assigns: `consumer_group` (KIP-848) and `share_group`, which `broker_assigned` prepares.
 //! - Transactional clients: `transactional_writer` and `copier`, both built on `transactional_producer`.
 //! - `side_topics` are checked without the history: `compacted_topic` and `offset_checks`.
 
+pub(super) mod broker_assigned;
 pub(super) mod client;
 pub(super) mod clients;
 pub(super) mod compacted_topic;
 pub(super) mod consumer;
+pub(super) mod consumer_group;
 pub(super) mod copier;
 pub(super) mod group_member;
 pub(super) mod history;
@@ -17,6 +20,7 @@ pub(super) mod observer;
 pub(super) mod offset_checks;
 pub(super) mod producer;
 pub(super) mod rdkafka;
+pub(super) mod share_group;
 pub(super) mod side_topics;
 pub(super) mod transactional_producer;
 pub(super) mod transactional_writer;

@@ -15,6 +15,7 @@ use jackdaw_protocol::messages::share_fetch_response::{AcquiredRecords, Partitio
 use jackdaw_protocol::messages::{
     ResponseError, ShareAcknowledgeRequest, ShareFetchRequest, StrBytes, share_acknowledge_request, share_fetch_request,
 };
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::delivery::{Acquired, Delivery};
@@ -65,6 +66,8 @@ pub(crate) struct Acknowledgement {
 /// The result of an acknowledgement. After an error without an error code, the leader may or may not have applied it.
 #[derive(Debug, Clone)]
 pub(crate) struct Outcome {
+    /// The broker that delivered the records.
+    pub(crate) broker: i32,
     pub(crate) acknowledgement: Acknowledgement,
     pub(crate) result: Result<(), ClientError>,
 }
@@ -99,6 +102,7 @@ type Results = BTreeMap<i32, Result<(), ClientError>>;
 /// The results of one request.
 #[derive(Default)]
 pub(super) struct Exchange {
+    pub(super) requested_at: Option<Instant>,
     pub(super) deliveries: Vec<Delivery>,
     /// For each fetched partition.
     pub(super) results: Results,
@@ -134,7 +138,7 @@ impl Session {
     /// Sends one request. Every acknowledgement gets an outcome; adjacent ones of the same type are merged.
     pub(super) async fn exchange(&mut self, operation: Operation, acknowledgements: Vec<Acknowledgement>) -> Exchange {
         let acknowledgements = merged(acknowledgements);
-        let mut exchange = Exchange::default();
+        let mut exchange = Exchange { requested_at: Some(Instant::now()), ..Exchange::default() };
         let acknowledged = match (operation, self.open.take()) {
             (Operation::Fetch(fetch), open) => {
                 // The offsets of a recreated topic are those of other records.
@@ -162,7 +166,7 @@ impl Session {
                 }),
                 Err(error) => Err(error.clone()),
             };
-            exchange.outcomes.push(Outcome { acknowledgement, result });
+            exchange.outcomes.push(Outcome { broker: self.leader, acknowledgement, result });
         }
         exchange
     }

@@ -114,6 +114,9 @@ impl Plan {
             format!("transaction.state.log.replication.factor={copies}"),
             "transaction.state.log.min.isr=2".to_owned(),
             "transaction.state.log.num.partitions=6".to_owned(),
+            format!("share.coordinator.state.topic.replication.factor={copies}"),
+            "share.coordinator.state.topic.min.isr=2".to_owned(),
+            "share.coordinator.state.topic.num.partitions=6".to_owned(),
             "min.insync.replicas=2".to_owned(),
             "group.initial.rebalance.delay.ms=0".to_owned(),
             "auto.create.topics.enable=false".to_owned(),
@@ -121,10 +124,6 @@ impl Plan {
             "log.retention.check.interval.ms=1000".to_owned(),
             format!("metadata.log.max.record.bytes.between.snapshots={snapshot_bytes}"),
         ];
-        if matches!(self.target, Target::Kafka(_)) {
-            lines.push(format!("share.coordinator.state.topic.replication.factor={copies}"));
-            lines.push("share.coordinator.state.topic.min.isr=2".to_owned());
-        }
         lines.extend(self.settings.iter().cloned());
         lines.join("\n") + "\n"
     }

@@ -17,7 +17,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 
 use crate::chaos::run::admin::Admin;
 use crate::chaos::run::workloads::client::{ATTEMPT, ChaosClient, attempt};
-use crate::client::{Client, ClientError, RESOURCE_TOPIC, text, topic_name};
+use crate::client::{Client, ClientError, RESOURCE_GROUP, RESOURCE_TOPIC, text, topic_name};
 
 /// Kafka's number for brokers as config resources; an empty name is all of them.
 const RESOURCE_BROKER: i8 = 4;
@@ -32,6 +32,7 @@ const OP_DELETE: i8 = 1;
 #[derive(Debug, Clone)]
 pub(crate) enum Whose {
     Topic(String),
+    Group(&'static str),
     AllBrokers,
 }
 
@@ -51,6 +52,7 @@ impl Admin {
         };
         let (kind, name) = match whose {
             Whose::Topic(name) => (RESOURCE_TOPIC, name.as_str()),
+            Whose::Group(name) => (RESOURCE_GROUP, *name),
             Whose::AllBrokers => (RESOURCE_BROKER, ""),
         };
         let resource = AlterConfigsResource::default()

@@ -16,7 +16,7 @@ use crate::chaos::run::{RunError, session};
 use crate::client::{READ_COMMITTED, READ_UNCOMMITTED};
 
 /// How long a group may take to commit the end of every partition: some members may have to be missed first.
-const CATCH_UP: Duration = Duration::from_secs(60);
+pub(crate) const CATCH_UP: Duration = Duration::from_secs(60);
 /// How long transactions may stay open that nobody ends: their timeout, and the time to abort them.
 const HANGING: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);

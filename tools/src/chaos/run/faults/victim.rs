@@ -13,9 +13,9 @@ use super::nemesis::{LOOKUP, Nemesis};
 use super::schedule::{Fault, Kind};
 use crate::chaos::run::admin::Eligible;
 use crate::chaos::run::environment::node::Target;
-use crate::chaos::run::workloads::group_member;
 use crate::chaos::run::workloads::load::Key;
 use crate::chaos::run::workloads::transactional_producer::TRANSACTION;
+use crate::chaos::run::workloads::{consumer_group, group_member, share_group};
 
 impl Nemesis {
     /// Who leads one of the partitions under load, and is not out of order already.
@@ -32,7 +32,8 @@ impl Nemesis {
     /// Who coordinates a group or a transactional id, if anybody says so.
     async fn coordinator(&mut self) -> Option<usize> {
         let lot: u64 = self.random.random();
-        let group = if lot >> 63 == 0 { "librdkafka" } else { group_member::GROUP };
+        let group =
+            ["librdkafka", consumer_group::GROUP, group_member::GROUP, share_group::GROUP][(lot >> 62) as usize];
         let found = if self.has_transactions && lot & 1 == 1 {
             self.admin.coordinator_of(TRANSACTION, &format!("copier-{}", lot % 32), LOOKUP).await
         } else {

@@ -9,7 +9,9 @@ use tokio::task::JoinSet;
 use super::history::Recorder;
 use super::load::Load;
 use super::rdkafka::Helper;
-use super::{consumer, copier, group_member, observer, producer, rdkafka, transactional_writer};
+use super::{
+    consumer, consumer_group, copier, group_member, observer, producer, rdkafka, share_group, transactional_writer,
+};
 use crate::chaos::run::RunError;
 
 /// Clients at work.
@@ -59,6 +61,7 @@ impl Workload {
             workload.readers.spawn(group_member::run(number, load, recorder, Arc::clone(&workload.stop)));
         }
         workload.start_transactions(load);
+        workload.start_broker_assigned(load);
         if let Some(python) = python {
             for role in rdkafka::ROLES.iter().filter(|role| **role != rdkafka::Role::Writer || !load.sources.is_empty())
             {
@@ -84,6 +87,18 @@ impl Workload {
         }
         let (number, load, recorder) = (self.number(), Arc::clone(load), Arc::clone(&self.recorder));
         self.readers.spawn(observer::run(number, load, recorder, Arc::clone(&self.stop)));
+    }
+
+    /// The members of the KIP-848 consumer group and of the share group.
+    fn start_broker_assigned(&mut self, load: &Arc<Load>) {
+        for _ in 0..load.groups.consumer_members {
+            let (number, load, recorder) = (self.number(), Arc::clone(load), Arc::clone(&self.recorder));
+            self.readers.spawn(consumer_group::run(number, load, recorder, Arc::clone(&self.stop)));
+        }
+        for _ in 0..load.groups.share_members {
+            let (number, load, recorder) = (self.number(), Arc::clone(load), Arc::clone(&self.recorder));
+            self.readers.spawn(share_group::run(number, load, recorder, Arc::clone(&self.stop)));
+        }
     }
 
     /// The number of a process that nobody else is.

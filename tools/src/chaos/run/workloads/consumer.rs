@@ -25,7 +25,7 @@ const BACKOFF: Duration = Duration::from_millis(100);
 const MAX_WAIT_MS: i32 = 300;
 const PARTITION_MAX_BYTES: i32 = 1 << 20;
 /// Of one batch, decompressed.
-const BATCH_MAX: usize = 16 << 20;
+pub(super) const BATCH_MAX: usize = 16 << 20;
 
 /// Offset and number of each record, by key.
 pub(crate) type Read = BTreeMap<String, Vec<(i64, i64)>>;
@@ -50,6 +50,11 @@ impl Consumer {
     pub(crate) fn take(&mut self, keys: Vec<Key>, member: StrBytes, generation: i32) {
         self.positions = vec![0; keys.len()];
         (self.keys, self.membership) = (keys, (member, generation));
+    }
+
+    /// Commits in another generation or member epoch from now on, with the same keys and positions.
+    pub(crate) fn set_generation(&mut self, generation: i32) {
+        self.membership.1 = generation;
     }
 
     pub(crate) fn membership(&self) -> (StrBytes, i32) {
@@ -367,7 +372,7 @@ fn values(
 }
 
 /// The number at the beginning of a value.
-fn number(value: &Option<&[u8]>) -> Option<i64> {
+pub(super) fn number(value: &Option<&[u8]>) -> Option<i64> {
     let text = value.as_ref()?.split(|byte| *byte == b' ').next()?;
     std::str::from_utf8(text).ok()?.parse().ok()
 }

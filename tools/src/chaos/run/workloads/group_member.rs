@@ -32,8 +32,8 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_secs(1);
 /// Joining waits for all other members; whoever does not come is left out after the rebalance timeout.
 const JOIN: Duration = Duration::from_secs(15);
 pub(crate) const PAUSE: Duration = Duration::from_millis(100);
-/// Seconds until a member makes room for another.
-const LIFE: std::ops::Range<u64> = 15..40;
+/// Seconds until a member is replaced.
+pub(super) const LIFE: std::ops::Range<u64> = 15..40;
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";
 

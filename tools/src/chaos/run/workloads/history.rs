@@ -210,6 +210,14 @@ impl Process<'_> {
         self.recorder.write(Entry { node, ops, ..self.entry(EntryType::Ok, Function::Observe) });
     }
 
+    /// A completed acquisition or acknowledgement at `node`. With an error, its outcome is unknown.
+    pub(crate) fn share_step(&self, node: i32, micro: Micro, error: Option<String>) {
+        self.invoke(Function::Poll, Vec::new());
+        let kind = if error.is_some() { EntryType::Info } else { EntryType::Ok };
+        let (node, ops) = (Some(node.to_string()), Some(vec![micro]));
+        self.recorder.write(Entry { node, ops, error, ..self.entry(kind, Function::Poll) });
+    }
+
     /// An operation without parts that cannot fail.
     pub(crate) fn crash(&self) {
         self.invoke(Function::Crash, Vec::new());

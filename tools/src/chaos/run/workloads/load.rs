@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use super::broker_assigned::BrokerAssigned;
 use crate::chaos::run::random_config::Drawn;
 
 /// A partition under test.
@@ -35,6 +36,7 @@ pub(crate) struct Load {
     pub(crate) consumers: u32,
     /// Of our own group.
     pub(crate) members: u32,
+    pub(crate) groups: BrokerAssigned,
     pub(crate) drawn: Drawn,
     /// Of all batches, those with a record of the largest size.
     pub(crate) share_of_large: f64,

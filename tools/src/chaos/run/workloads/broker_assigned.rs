@@ -1,0 +1,102 @@
+//! Prepares the groups whose partitions the broker assigns: the KIP-848 consumer group and the share group.
+
+use std::time::Duration;
+
+use jackdaw_protocol::messages::{ConsumerGroupHeartbeatRequest, Request, ResponseError, ShareGroupHeartbeatRequest};
+
+use super::{consumer_group, share_group};
+use crate::chaos::run::admin::Admin;
+use crate::chaos::run::faults::cluster_changes::Whose;
+use crate::chaos::run::random_config::Drawn;
+use crate::client::{ClientError, group_id, text};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+const DELIVERY_LIMIT_SETTING: &str = "group.share.delivery.count.limit=";
+/// The highest limit that every broker allows, so that faults alone do not archive a record.
+const DELIVERY_LIMIT: u16 = 10;
+/// A group that is never created: heartbeats of its unknown member show whether a protocol is enabled.
+const PROBE: &str = "feature-probe";
+
+/// The groups that a run has on this cluster.
+#[derive(Debug, Default)]
+pub(crate) struct BrokerAssigned {
+    pub(crate) consumer_members: u32,
+    pub(crate) share_members: u32,
+    pub(crate) delivery_limit: u16,
+}
+
+/// Broker settings with which these groups replace a crashed member as quickly as the classic ones.
+pub(crate) fn broker_settings() -> Vec<String> {
+    let timeouts = ["consumer", "share"].into_iter().flat_map(|kind| {
+        [("session.timeout", 10_000), ("heartbeat.interval", 1_000)].into_iter().flat_map(move |(name, ms)| {
+            [format!("group.{kind}.min.{name}.ms={ms}"), format!("group.{kind}.{name}.ms={ms}")]
+        })
+    });
+    let share = [
+        "group.share.min.record.lock.duration.ms=10000".to_owned(),
+        "group.share.record.lock.duration.ms=10000".to_owned(),
+        format!("{DELIVERY_LIMIT_SETTING}{DELIVERY_LIMIT}"),
+    ];
+    timeouts.chain(share).collect()
+}
+
+/// Omits the groups that the cluster does not support, and adds a line for each to `not_run`. `settings` are the
+/// user's broker settings.
+///
+/// Call this before the topic is created: a leader that knows the topic then also knows the share group's settings.
+pub(crate) async fn prepare(
+    admin: &mut Admin,
+    drawn: &Drawn,
+    settings: &[String],
+    not_run: &mut Vec<String>,
+) -> Result<BrokerAssigned, ClientError> {
+    let overridden = settings.iter().rev().find_map(|line| line.strip_prefix(DELIVERY_LIMIT_SETTING)?.parse().ok());
+    let mut groups = BrokerAssigned {
+        consumer_members: drawn.consumer_members,
+        share_members: drawn.share_members,
+        delivery_limit: overridden.unwrap_or(DELIVERY_LIMIT),
+    };
+    let mut skip = |group: &str, kind: &str| {
+        not_run.push(format!("group {group} was not run because the cluster does not support {kind}"));
+        0
+    };
+    let probe = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(group_id(PROBE))
+        .with_member_id(text(PROBE))
+        .with_member_epoch(1);
+    if groups.consumer_members > 0 && !is_enabled(admin, &probe, |response| response.error_code).await? {
+        groups.consumer_members = skip(consumer_group::GROUP, "KIP-848 consumer groups");
+    }
+    let probe = ShareGroupHeartbeatRequest::default()
+        .with_group_id(group_id(PROBE))
+        .with_member_id(text(PROBE))
+        .with_member_epoch(1);
+    if groups.share_members > 0 && !is_enabled(admin, &probe, |response| response.error_code).await? {
+        groups.share_members = skip(share_group::GROUP, "share groups");
+    }
+    if groups.share_members > 0 {
+        let from_start = [("share.auto.offset.reset", Some("earliest".to_owned()))];
+        admin.configure(&Whose::Group(share_group::GROUP), &from_start, PATIENCE).await?;
+    }
+    Ok(groups)
+}
+
+/// Whether the cluster serves a heartbeat. Kafka advertises the API even while its feature is off.
+async fn is_enabled<R: Request>(
+    admin: &mut Admin,
+    probe: &R,
+    error_code: fn(&R::Response) -> i16,
+) -> Result<bool, ClientError> {
+    let probed = admin.insist(PATIENCE, async |client| {
+        let code = match client.get().await?.coordinator(PROBE).await?.send(probe).await {
+            Err(ClientError::Unsupported { .. }) => return Ok(false),
+            response => error_code(&response?),
+        };
+        match ResponseError::try_from_code(code) {
+            Some(ResponseError::UnsupportedVersion) => Ok(false),
+            None | Some(ResponseError::GroupIdNotFound | ResponseError::UnknownMemberId) => Ok(true),
+            Some(_) => Err(ClientError::kafka(format!("heartbeat of group {PROBE}"), code, None)),
+        }
+    });
+    probed.await
+}
