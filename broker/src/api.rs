@@ -7,14 +7,14 @@ use std::future::Future;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use jackdaw_broker_core::metadata::features::{Feature, SHARE_VERSION};
+use jackdaw_broker_core::metadata::features::{Feature, GROUP_VERSION, SHARE_VERSION};
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddRaftVoterRequest, AllocateProducerIdsRequest,
     AlterClientQuotasRequest, AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
     AlterReplicaLogDirsRequest, AlterUserScramCredentialsRequest, ApiVersionsRequest, BrokerHeartbeatRequest,
-    BrokerRegistrationRequest, CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest,
+    BrokerRegistrationRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest,
     CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest,
     DescribeDelegationTokenRequest, DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest,
@@ -64,6 +64,8 @@ mod alter_user_scram_credentials;
 pub mod api_versions;
 mod broker_heartbeat;
 mod broker_registration;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod create_acls;
 mod create_delegation_token;
 mod create_partitions;
@@ -424,6 +426,12 @@ pub static TABLE: &[Row] = &[
     row::<AllocateProducerIdsRequest>("AllocateProducerIds")
         .served_on(Scope::Controller)
         .asks(&[(ClusterAction, Cluster)]),
+    row::<ConsumerGroupHeartbeatRequest>("ConsumerGroupHeartbeat")
+        .of_feature(&GROUP_VERSION)
+        .asks(&[(Read, Group), (Describe, Topic)]),
+    row::<ConsumerGroupDescribeRequest>("ConsumerGroupDescribe")
+        .of_feature(&GROUP_VERSION)
+        .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<ListConfigResourcesRequest>("ListConfigResources").asks(&[(DescribeConfigs, Cluster)]),
     row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").asks(&[(Describe, Topic)]),
     row::<ShareFetchRequest>("ShareFetch").of_feature(&SHARE_VERSION).asks(&[(Read, Group), (Read, Topic)]),

@@ -7,7 +7,7 @@
 //! Reading order:
 //! 1. [`effects`]: what a step of the machine asks for (records, replies, timers);
 //! 2. [`classic`]: one group of the classic protocol, with its state diagram;
-//!    `modern`: what consumer, share and Streams groups have in common;
+//!    `modern`: what consumer, share and Streams groups have in common; [`consumer`]: a group of KIP-848;
 //! 3. [`offsets`]: committed offsets of one group and when they expire;
 //! 4. [`shard`]: the groups of one `__consumer_offsets` partition; the only door for callers;
 //! 5. [`records`]: the bytes of `__consumer_offsets`, which are Kafka's.
@@ -15,6 +15,7 @@
 pub mod assignors;
 pub mod classic;
 mod commit;
+pub mod consumer;
 pub mod effects;
 mod environment;
 mod error;

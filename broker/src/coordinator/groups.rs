@@ -13,7 +13,7 @@ use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::classic::{Join, Leaving, Sync as SyncRequest};
-use jackdaw_broker_core::group::shard::{Commit, DescribedGroup, ListedGroup, Shard, Successors};
+use jackdaw_broker_core::group::shard::{Commit, CommitApi, DescribedGroup, ListedGroup, Shard, Successors};
 use jackdaw_broker_core::group::{Answer, GroupError, GroupId, GroupType, JoinRefused, Joined, Step, Synced, Token};
 use jackdaw_broker_core::metadata::image::Image;
 use parking_lot::Mutex;
@@ -115,6 +115,11 @@ impl Groups {
         })
     }
 
+    /// Checks the member and epoch of an OffsetFetch. The fetch itself reports a coordinator that is unavailable.
+    pub(crate) fn admit_fetch(&self, group: &str, member_id: &str, epoch: i32) -> Result<(), GroupError> {
+        self.inspect(group, |shard| Ok(shard.admit_fetch(group, member_id, epoch))).unwrap_or(Ok(()))
+    }
+
     /// LeaveGroup.
     pub fn leave(&self, group: &GroupId, leaving: &[Leaving]) -> Outcome<Result<Verdicts, GroupError>> {
         self.step(group, |shard, step| Ok(shard.leave(group, leaving, step)))
@@ -122,11 +127,16 @@ impl Groups {
 
     /// OffsetCommit.
     pub fn commit(&self, commit: Commit) -> Outcome<Result<Verdicts, GroupError>> {
+        self.commit_by(CommitApi::MemberEpochs, commit)
+    }
+
+    /// [`Groups::commit`] for a given version of OffsetCommit.
+    pub(crate) fn commit_by(&self, api: CommitApi, commit: Commit) -> Outcome<Result<Verdicts, GroupError>> {
         let group = commit.group.clone();
         if let Err(error) = self.shards.takes_writes(&group) {
             return Outcome::Now(Err(error.into()));
         }
-        self.step(&group, |shard, step| self.tell_if_full(&group, shard.commit(commit, step)))
+        self.step(&group, |shard, step| self.tell_if_full(&group, shard.commit_by(api, commit, step)))
     }
 
     /// Logs a commit that a limit rejected, as a whole or in part.

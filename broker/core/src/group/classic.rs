@@ -26,6 +26,9 @@ use super::{
 };
 use member::Member;
 
+/// The protocols that a member supports, in its order of preference, each with its metadata.
+pub(super) type Protocols = Vec<(Arc<str>, Bytes)>;
+
 /// One group of the classic protocol.
 ///
 /// ```text
@@ -221,6 +224,16 @@ impl ClassicGroup {
             members: self.members.values().map(|member| member.to_value(protocol)).collect::<Vec<MemberValue>>(),
         };
         Record::Group { group: self.id.clone(), value: Some(value) }
+    }
+
+    /// The members, for a conversion to a consumer group. Each has the subscription of its preferred protocol, because the
+    /// group has not chosen one during its first rebalance.
+    pub(super) fn members_with_protocols(&self) -> Vec<(MemberValue, Protocols)> {
+        let convert = |member: &Member| {
+            let preferred = member.protocols.first().map_or("", |(name, _)| name);
+            (member.to_value(preferred), member.protocols.clone())
+        };
+        self.members.values().map(convert).collect()
     }
 
     /// After loading: the members' sessions start again, and a group above `group.max.size` sheds members.

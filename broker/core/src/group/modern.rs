@@ -18,7 +18,7 @@ use std::any::Any;
 use std::fmt::Debug;
 
 pub(crate) use super::records::{GroupType, Part};
-pub(crate) use context::{Completion, Context};
+pub(crate) use context::{Completion, Context, batch_size};
 pub(crate) use epochs::{Epochs, MemberEpoch};
 pub(crate) use members::{Member, Members};
 pub(crate) use record::{Change, TopicPartitions, decode, decode_target, encode_target};

@@ -1,6 +1,7 @@
 //! The groups of one `__consumer_offsets` partition: the door to the machine.
 
 mod accounting;
+mod consumer_groups;
 mod deleted_topics;
 mod kinds;
 mod membership;
@@ -116,6 +117,12 @@ impl Shard {
             let member_id = join.member_id;
             return step.effects.replies.push((join.token, Answer::Join(Err(JoinRefused { error, member_id }))));
         }
+        if self.is_mixable(group) {
+            let token = join.token;
+            let joined = self.mixed(group, step, |state, cx| Ok(state.classic_join(join, cx)));
+            step.effects.replies.push((token, Answer::Join(joined.unwrap_or_else(|error| Err(error.into())))));
+            return self.downgrade_if_possible(group, step);
+        }
         if self.groups.get(group).is_some_and(|group| group.membership.modern().is_some()) {
             self.make_classic(group, ClassicGroup::new(group.clone(), Some(step.now_ms)), step);
         }
@@ -143,6 +150,7 @@ impl Shard {
         super::modern::check_names(names)?;
         match self.groups.get(group).map(|group| &group.membership) {
             Some(Membership::Classic(_)) => Ok(()),
+            Some(_) if self.is_mixable(group) => Ok(()),
             Some(modern) if !modern.is_replaceable() => Err(GroupError::InconsistentGroupProtocol),
             _ if !join.member_id.is_empty() => Err(GroupError::UnknownMemberId),
             Some(_) => Ok(()),
@@ -163,7 +171,8 @@ impl Shard {
     /// SyncGroup. The answer comes in the effects of this step or of a later one.
     pub fn sync(&mut self, group: &str, sync: Sync, step: &mut Step) {
         let Some(classic) = self.groups.get_mut(group).and_then(|group| group.membership.classic_mut()) else {
-            return step.effects.replies.push((sync.token, Answer::Sync(Err(GroupError::UnknownMemberId))));
+            let synced = self.mixed(group, step, |state, cx| state.classic_sync(&sync, cx));
+            return step.effects.replies.push((sync.token, Answer::Sync(synced)));
         };
         if let Err(error) = self.account.check(classic.sync_growth(&sync)) {
             return step.effects.replies.push((sync.token, Answer::Sync(Err(error.into()))));
@@ -191,14 +200,19 @@ impl Shard {
         generation: i32,
         step: &mut Step,
     ) -> Result<(), GroupError> {
-        let classic = self.classic_mut(group).ok_or(GroupError::UnknownMemberId)?;
-        classic.heartbeat(member_id, instance_id, generation, step)
+        match self.classic_mut(group) {
+            Some(classic) => classic.heartbeat(member_id, instance_id, generation, step),
+            None => self.mixed(group, step, |state, cx| state.classic_heartbeat(member_id, instance_id, generation, cx)),
+        }
     }
 
     /// LeaveGroup: a verdict for each member.
     pub fn leave(&mut self, group: &GroupId, leaving: &[Leaving], step: &mut Step) -> Vec<Result<(), GroupError>> {
         let Some(classic) = self.classic_mut(group) else {
-            return vec![Err(GroupError::UnknownMemberId); leaving.len()];
+            let leave = |leaving| self.mixed(group, step, |state, cx| state.classic_leave(leaving, cx));
+            let verdicts = leaving.iter().map(leave).collect();
+            self.downgrade_if_possible(group, step);
+            return verdicts;
         };
         let verdicts = classic.leave(leaving, step);
         self.charge(group);
@@ -210,7 +224,7 @@ impl Shard {
     pub fn timer_fired(&mut self, key: &TimerKey, step: &mut Step) {
         let Some(classic) = self.classic_mut(&key.group) else {
             self.run(&key.group, step, |state, cx| state.timer_fired(&key.kind, cx));
-            return;
+            return self.downgrade_if_possible(&key.group, step);
         };
         match &key.kind {
             TimerKind::Session(member_id) => classic.session_timeout(member_id, step),

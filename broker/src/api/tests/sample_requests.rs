@@ -136,6 +136,11 @@ fn groups(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
         ApiKey::LeaveGroup => body(version, LeaveGroupRequest::default().with_group_id(group).with_member_id(member)),
         ApiKey::SyncGroup => body(version, SyncGroupRequest::default().with_group_id(group).with_member_id(member)),
         ApiKey::DescribeGroups => body(version, DescribeGroupsRequest::default().with_groups(vec![group])),
+        ApiKey::ConsumerGroupHeartbeat => body(
+            version,
+            ConsumerGroupHeartbeatRequest::default().with_group_id(group).with_member_id(member).with_member_epoch(1),
+        ),
+        ApiKey::ConsumerGroupDescribe => body(version, ConsumerGroupDescribeRequest::default().with_group_ids(vec![group])),
         ApiKey::ListGroups => body(version, ListGroupsRequest::default()),
         ApiKey::DeleteGroups => body(version, DeleteGroupsRequest::default().with_groups_names(vec![group])),
         ApiKey::OffsetDelete => {

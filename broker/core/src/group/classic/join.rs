@@ -42,6 +42,12 @@ pub struct Join {
 }
 
 impl Join {
+    /// The id for a member that has none yet.
+    pub(in crate::group) fn new_member_id(&self) -> MemberId {
+        let prefix = member_id_prefix(self.instance_id.as_deref().unwrap_or(&self.client_id));
+        format!("{prefix}-{}", self.fresh).into()
+    }
+
     fn metadata_bytes(&self) -> usize {
         self.protocols.iter().map(|(name, metadata)| name.len() + metadata.len()).sum()
     }
@@ -90,8 +96,7 @@ impl ClassicGroup {
     }
 
     fn join_new(&mut self, join: Join, step: &mut Step) {
-        let prefix = member_id_prefix(join.instance_id.as_deref().unwrap_or(&join.client_id));
-        let member_id: MemberId = format!("{prefix}-{}", join.fresh).into();
+        let member_id = join.new_member_id();
         if let Some(instance_id) = &join.instance_id {
             match self.static_members.get(instance_id).cloned() {
                 Some(old_id) => self.take_over(old_id, member_id, join, step),

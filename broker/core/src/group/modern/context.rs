@@ -17,6 +17,12 @@ use crate::metadata::image::Image;
 /// The most that a record needs in a batch in addition to its names and its value.
 const RECORD_OVERHEAD: usize = 48;
 
+/// The most that `records` need in a batch.
+pub(crate) fn batch_size<'a>(records: impl IntoIterator<Item = &'a Record>) -> usize {
+    let size = |record: &Record| RECORD_OVERHEAD + record.key().len() + record.value().map_or(0, |value| value.len());
+    records.into_iter().map(size).sum()
+}
+
 /// One step of one group.
 pub(crate) struct Context<'a> {
     pub(in crate::group) id: &'a GroupId,
@@ -134,12 +140,7 @@ impl<'a> Context<'a> {
         }
         let (mut old, mut new) = (Usage::default(), Usage::default());
         for change in &changes {
-            self.check_size(self.size_of(change))?;
-            if !change.is_valid {
-                let message = format!("a name exceeds the limit of {} bytes", limits::MAX_NAME);
-                return Err(GroupError::InvalidRequest(message));
-            }
-            super::check_names(change.part.name())?;
+            self.check_record(change)?;
             old = old + self.stored.usage_of(self.id, &change.part);
             if let Some(value) = &change.value {
                 new = new + footprint::modern_record(self.id, &change.part, value.len());
@@ -155,10 +156,8 @@ impl<'a> Context<'a> {
     /// Like [`write`](Context::write), and fails unless the step's records up to here fit into one batch.
     pub(crate) fn write_atomically(&mut self, changes: impl IntoIterator<Item = Change>) -> Result<(), GroupError> {
         let changes: Vec<Change> = changes.into_iter().collect();
-        let earlier = self.step.effects.records.iter();
-        let earlier =
-            earlier.map(|record| RECORD_OVERHEAD + record.key().len() + record.value().map_or(0, |it| it.len()));
-        self.check_size(earlier.chain(changes.iter().map(|change| self.size_of(change))).sum())?;
+        let size: usize = changes.iter().map(|change| self.size_of(change)).sum();
+        self.check_size(batch_size(&self.step.effects.records) + size)?;
         self.write(changes)
     }
 
@@ -179,7 +178,17 @@ impl<'a> Context<'a> {
         RECORD_OVERHEAD + self.id.len() + name + change.value.as_ref().map_or(0, |value| value.len())
     }
 
-    fn check_size(&self, size: usize) -> Result<(), GroupError> {
+    /// Checks that the log can take `change`, without writing it.
+    pub(crate) fn check_record(&self, change: &Change) -> Result<(), GroupError> {
+        self.check_size(self.size_of(change))?;
+        if !change.is_valid {
+            return Err(GroupError::InvalidRequest(format!("a name exceeds the limit of {} bytes", limits::MAX_NAME)));
+        }
+        super::check_names(change.part.name())
+    }
+
+    /// Checks that `size` bytes fit into a batch.
+    pub(crate) fn check_size(&self, size: usize) -> Result<(), GroupError> {
         let limit = self.step.config.max_record_bytes;
         if size <= limit { Ok(()) } else { Err(GroupError::RecordTooLarge { size, limit }) }
     }

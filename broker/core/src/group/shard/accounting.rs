@@ -27,6 +27,10 @@ impl Shard {
     }
 
     pub(super) fn check_join_budget(&self, id: &GroupId, join: &Join) -> Result<(), GroupError> {
+        if self.is_mixable(id) {
+            // Its records are checked when they are written.
+            return Ok(());
+        }
         let growth = match self.groups.get(id).and_then(|group| group.membership.classic()) {
             Some(classic) => classic.join_growth(join),
             None => ClassicGroup::new(id.clone(), None).join_growth(join) + Usage::stored(footprint::group(id)),

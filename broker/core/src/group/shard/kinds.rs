@@ -19,7 +19,7 @@ use crate::group::{GroupError, GroupId, Step, footprint};
 fn create(group_type: GroupType) -> Option<Box<dyn Protocol>> {
     match group_type {
         GroupType::Classic => None,
-        GroupType::Consumer => None,
+        GroupType::Consumer => Some(Box::<crate::group::consumer::ConsumerGroup>::default()),
 
         GroupType::Share => None,
 
@@ -58,7 +58,7 @@ impl Shard {
     }
 
     /// Runs `verb` on a group of the kind `G`. With `create`, a missing group or an empty group of another kind becomes
-    /// one, provided that `verb` stores something.
+    /// one, provided that `verb` succeeds and stores something.
     pub(crate) fn update<G: Protocol + Default, T>(
         &mut self,
         id: &str,
@@ -91,7 +91,7 @@ impl Shard {
         self.replace_if_stored(&id.into(), Box::new(state()), step, verb)
     }
 
-    /// Runs `verb` on `state`, which takes the place of the group's membership if `verb` stores something.
+    /// Runs `verb` on `state`, which takes the place of the group's membership if `verb` succeeds and stores something.
     pub(super) fn replace_if_stored<T>(
         &mut self,
         id: &GroupId,
@@ -99,7 +99,7 @@ impl Shard {
         step: &mut Step,
         verb: impl FnOnce(&mut dyn Protocol, &mut Context) -> Result<T, GroupError>,
     ) -> Result<T, GroupError> {
-        let before = (step.effects.records.len(), step.effects.timers.len());
+        let before = (step.effects.records.len(), step.effects.timers.len(), step.effects.jobs.len());
         // The tombstones come first: a classic tombstone after modern records means that the group was deleted.
         step.effects
             .records
@@ -114,9 +114,10 @@ impl Shard {
             topic_list_version: self.topic_list_version,
         };
         let result = verb(&mut *modern.state, &mut cx);
-        if modern.stored.is_empty() {
+        if result.is_err() || modern.stored.is_empty() {
             step.effects.records.truncate(before.0);
             step.effects.timers.truncate(before.1);
+            step.effects.jobs.truncate(before.2);
             return result;
         }
         if let Membership::Classic(mut classic) = self.set_membership(id, Membership::Modern(modern)) {

@@ -1,0 +1,181 @@
+//! The regular expressions that members subscribe to, and the topics that match them.
+//!
+//! They are resolved outside the lock, with the permissions of the member whose heartbeat starts the resolution.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::messages::TopicFilter;
+use super::{ConsumerGroup, values};
+use crate::group::GroupError;
+use crate::group::modern::{Change, Context, Epochs, Part, Topics};
+use crate::group::regex::TopicRegex;
+use crate::metadata::image::Image;
+
+/// Each this many matches of an expression against a name add a millisecond to the time between two resolutions.
+const MATCHES_PER_MS: usize = 50;
+/// The longest such time, which is Kafka's.
+const MAX_PAUSE_MS: usize = 10_000;
+
+/// The most matches of all expressions of a group together, which bounds the memory of a resolution.
+const MAX_MATCHES: usize = 1 << 20;
+
+/// Sorted topic names.
+type Names = Arc<[Arc<str>]>;
+
+#[derive(Debug, Default)]
+pub(super) struct Regexes {
+    by_pattern: BTreeMap<Arc<str>, Entry>,
+    /// The image version and the time of the last resolution. `None` after a load.
+    resolved: Option<(u64, i64)>,
+    /// Whether an expression is new, or its result could not be stored.
+    is_incomplete: bool,
+    is_resolving: bool,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    members: usize,
+    /// `None` until it is resolved. The group's [`Topics`] count these while the expression has members.
+    topics: Option<Names>,
+    /// Why the topics cannot be stored.
+    too_large: Option<GroupError>,
+}
+
+impl Regexes {
+    /// Counts one more or one less member of `pattern`.
+    pub(super) fn count(&mut self, pattern: &Arc<str>, is_added: bool, topics: &mut Topics) {
+        if pattern.is_empty() {
+            return;
+        }
+        let entry = self.by_pattern.entry(pattern.clone()).or_default();
+        entry.members = if is_added { entry.members + 1 } else { entry.members - 1 };
+        let names = entry.topics.iter().flat_map(|names| names.iter());
+        match (is_added, entry.members) {
+            (true, 1) => topics.add(names),
+            (false, 0) => topics.remove(names),
+            _ => {}
+        }
+        self.is_incomplete |= entry.topics.is_none();
+    }
+
+    pub(super) fn drop_if_unused(&mut self, pattern: &Arc<str>, cx: &mut Context) {
+        if self.by_pattern.get(pattern).is_some_and(|entry| entry.members == 0) {
+            self.by_pattern.remove(pattern);
+            cx.write_unchecked([Change::delete(Part::Regex(pattern.clone()))]);
+        }
+    }
+
+    pub(super) fn patterns(&self) -> Vec<Arc<str>> {
+        self.by_pattern.keys().cloned().collect()
+    }
+
+    /// Whether the topics of `pattern` are known. An empty pattern has none.
+    pub(super) fn is_known(&self, pattern: &str) -> bool {
+        pattern.is_empty() || self.by_pattern.get(pattern).is_some_and(|entry| entry.topics.is_some())
+    }
+
+    pub(super) fn topics_of(&self, pattern: &str) -> Names {
+        self.by_pattern.get(pattern).and_then(|entry| entry.topics.clone()).unwrap_or_default()
+    }
+
+    /// Applies a record during a load, before members are counted.
+    pub(super) fn replay(&mut self, pattern: &Arc<str>, topics: Option<Names>) {
+        self.by_pattern.remove(pattern);
+        self.by_pattern.extend(topics.map(|topics| (pattern.clone(), Entry { topics: Some(topics), ..Entry::default() })));
+    }
+
+    fn is_due(&self, cx: &Context) -> bool {
+        if self.by_pattern.is_empty() || self.is_resolving {
+            return false;
+        }
+        let Some((version, at_ms)) = self.resolved else { return true };
+        let pause_ms = if self.is_incomplete || version < cx.topic_list_version {
+            (self.by_pattern.len() * cx.image().topics().len() / MATCHES_PER_MS).min(MAX_PAUSE_MS) as i64
+        } else {
+            // Permissions change without notice.
+            cx.broker().consumer_groups.regex_refresh_interval_ms.into()
+        };
+        !(0..pause_ms).contains(&cx.now_ms().saturating_sub(at_ms))
+    }
+}
+
+/// The visible topics that match each pattern. Patterns after the first [`MAX_MATCHES`] matches stay unresolved.
+fn resolve(patterns: Vec<Arc<str>>, image: &Image, is_visible: &TopicFilter) -> Vec<(Arc<str>, Names)> {
+    let resolve_one = |pattern: Arc<str>| {
+        // An imported expression may use syntax that this broker rejects. It matches nothing.
+        let regex = TopicRegex::new(&pattern).ok();
+        let matches = |name: &&Arc<str>| regex.as_ref().is_some_and(|regex| regex.matches(name)) && is_visible(name);
+        let names: Names = image.topics().map(|topic| &topic.name).filter(matches).cloned().collect();
+        (pattern, names)
+    };
+    let mut total = 0;
+    let results = patterns.into_iter().map(resolve_one).take_while(|(_, names)| {
+        let fits = total < MAX_MATCHES;
+        total += names.len();
+        fits
+    });
+    results.collect()
+}
+
+impl ConsumerGroup {
+    /// Starts a resolution if one is due. Fails if the expression of the member `id` matches more than can be stored.
+    pub(super) fn resolve_regexes(
+        &mut self,
+        id: &str,
+        filter: &dyn Fn() -> TopicFilter,
+        cx: &mut Context,
+    ) -> Result<(), GroupError> {
+        let regexes = &mut self.regexes;
+        if regexes.by_pattern.is_empty() {
+            return Ok(());
+        }
+        if regexes.is_due(cx) {
+            (regexes.is_resolving, regexes.is_incomplete) = (true, false);
+            let (patterns, image, filter) = (regexes.patterns(), cx.image().clone(), filter());
+            cx.offload(
+                move || (image.version, resolve(patterns, &image, &filter)),
+                |group: &mut ConsumerGroup, (version, results), cx| group.put_resolved(version, results, cx),
+            );
+        }
+        let entry = regexes.by_pattern.get(&self.members.find(id)?.1.spec.regex);
+        match entry.filter(|entry| entry.topics.is_none()).and_then(|entry| entry.too_large.as_ref()) {
+            Some(error) => Err(GroupError::InvalidRegularExpression(format!(
+                "the regular expression matches too many topics: {error}; use a narrower one"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn put_resolved(&mut self, version: u64, results: Vec<(Arc<str>, Names)>, cx: &mut Context) {
+        (self.regexes.is_resolving, self.regexes.resolved) = (false, Some((version, cx.now_ms())));
+        let mut is_changed = false;
+        for (pattern, names) in results {
+            let Some(entry) = self.regexes.by_pattern.get_mut(&pattern) else { continue };
+            if entry.topics.as_ref() == Some(&names) {
+                continue;
+            }
+            // The new epoch is written first, so that no prefix of the log has these topics with the old target.
+            let next = Epochs { group: self.epochs.group.saturating_add(1), ..self.epochs };
+            let record = values::regex(&pattern, &names, version, cx.now_ms());
+            match cx.write([values::metadata(&next), record]) {
+                Ok(()) => {
+                    self.topics.add(names.iter());
+                    self.topics.remove(entry.topics.replace(names).unwrap_or_default().iter());
+                    is_changed = true;
+                }
+                Err(error @ GroupError::RecordTooLarge { .. }) => {
+                    if entry.too_large.is_none() {
+                        tracing::warn!(group = ?cx.group(), %error, "a regular expression matches too many topics");
+                    }
+                    entry.too_large = Some(error);
+                }
+                Err(_) => self.regexes.is_incomplete = true,
+            }
+        }
+        if is_changed {
+            // This stores the same epoch again, with the hash of the new topics.
+            self.start_epoch(cx);
+        }
+    }
+}
