@@ -1,0 +1,60 @@
+//! Subscriptions by regular expression.
+
+use super::*;
+
+pub(super) fn join_matching<'a>(member_id: &'a str, regex: &'a str) -> Heartbeat<'a> {
+    Heartbeat { topics: None, regex: Some(regex), ..join(member_id, &[]) }
+}
+
+#[test]
+fn an_expression_matches_whole_names_that_the_member_may_describe() {
+    let (mut world, all) = with_topic(1);
+    world.create_topic("at", 1);
+    world.create_topic("t-secret", 1);
+    assert_eq!(send(&mut world, join_matching("a", "t.*")), (2, Some(vec![])));
+    world.run_jobs();
+    assert_eq!(send(&mut world, beat("a", 2)), (3, Some(all.clone())));
+    assert!(world.jobs.is_empty());
+    let new = world.create_topic("t2", 1);
+    send(&mut world, beat("a", 3));
+    world.run_jobs();
+    assert_eq!(send(&mut world, beat("a", 3)), (4, Some(vec![all[0], (new, 0)])));
+    world.compact();
+    world.reload();
+    assert_eq!(send(&mut world, beat("a", 4)), (4, None));
+}
+
+/// KAFKA-19899
+#[test]
+fn removing_the_expression_starts_an_epoch() {
+    let (mut world, _) = with_topic(1);
+    send(&mut world, join_matching("a", "t"));
+    send(&mut world, join("b", &["t"]));
+    world.run_jobs();
+    let epoch = describe(&world).group_epoch;
+    send(&mut world, Heartbeat { regex: Some(""), ..beat("a", 2) });
+    assert_eq!(describe(&world).group_epoch, epoch + 1);
+}
+
+#[test]
+fn an_expression_that_matches_more_than_a_record_holds_is_rejected() {
+    let mut world = World::new();
+    world.config.max_record_bytes = 1000;
+    for index in 0..100 {
+        world.create_topic(&format!("a-long-topic-name-{index}"), 1);
+    }
+    send(&mut world, join_matching("a", ".*"));
+    world.run_jobs();
+    let error = try_send(&mut world, beat("a", 2)).unwrap_err();
+    assert!(matches!(error, GroupError::InvalidRegularExpression(why) if why.contains("too many topics")));
+    assert_eq!(send(&mut world, join("b", &["a-long-topic-name-1"])).1.unwrap().len(), 1);
+}
+
+#[test]
+fn a_result_for_a_group_that_was_reloaded_is_dropped() {
+    let (mut world, _) = with_topic(1);
+    send(&mut world, join_matching("a", "t"));
+    world.reload();
+    world.run_jobs();
+    assert_eq!(describe(&world).group_epoch, 2);
+}
