@@ -6,7 +6,9 @@ use jackdaw_broker_core::group::assignors;
 use jackdaw_broker_core::group::consumer::{ConsumerDescription, ConsumerGroupDescription};
 use jackdaw_broker_core::metadata::features::GROUP_VERSION;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
+use jackdaw_protocol::messages::consumer_group_describe_response::{
+    Assignment, DescribedGroup, Member, TopicPartitions,
+};
 use jackdaw_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, GroupId, ResponseError, StrBytes,
 };
@@ -34,8 +36,8 @@ impl Handler for ConsumerGroupDescribeRequest {
                     .with_error_message(failure.message.as_deref().map(wire)),
             };
             let described = limit.admit(describe);
-            let described =
-                described.unwrap_or_else(|too_large| DescribedGroup::default().with_error_code(too_large.error().code()));
+            let described = described
+                .unwrap_or_else(|too_large| DescribedGroup::default().with_error_code(too_large.error().code()));
             described.with_group_id(id)
         });
         Reply::Now(ConsumerGroupDescribeResponse::default().with_groups(groups.collect()))

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::classic::Committer;
-use jackdaw_broker_core::group::shard::{Commit, CommitOffset};
+use jackdaw_broker_core::group::shard::{Commit, CommitApi, CommitOffset};
 use jackdaw_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use jackdaw_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use jackdaw_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, ResponseError};
@@ -22,6 +22,7 @@ use super::{Context, Handler, Reply};
 use crate::topics::FindError;
 
 const UNKNOWN_GROUP_SINCE: i16 = 9;
+const MEMBER_EPOCH_SINCE: i16 = 9;
 /// "As long as the broker keeps offsets."
 const DEFAULT_RETENTION: i64 = -1;
 
@@ -51,7 +52,8 @@ impl Handler for OffsetCommitRequest {
             retention_ms: (self.retention_time_ms != DEFAULT_RETENTION).then_some(self.retention_time_ms),
             offsets,
         };
-        reply(ctx.broker.groups.commit(commit), move |answer| {
+        let api = if version >= MEMBER_EPOCH_SINCE { CommitApi::MemberEpochs } else { CommitApi::Generations };
+        reply(ctx.broker.groups.commit_by(api, commit), move |answer| {
             let verdicts = answer.unwrap_or_else(|error| vec![Err(error); places.len()]);
             with_verdicts(response, &places, &verdicts, version)
         })

@@ -68,6 +68,9 @@ fn many_groups(mut request: OffsetFetchRequest, ctx: &Context<'_>) -> Reply<Offs
         let flat = |topics: &Vec<OffsetFetchRequestTopics>| -> Asked {
             topics.iter().flat_map(|topic| asked(&topic.name, &topic.partition_indexes)).collect()
         };
+        if let Err(error) = check_member(ctx, group) {
+            return Outcome::Now(Err(error));
+        }
         let wanted = group.topics.as_ref().map(flat);
         fetch(ctx, &owned(&group.group_id), wanted, request.require_stable, limit.clone())
     };
@@ -82,6 +85,19 @@ fn many_groups(mut request: OffsetFetchRequest, ctx: &Context<'_>) -> Reply<Offs
         });
         OffsetFetchResponse::default().with_groups(groups.collect())
     })
+}
+
+/// Checks the member id and epoch that members of consumer and Streams groups send. Administrators send neither.
+fn check_member(ctx: &Context<'_>, group: &OffsetFetchRequestGroup) -> Result<(), ResponseError> {
+    let member_id = group.member_id.as_deref().unwrap_or_default();
+    // A principal without permission gets its error from `fetch`, and learns nothing about members.
+    if member_id.is_empty() && group.member_epoch < 0
+        || !ctx.would_be_allowed(Operation::Describe, ResourceType::Group, &group.group_id)
+    {
+        return Ok(());
+    }
+    let admitted = ctx.broker.groups.admit_fetch(&group.group_id, member_id, group.member_epoch);
+    admitted.map_err(|error| errors::group(&error).error)
 }
 
 fn topics_of_group(fetched: Told) -> Vec<OffsetFetchResponseTopics> {

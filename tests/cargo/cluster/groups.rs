@@ -4,8 +4,8 @@ use jackdaw_test_support::messages::join_group_request::JoinGroupRequestProtocol
 use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_test_support::messages::sync_group_request::SyncGroupRequestAssignment;
 use jackdaw_test_support::messages::{
-    DescribeGroupsRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
-    OffsetCommitRequest, OffsetFetchRequest, SyncGroupRequest,
+    ConsumerGroupHeartbeatRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest,
+    JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetFetchRequest, SyncGroupRequest,
 };
 use jackdaw_test_support::requests::{text, topic};
 use jackdaw_test_support::{Cluster, ClusterOptions};
@@ -120,6 +120,41 @@ fn a_group_goes_on_in_its_generation_with_all_its_offsets_when_its_coordinator_d
         }
     }
     assert_eq!(committed(&cluster), offset);
+}
+
+#[test]
+fn a_consumer_group_keeps_its_epochs_and_a_pending_revocation_through_a_failover() {
+    let mut cluster = ClusterOptions::nodes(3).start();
+    cluster.create_topic("read", 2, 3, &[]);
+    // Returns the epoch and the number of assigned partitions. A heartbeat that `confirms` owns nothing.
+    let beat = |cluster: &Cluster, member: &str, epoch: i32, confirms: bool| {
+        let request = ConsumerGroupHeartbeatRequest::default()
+            .with_group_id(id())
+            .with_member_id(text(member))
+            .with_member_epoch(epoch)
+            .with_rebalance_timeout_ms(60_000)
+            .with_subscribed_topic_names(Some(vec![topic("read")]))
+            .with_topic_partitions(confirms.then(Vec::new));
+        let response = call(cluster, 1, &request, |response| response.error_code);
+        assert_eq!(response.error_code, 0, "{response:?}");
+        let topics = response.assignment.into_iter().flat_map(|assignment| assignment.topic_partitions);
+        (response.member_epoch, topics.map(|topic| topic.partitions.len()).sum::<usize>())
+    };
+    let (first, count) = beat(&cluster, "a", 0, true);
+    assert_eq!(count, 2);
+    for index in 0..3 {
+        cluster.wait_isr("__consumer_offsets", index, &[1, 2, 3]);
+    }
+    let (second, count) = beat(&cluster, "b", 0, true);
+    assert_eq!((second, count), (first + 1, 0));
+    assert_eq!(beat(&cluster, "a", first, false), (first, 1));
+
+    let coordinator = find(&cluster).unwrap();
+    cluster.kill(coordinator);
+    cluster.wait_for("another coordinator", |cluster| find(cluster).filter(|now| *now != coordinator));
+    assert_eq!(beat(&cluster, "b", second, true), (second, 0), "a has not confirmed its revocation");
+    assert_eq!(beat(&cluster, "a", first, true), (second, 1));
+    assert_eq!(beat(&cluster, "b", second, true), (second, 1));
 }
 
 /// Found by `jackdaw chaos`: a consumer that started just then read again what it had committed as read.

@@ -52,13 +52,15 @@ fn two_members_share_a_topic_and_the_admin_apis_show_them() {
 
     let ids = vec![GroupId(text(&group))];
     for version in 0..=1 {
-        let described = &client.call(version, &ConsumerGroupDescribeRequest::default().with_group_ids(ids.clone())).groups[0];
+        let described =
+            &client.call(version, &ConsumerGroupDescribeRequest::default().with_group_ids(ids.clone())).groups[0];
         assert_eq!((&*described.group_state, &*described.assignor_name), ("Stable", "uniform"));
         assert_eq!(described.members.len(), 2);
         assert_eq!(described.members[0].assignment.topic_partitions[0].topic_name, topic(&name));
     }
     let classic = |client: &mut Client, version| {
-        let described = client.call(version, &DescribeGroupsRequest::default().with_groups(ids.clone())).groups.remove(0);
+        let described =
+            client.call(version, &DescribeGroupsRequest::default().with_groups(ids.clone())).groups.remove(0);
         (described.error_code, described.group_state.to_string())
     };
     assert_eq!((classic(&mut client, 5), classic(&mut client, 6).0), ((0, "Dead".to_owned()), 69));
@@ -88,7 +90,9 @@ fn offsets_need_the_members_epoch_and_a_version_that_has_it() {
         let response = client.call(version, &commit.clone().with_generation_id_or_member_epoch(epoch));
         assert_eq!(response.topics[0].partitions[0].error_code, code);
     }
-    for (member, epoch, code) in [(Some("a"), epoch, 0), (Some("a"), epoch + 1, 113), (Some("x"), epoch, 25), (None, -1, 0)] {
+    for (member, epoch, code) in
+        [(Some("a"), epoch, 0), (Some("a"), epoch + 1, 113), (Some("x"), epoch, 25), (None, -1, 0)]
+    {
         let wanted = OffsetFetchRequestGroup::default().with_group_id(GroupId(text(&group))).with_topics(None);
         let wanted = wanted.with_member_id(member.map(text)).with_member_epoch(epoch);
         let fetched = client.call(9, &OffsetFetchRequest::default().with_groups(vec![wanted])).groups.remove(0);

@@ -62,6 +62,7 @@ fn every_advertised_version_of_every_api_is_answered() {
     ask!(DescribeAclsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeUserScramCredentialsRequest);
     ask!(CreateDelegationTokenRequest, RenewDelegationTokenRequest, ExpireDelegationTokenRequest);
     ask!(DescribeDelegationTokenRequest, DescribeClientQuotasRequest, UpdateFeaturesRequest);
+    ask!(ConsumerGroupHeartbeatRequest, ConsumerGroupDescribeRequest);
     ask!(SaslHandshakeRequest, SaslAuthenticateRequest);
     ask!(AlterUserScramCredentialsRequest, AlterClientQuotasRequest);
     ask!(DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest);

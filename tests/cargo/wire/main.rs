@@ -7,6 +7,7 @@ mod client_metrics;
 mod compression;
 mod config_bounds;
 mod connection;
+mod consumer_groups;
 mod every_version;
 mod fetch;
 mod groups;

@@ -163,7 +163,11 @@ impl ConsumerGroup {
         member.must_rejoin = false;
         member.must_sync = false;
         let target = self.targets.get(old).cloned();
-        cx.write_atomically(values::tombstones(old).into_iter().chain(values::whole_member(new, &member, target.as_deref())))?;
+        cx.write_atomically(values::tombstones(old).into_iter().chain(values::whole_member(
+            new,
+            &member,
+            target.as_deref(),
+        )))?;
         if old != new {
             cx.forget_member(old);
         }

@@ -202,7 +202,9 @@ impl Shard {
     ) -> Result<(), GroupError> {
         match self.classic_mut(group) {
             Some(classic) => classic.heartbeat(member_id, instance_id, generation, step),
-            None => self.mixed(group, step, |state, cx| state.classic_heartbeat(member_id, instance_id, generation, cx)),
+            None => {
+                self.mixed(group, step, |state, cx| state.classic_heartbeat(member_id, instance_id, generation, cx))
+            }
         }
     }
 

@@ -140,7 +140,9 @@ fn groups(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
             version,
             ConsumerGroupHeartbeatRequest::default().with_group_id(group).with_member_id(member).with_member_epoch(1),
         ),
-        ApiKey::ConsumerGroupDescribe => body(version, ConsumerGroupDescribeRequest::default().with_group_ids(vec![group])),
+        ApiKey::ConsumerGroupDescribe => {
+            body(version, ConsumerGroupDescribeRequest::default().with_group_ids(vec![group]))
+        }
         ApiKey::ListGroups => body(version, ListGroupsRequest::default()),
         ApiKey::DeleteGroups => body(version, DeleteGroupsRequest::default().with_groups_names(vec![group])),
         ApiKey::OffsetDelete => {

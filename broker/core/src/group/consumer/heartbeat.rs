@@ -27,9 +27,8 @@ impl ConsumerGroup {
         let is_reassigned = self.reconcile(&id, request.owned.as_deref(), resubscribed, cx)?;
         let member = self.members.find(&id)?.1;
         let current = &member.current;
-        let is_waiting = self.epochs.is_assigning()
-            || current.state != State::Stable
-            || !self.regexes.is_known(&member.spec.regex);
+        let is_waiting =
+            self.epochs.is_assigning() || current.state != State::Stable || !self.regexes.is_known(&member.spec.regex);
         let sends_assignment = is_reassigned || request.is_full() || request.member_epoch != current.epoch.current;
         Ok(HeartbeatResponse {
             member_epoch: current.epoch.current,
@@ -42,7 +41,9 @@ impl ConsumerGroup {
     fn join(&mut self, request: &Heartbeat, cx: &mut Context) -> Result<(MemberId, bool), GroupError> {
         let id = self.members.entry(request.member_id).map_or_else(|| request.member_id.into(), |(id, _)| id.clone());
         match request.instance_id.and_then(|instance_id| self.members.by_instance(instance_id)) {
-            Some((old, member)) if member.current.epoch.current == STATIC_LEAVE_EPOCH || member.spec.classic.is_some() => {
+            Some((old, member))
+                if member.current.epoch.current == STATIC_LEAVE_EPOCH || member.spec.classic.is_some() =>
+            {
                 self.replace_static(&old.clone(), &id, cx)?;
                 cx.extend_session(&id);
             }

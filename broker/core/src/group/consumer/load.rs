@@ -19,7 +19,9 @@ impl Protocol for ConsumerGroup {
     /// before its end.
     fn replay(&mut self, part: &Part, value: Option<&[u8]>) -> Result<(), RecordError> {
         match (part, value) {
-            (Part::Metadata, Some(value)) => (self.epochs.group, self.epochs.metadata_hash) = values::decode_metadata(value)?,
+            (Part::Metadata, Some(value)) => {
+                (self.epochs.group, self.epochs.metadata_hash) = values::decode_metadata(value)?
+            }
             (Part::TargetEpoch, _) => self.epochs.replay_target(value)?,
             (Part::Member(id), Some(value)) => {
                 let spec = values::decode_member(value)?;
@@ -116,7 +118,11 @@ impl Protocol for ConsumerGroup {
             member.current.assigned_in(&(offset.topic_id, offset.partition)).is_some_and(|since| since <= epoch)
         };
         let current = member.current.epoch.current;
-        if epoch == current || epoch < current && commit.offsets.iter().all(was_held) { Ok(()) } else { Err(stale(member)) }
+        if epoch == current || epoch < current && commit.offsets.iter().all(was_held) {
+            Ok(())
+        } else {
+            Err(stale(member))
+        }
     }
 
     fn admit_fetch(&self, member_id: &str, epoch: i32) -> Result<(), GroupError> {

@@ -88,7 +88,9 @@ impl Heartbeat<'_> {
             _ if is_blank(Some(group)) => "GroupId can't be empty.",
             _ if is_blank(self.instance_id) => "InstanceId can't be empty.",
             _ if is_blank(self.rack_id) => "RackId can't be empty.",
-            JOIN_EPOCH if self.rebalance_timeout_ms.is_none() => "RebalanceTimeoutMs must be provided in first request.",
+            JOIN_EPOCH if self.rebalance_timeout_ms.is_none() => {
+                "RebalanceTimeoutMs must be provided in first request."
+            }
             JOIN_EPOCH if !self.owned.as_ref().is_some_and(Vec::is_empty) => {
                 "TopicPartitions must be empty when (re-)joining."
             }

@@ -21,7 +21,9 @@ impl ConsumerGroup {
         let group = cx.group();
         let reject = |reason: &str| {
             let group = &group[..group.floor_char_boundary(256)];
-            GroupError::WrongGroupType(format!("Cannot upgrade classic group {group} to consumer group because {reason}."))
+            GroupError::WrongGroupType(format!(
+                "Cannot upgrade classic group {group} to consumer group because {reason}."
+            ))
         };
         if !cx.broker().consumer_groups.migration_policy.allows_upgrade() {
             return Err(reject("group.consumer.migration.policy does not allow it"));
@@ -90,7 +92,12 @@ impl ConsumerGroup {
     }
 }
 
-fn upgrade_member(stored: MemberValue, protocols: classic::Protocols, generation: i32, image: &Image) -> Option<Member> {
+fn upgrade_member(
+    stored: MemberValue,
+    protocols: classic::Protocols,
+    generation: i32,
+    image: &Image,
+) -> Option<Member> {
     let subscription = embedded::decode_subscription(&stored.subscription, image)?;
     let assigned = embedded::decode_assignment(&stored.assignment, image)?;
     let spec = Spec {

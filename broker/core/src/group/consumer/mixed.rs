@@ -11,7 +11,9 @@ use super::member::{Classic, Member, Spec, State, partitions};
 use super::{ConsumerGroup, embedded};
 use crate::group::classic::{Join, Leaving, Sync};
 use crate::group::modern::Context;
-use crate::group::{CONSUMER_PROTOCOL_TYPE, GroupError, JoinRefused, Joined, MemberId, NO_MEMBER_ID, Synced, TimerKind};
+use crate::group::{
+    CONSUMER_PROTOCOL_TYPE, GroupError, JoinRefused, Joined, MemberId, NO_MEMBER_ID, Synced, TimerKind,
+};
 
 impl ConsumerGroup {
     pub(in crate::group) fn classic_join(&mut self, join: Join, cx: &mut Context) -> Result<Joined, JoinRefused> {
@@ -29,7 +31,9 @@ impl ConsumerGroup {
 
     /// The first of `protocols` that all classic members support.
     pub(super) fn common_protocol<'a>(&self, protocols: &'a [(Arc<str>, Bytes)]) -> Option<&'a (Arc<str>, Bytes)> {
-        protocols.iter().find(|(name, _)| self.classic_protocols.get(name).map_or(0, |count| *count) >= self.classic_members)
+        protocols
+            .iter()
+            .find(|(name, _)| self.classic_protocols.get(name).map_or(0, |count| *count) >= self.classic_members)
     }
 
     fn admit_classic(&mut self, id: MemberId, join: Join, cx: &mut Context) -> Result<Joined, GroupError> {
@@ -88,7 +92,11 @@ impl ConsumerGroup {
     ) -> Result<(&MemberId, &Member, &Classic), GroupError> {
         let (id, member) = self.find(member_id, instance_id)?;
         let classic = member.spec.classic.as_ref().ok_or(GroupError::UnknownMemberId)?;
-        if generation == member.current.epoch.current { Ok((id, member, classic)) } else { Err(GroupError::IllegalGeneration) }
+        if generation == member.current.epoch.current {
+            Ok((id, member, classic))
+        } else {
+            Err(GroupError::IllegalGeneration)
+        }
     }
 
     pub(in crate::group) fn classic_sync(&mut self, sync: &Sync, cx: &mut Context) -> Result<Synced, GroupError> {

@@ -77,7 +77,8 @@ impl ConsumerGroup {
     fn drop_unsubscribed(&self, member: &Member, owned: Option<&[Partition]>, image: &Image) -> Current {
         let mut is_subscribed = self.subscription_of(member, image);
         let mut next = member.current.clone();
-        let (kept, dropped): (Held, Held) = next.assigned.into_iter().partition(|((topic, _), _)| is_subscribed(*topic));
+        let (kept, dropped): (Held, Held) =
+            next.assigned.into_iter().partition(|((topic, _), _)| is_subscribed(*topic));
         next.assigned = kept;
         if owns_any(owned, &dropped) {
             next.state = State::Unrevoked;

@@ -82,7 +82,8 @@ impl Regexes {
     /// Applies a record during a load, before members are counted.
     pub(super) fn replay(&mut self, pattern: &Arc<str>, topics: Option<Names>) {
         self.by_pattern.remove(pattern);
-        self.by_pattern.extend(topics.map(|topics| (pattern.clone(), Entry { topics: Some(topics), ..Entry::default() })));
+        self.by_pattern
+            .extend(topics.map(|topics| (pattern.clone(), Entry { topics: Some(topics), ..Entry::default() })));
     }
 
     fn is_due(&self, cx: &Context) -> bool {

@@ -56,7 +56,10 @@ jackdaw_protocol::structs! {
 }
 
 pub(super) fn metadata(epochs: &Epochs) -> Change {
-    Change::put(Part::Metadata, &MetadataValue::default().with_epoch(epochs.group).with_metadata_hash(epochs.metadata_hash))
+    Change::put(
+        Part::Metadata,
+        &MetadataValue::default().with_epoch(epochs.group).with_metadata_hash(epochs.metadata_hash),
+    )
 }
 
 /// The group epoch and the hash of the subscribed topics.

@@ -6,7 +6,9 @@ use super::Shard;
 use super::kinds::tombstones;
 use crate::config::group::ConsumerGroupSettings;
 use crate::group::classic::ClassicGroup;
-use crate::group::consumer::{ConsumerGroup, ConsumerGroupDescription, Heartbeat, HeartbeatResponse, JOIN_EPOCH, TopicFilter};
+use crate::group::consumer::{
+    ConsumerGroup, ConsumerGroupDescription, Heartbeat, HeartbeatResponse, JOIN_EPOCH, TopicFilter,
+};
 use crate::group::modern::{self, Context, Protocol};
 use crate::group::records::{GroupType, Record};
 use crate::group::{GroupError, GroupId, Step};
@@ -29,12 +31,14 @@ impl Shard {
         {
             let (generation, members) = (classic.generation(), classic.members_with_protocols());
             return self.replace_if_stored(&group.into(), Box::new(ConsumerGroup::default()), step, |state, cx| {
-                let state: &mut ConsumerGroup = (state as &mut dyn Any).downcast_mut().ok_or(GroupError::GroupIdNotFound)?;
+                let state: &mut ConsumerGroup =
+                    (state as &mut dyn Any).downcast_mut().ok_or(GroupError::GroupIdNotFound)?;
                 state.upgrade(generation, members, cx)?;
                 state.heartbeat(request, filter, cx)
             });
         }
-        let response = self.update(group, joins, step, |state: &mut ConsumerGroup, cx| state.heartbeat(request, filter, cx));
+        let response =
+            self.update(group, joins, step, |state: &mut ConsumerGroup, cx| state.heartbeat(request, filter, cx));
         if request.member_epoch < JOIN_EPOCH {
             self.downgrade_if_possible(group, step);
         }
@@ -70,7 +74,9 @@ impl Shard {
     /// Otherwise the group continues to serve them as it is.
     pub(super) fn downgrade_if_possible(&mut self, id: &str, step: &mut Step) {
         let Some((id, group)) = self.groups.get_key_value(id) else { return };
-        let Some(state) = group.membership.modern().and_then(|modern| modern.downcast::<ConsumerGroup>()) else { return };
+        let Some(state) = group.membership.modern().and_then(|modern| modern.downcast::<ConsumerGroup>()) else {
+            return;
+        };
         let environment = &step.config.environment;
         if !state.has_only_classic_members()
             || !environment.broker.consumer_groups.migration_policy.allows_downgrade()
@@ -82,7 +88,9 @@ impl Shard {
         let id: GroupId = id.clone();
         let record = Record::Group { group: id.clone(), value: Some(value.clone()) };
         let removed = tombstones(&id, &group.membership);
-        if modern::batch_size(step.effects.records.iter().chain(&removed).chain([&record])) > step.config.max_record_bytes {
+        if modern::batch_size(step.effects.records.iter().chain(&removed).chain([&record]))
+            > step.config.max_record_bytes
+        {
             return;
         }
         self.make_classic(&id, ClassicGroup::from_value(id.clone(), value), step);

@@ -42,7 +42,12 @@ impl Model {
             instance_id: (index < 2).then(|| format!("i{index}")),
             ..Client::default()
         };
-        Model { world, rng: StdRng::seed_from_u64(seed), clients: (0..5).map(client).collect(), owners: BTreeMap::new() }
+        Model {
+            world,
+            rng: StdRng::seed_from_u64(seed),
+            clients: (0..5).map(client).collect(),
+            owners: BTreeMap::new(),
+        }
     }
 
     fn heartbeat(&mut self, index: usize, is_lost: bool) {

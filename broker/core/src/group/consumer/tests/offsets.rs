@@ -5,9 +5,21 @@ use crate::TopicPartition;
 use crate::group::classic::Committer;
 use crate::group::shard::{Commit, CommitApi, CommitOffset, FetchedOffset};
 
-pub(super) fn commit(world: &mut World, api: CommitApi, member: &str, epoch: i32, at: Partition) -> Result<(), GroupError> {
-    let offset =
-        CommitOffset { topic: "t".into(), topic_id: at.0, partition: at.1, offset: 7, leader_epoch: -1, metadata: "".into() };
+pub(super) fn commit(
+    world: &mut World,
+    api: CommitApi,
+    member: &str,
+    epoch: i32,
+    at: Partition,
+) -> Result<(), GroupError> {
+    let offset = CommitOffset {
+        topic: "t".into(),
+        topic_id: at.0,
+        partition: at.1,
+        offset: 7,
+        leader_epoch: -1,
+        metadata: "".into(),
+    };
     let committer = Committer { member_id: member.into(), instance_id: None, generation: epoch };
     let commit = Commit { group: GROUP.into(), committer, retention_ms: None, offsets: vec![offset] };
     world.step(|shard, step| match api {
@@ -55,7 +67,8 @@ fn offsets_of_subscribed_topics_stay_and_the_empty_group_expires_with_its_last_o
     world.advance(1000);
     world.step(|shard, step| shard.expire(None, 10, step));
     assert!(has_offset(&world));
-    let deleted = world.step(|shard, step| shard.delete_partition_offsets(&GROUP.into(), &[TopicPartition::new("t", 0)], step));
+    let deleted =
+        world.step(|shard, step| shard.delete_partition_offsets(&GROUP.into(), &[TopicPartition::new("t", 0)], step));
     assert_eq!(deleted, Ok(vec![Err(GroupError::GroupSubscribedToTopic)]));
     assert_eq!(world.step(|shard, step| shard.delete_group(&GROUP.into(), step)), Err(GroupError::NonEmptyGroup));
     send(&mut world, beat("a", -1));
