@@ -1,6 +1,8 @@
 //! ConsumerGroupDescribe, 0 to 1: the epochs, members and assignments of consumer groups. Version 1 adds each member's
 //! protocol. A classic group gets `GROUP_ID_NOT_FOUND`, after which admin clients use DescribeGroups.
 
+use std::collections::BTreeSet;
+
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::assignors;
 use jackdaw_broker_core::group::consumer::{ConsumerDescription, ConsumerGroupDescription};
@@ -72,7 +74,7 @@ fn describe(id: &str, ctx: &Context<'_>) -> Result<DescribedGroup, Failure> {
 
 fn may_see_topics(group: &ConsumerGroupDescription, image: &Image, ctx: &Context<'_>) -> bool {
     let ids = group.members.iter().flat_map(|member| member.assignment.keys().chain(member.target.keys()));
-    let ids: std::collections::BTreeSet<_> = ids.collect();
+    let ids: BTreeSet<_> = ids.collect();
     let mut topics = ids.into_iter().filter_map(|id| image.topic_by_id(*id));
     topics.all(|topic| ctx.is_allowed(Operation::Describe, ResourceType::Topic, &topic.name))
 }

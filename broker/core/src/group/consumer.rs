@@ -42,6 +42,8 @@ pub(crate) struct ConsumerGroup {
     targets: BTreeMap<MemberId, Arc<Assignment>>,
     /// Whether a target assignment is being computed outside the lock.
     is_computing: bool,
+    /// Whether `targets` may be a mix of two assignments, because the loaded log can end in the middle of one.
+    is_target_partial: bool,
     // The remaining fields are derived from the members.
     topics: Topics,
     regexes: Regexes,

@@ -68,6 +68,7 @@ impl Protocol for ConsumerGroup {
             self.epochs.group = self.epochs.group.max(2);
         }
         self.epochs.group = self.epochs.group.max(self.epochs.target);
+        self.is_target_partial = self.epochs.is_assigning();
     }
 
     fn timer_fired(&mut self, timer: &TimerKind, cx: &mut Context) {

@@ -58,7 +58,7 @@ impl ConsumerGroup {
         }
         let (epoch, mut state) = (self.epochs.target, State::Stable);
         for partition in missing {
-            if self.is_free_for(member, &partition) {
+            if !self.is_target_partial && self.is_free_for(member, &partition) {
                 kept.insert(partition, epoch);
             } else {
                 state = State::Unreleased;
@@ -90,7 +90,7 @@ impl ConsumerGroup {
     /// Whether the member subscribes to a topic. The last result is cached, because partitions come ordered by topic.
     fn subscription_of(&self, member: &Member, image: &Image) -> impl FnMut(Uuid) -> bool {
         let matched = self.regexes.topics_of(&member.spec.regex);
-        let mut last = None;
+        let mut last: Option<(Uuid, bool)> = None;
         move |id| {
             if let Some((_, result)) = last.filter(|(topic, _)| *topic == id) {
                 return result;

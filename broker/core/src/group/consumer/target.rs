@@ -109,6 +109,7 @@ impl ConsumerGroup {
     ) -> Result<(), GroupError> {
         targets.retain(|(id, _)| self.members.get(id).is_some());
         self.epochs.write_target(epoch, targets.iter().map(|(id, target)| encode_target(id, target)).collect(), cx)?;
+        self.is_target_partial = false;
         self.targets.extend(targets.into_iter().map(|(id, target)| (id, Arc::new(target))));
         Ok(())
     }

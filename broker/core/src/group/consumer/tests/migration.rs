@@ -94,7 +94,8 @@ fn a_live_group_is_upgraded_and_downgraded_with_its_offsets() {
 fn a_rejected_upgrade_leaves_the_classic_group_as_it_was() {
     let with_user_data = Bytes::from_static(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7]);
     let long = "x".repeat(2000);
-    let cases = [("downgrade", Bytes::new(), "t"), ("upgrade", with_user_data, "t"), ("upgrade", Bytes::new(), &long)];
+    let cases =
+        [("downgrade", Bytes::new(), "t"), ("upgrade", with_user_data, "t"), ("upgrade", Bytes::new(), long.as_str())];
     for (policy, assignment, topic) in cases {
         let mut world = World::with(&[("group.consumer.migration.policy", policy)]);
         world.config.max_record_bytes = 1500;
