@@ -29,8 +29,10 @@ use jackdaw_protocol::messages::{
     UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use jackdaw_protocol::messages::{
-    DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
-    ReadShareGroupStateSummaryRequest, WriteShareGroupStateRequest,
+    AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
+    DescribeShareGroupOffsetsRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateSummaryRequest, ShareGroupDescribeRequest, ShareGroupHeartbeatRequest,
+    WriteShareGroupStateRequest,
 };
 use jackdaw_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use jackdaw_protocol::splice::Appender;
@@ -60,6 +62,7 @@ mod alter_configs;
 mod alter_partition;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
+mod alter_share_group_offsets;
 mod alter_user_scram_credentials;
 pub mod api_versions;
 mod broker_heartbeat;
@@ -73,6 +76,7 @@ mod create_topics;
 mod delete_acls;
 mod delete_groups;
 mod delete_records;
+mod delete_share_group_offsets;
 mod delete_share_group_state;
 mod delete_topics;
 mod describe_acls;
@@ -84,6 +88,7 @@ mod describe_groups;
 mod describe_log_dirs;
 mod describe_producers;
 mod describe_quorum;
+mod describe_share_group_offsets;
 mod describe_topic_partitions;
 mod describe_transactions;
 mod describe_user_scram_credentials;
@@ -119,6 +124,8 @@ pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 mod share_acknowledge;
 mod share_fetch;
+mod share_group_describe;
+mod share_group_heartbeat;
 pub(crate) mod shared;
 mod sync_group;
 mod txn_offset_commit;
@@ -394,7 +401,7 @@ pub static TABLE: &[Row] = &[
     forwarded_row::<ExpireDelegationTokenRequest>("ExpireDelegationToken").asks(&[]),
     row::<DescribeDelegationTokenRequest>("DescribeDelegationToken")
         .asks(&[(Describe, DelegationToken), (DescribeTokens, User)]),
-    row::<DeleteGroupsRequest>("DeleteGroups").asks(&[(Delete, Group)]),
+    row::<DeleteGroupsRequest>("DeleteGroups").exclusive().asks(&[(Delete, Group)]),
     forwarded_row::<ElectLeadersRequest>("ElectLeaders").asks(&[(Alter, Cluster)]),
     forwarded_row::<IncrementalAlterConfigsRequest>("IncrementalAlterConfigs").asks(&[
         (AlterConfigs, Topic),
@@ -434,6 +441,12 @@ pub static TABLE: &[Row] = &[
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<ListConfigResourcesRequest>("ListConfigResources").asks(&[(DescribeConfigs, Cluster)]),
     row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").asks(&[(Describe, Topic)]),
+    row::<ShareGroupHeartbeatRequest>("ShareGroupHeartbeat")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(Read, Group), (Describe, Topic)]),
+    row::<ShareGroupDescribeRequest>("ShareGroupDescribe")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<ShareFetchRequest>("ShareFetch").of_feature(&SHARE_VERSION).asks(&[(Read, Group), (Read, Topic)]),
     row::<ShareAcknowledgeRequest>("ShareAcknowledge").of_feature(&SHARE_VERSION).asks(&[(Read, Group), (Read, Topic)]),
     forwarded_row::<AddRaftVoterRequest>("AddRaftVoter").asks(&[(Alter, Cluster)]),
@@ -453,6 +466,17 @@ pub static TABLE: &[Row] = &[
     row::<ReadShareGroupStateSummaryRequest>("ReadShareGroupStateSummary")
         .of_feature(&SHARE_VERSION)
         .asks(&[(ClusterAction, Cluster)]),
+    row::<DescribeShareGroupOffsetsRequest>("DescribeShareGroupOffsets")
+        .of_feature(&SHARE_VERSION)
+        .asks(&[(Describe, Group), (Describe, Topic)]),
+    row::<AlterShareGroupOffsetsRequest>("AlterShareGroupOffsets")
+        .of_feature(&SHARE_VERSION)
+        .exclusive()
+        .asks(&[(Read, Group), (Read, Topic)]),
+    row::<DeleteShareGroupOffsetsRequest>("DeleteShareGroupOffsets")
+        .of_feature(&SHARE_VERSION)
+        .exclusive()
+        .asks(&[(Delete, Group), (Read, Topic)]),
     QUORUM,
 ];
 

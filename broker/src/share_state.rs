@@ -1,12 +1,18 @@
 //! The client of the share coordinators, for the leaders of partitions and for the group coordinator.
 //!
 //! A command goes directly to this broker's coordinator, or to another broker (`remote`). It is retried through failovers.
+//! `jobs` initializes, alters and deletes the state of a group, and `lag` reads its start offsets.
 
+pub(crate) mod jobs;
+pub(crate) mod lag;
 mod remote;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+use jackdaw_broker_core::group::GroupId;
+use jackdaw_broker_core::group::assignors::Assignment;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::SHARE_GROUP_STATE;
 use jackdaw_broker_core::share::coordinator::{Command, State};
@@ -21,6 +27,9 @@ use crate::coordinator::share_states::coordinator_key;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_BACKOFF: Duration = Duration::from_millis(5);
 const MAX_BACKOFF: Duration = Duration::from_millis(250);
+const CREATION_BACKOFF: Duration = Duration::from_secs(2);
+/// The commands of one job or request that are in flight at a time.
+const CONCURRENT_CALLS: usize = 256;
 
 /// Reads the state of a share partition, and fences leaders with a lower epoch.
 pub(crate) async fn read(broker: &Arc<Broker>, key: &ShareKey, leader_epoch: i32) -> Result<StoredState, StateError> {
@@ -31,6 +40,37 @@ pub(crate) async fn read(broker: &Arc<Broker>, key: &ShareKey, leader_epoch: i32
 /// Merges `write` into the state of a share partition. `Ok` means that it is durable and replicated.
 pub(crate) async fn write(broker: &Arc<Broker>, key: &ShareKey, write: StateWrite) -> Result<(), StateError> {
     call(broker, key, Command::Write(write)).await.map(drop)
+}
+
+/// The share partitions of `group` for `partitions`.
+fn keys(group: &GroupId, partitions: &Assignment) -> Vec<ShareKey> {
+    let of_topic = partitions.iter().flat_map(|(topic_id, indexes)| indexes.iter().map(|index| (*topic_id, *index)));
+    of_topic.map(|(topic_id, partition)| ShareKey { group: group.clone(), topic_id, partition }).collect()
+}
+
+/// Runs `call` for each key, a portion at a time. Once a whole portion has timed out, the remaining keys get its error at once.
+async fn call_each<T, F: Future<Output = Result<T, StateError>>>(
+    keys: Vec<ShareKey>,
+    call: impl Fn(ShareKey) -> F,
+) -> Vec<(ShareKey, Result<T, StateError>)> {
+    let mut results = Vec::with_capacity(keys.len());
+    for portion in keys.chunks(CONCURRENT_CALLS) {
+        let mut calls = Vec::with_capacity(portion.len());
+        for key in portion {
+            calls.push(call(key.clone()));
+        }
+        let finished = join_all(calls).await;
+        let is_unavailable = finished.iter().all(|result| matches!(result, Err(StateError::NotAvailable(_))));
+        results.extend(finished);
+        if let Some(Err(error)) = results.last().filter(|_| is_unavailable) {
+            let error = error.clone();
+            results.resize_with(keys.len(), || Err(error.clone()));
+            break;
+        }
+        // Local commands may never wait.
+        tokio::task::yield_now().await;
+    }
+    keys.into_iter().zip(results).collect()
 }
 
 /// Runs `command` on the coordinator of `key`. After [`StateError::NotAvailable`], it may still take effect.
@@ -63,7 +103,7 @@ async fn attempt(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Resu
         (None, Command::Read { .. } | Command::Write(_)) => Err(StateError::Uninitialized),
         (None, Command::Delete | Command::Summary) => Ok(State::default()),
         (None, Command::Initialize { .. }) => {
-            create_topic(broker).await?;
+            create_topic(broker);
             Err(StateError::NotAvailable(format!("{SHARE_GROUP_STATE} is being created")))
         }
     }
@@ -80,15 +120,21 @@ fn coordinator_of(image: &Image, key: &ShareKey) -> Option<i32> {
     Some(partitions.get(partition_for(&coordinator_key(key), partitions.len()))?.leader)
 }
 
-async fn create_topic(broker: &Arc<Broker>) -> Result<(), StateError> {
-    // One creation at a time occupies a thread; the other callers retry.
-    let Ok(creating) = broker.share_calls.creating_topic.clone().try_lock_owned() else { return Ok(()) };
+/// Starts the creation of `__share_group_state`, unless an attempt is in flight or has just failed.
+fn create_topic(broker: &Arc<Broker>) {
+    let Ok(creating) = broker.share_calls.creating_topic.clone().try_lock_owned() else { return };
     let broker = broker.clone();
-    let created = tokio::task::spawn_blocking(move || {
-        let _creating = creating;
-        ensure_topic(&broker)
+    tokio::spawn(async move {
+        let on_thread = broker.clone();
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || ensure_topic(&on_thread)).await {
+            // Other brokers log the controller's response when it arrives.
+            if broker.channel.is_active() {
+                auto_create::tell_not_made(&broker, SHARE_GROUP_STATE, &error);
+            }
+            tokio::time::sleep(CREATION_BACKOFF).await;
+        }
+        drop(creating);
     });
-    created.await.unwrap_or_else(|error| Err(StateError::NotAvailable(error.to_string())))
 }
 
 /// Creates `__share_group_state` if it is missing, or requests that from the active controller. Waits for the disk.

@@ -26,6 +26,7 @@ pub mod records;
 pub mod regex;
 mod replaced;
 pub mod shard;
+pub mod share;
 pub mod subscription;
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! DeleteGroups, 0 to 2: removes groups without members, and their offsets.
+//! DeleteGroups, 0 to 2: removes groups without members, and their offsets or share state.
 
 use jackdaw_protocol::messages::delete_groups_response::DeletableGroupResult;
 use jackdaw_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
@@ -8,6 +8,7 @@ use super::errors;
 use super::shared::group::{owned, reply};
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
+use crate::share_state::jobs;
 
 impl Handler for DeleteGroupsRequest {
     const MAX: i16 = 2;
@@ -16,7 +17,10 @@ impl Handler for DeleteGroupsRequest {
         let delete = |group: &GroupId| match ctx.check(Operation::Delete, ResourceType::Group, group) {
             Err(denied) => Outcome::Now(Err(denied.error)),
             Ok(()) => {
-                let deleted = ctx.broker.groups.delete_group(&owned(group));
+                let deleted = match ctx.broker.groups.is_share_group(group) {
+                    true => Outcome::Later(Box::pin(jobs::delete_group(ctx.broker.clone(), owned(group)))),
+                    false => ctx.broker.groups.delete_group(&owned(group)),
+                };
                 deleted.map(|answer| answer.map_err(|error| errors::group(&error).error))
             }
         };

@@ -5,7 +5,7 @@
 //! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
 //! - `group_relay`: offset requests of version 0, which clients send to any broker.
 //! - `features`: the check that a kind of groups is enabled.
-//! - `share_state`: code common to the APIs of the share coordinator.
+//! - `share_state`, `share_offsets`: code common to the APIs of the share coordinator, and to those of a share group's offsets.
 //! - `share_session`: sessions and acknowledgements of ShareFetch and ShareAcknowledge.
 //! - `admission`: bounds the requests that wait to change the metadata.
 //! - `topology`, `leader_hints`: brokers, partitions and leaders in responses.
@@ -21,6 +21,7 @@ pub(super) mod group_relay;
 pub(super) mod leader_hints;
 pub(crate) mod local_dispatch;
 pub(super) mod response_budget;
+pub(super) mod share_offsets;
 pub(super) mod share_session;
 pub(super) mod share_state;
 pub(super) mod throttle;

@@ -2,6 +2,7 @@
 
 mod machine;
 mod modern;
+mod share;
 mod transactional;
 
 use std::sync::Arc;

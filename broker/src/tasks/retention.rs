@@ -7,9 +7,11 @@
 //! and after the deletion. All replicas delete the same records, so only the leader reports.
 //!
 //! - `remote_offsets`: committed offsets from other coordinators.
+//! - `share_offsets`: the start offsets of share groups, which count as their committed offsets.
 //! - `unread_loss`: the records that each group loses.
 
 mod remote_offsets;
+mod share_offsets;
 mod unread_loss;
 
 use std::collections::HashSet;
@@ -46,7 +48,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// One round over all partitions.
 struct Round<'a> {
-    broker: &'a Broker,
+    broker: &'a Arc<Broker>,
     warned: &'a mut Warned,
     now_ms: i64,
     /// Lines that may still be written.
@@ -57,7 +59,7 @@ struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    fn new(broker: &'a Broker, warned: &'a mut Warned) -> Round<'a> {
+    fn new(broker: &'a Arc<Broker>, warned: &'a mut Warned) -> Round<'a> {
         Round {
             now_ms: broker.clock.now_ms(),
             broker,
@@ -78,8 +80,10 @@ impl<'a> Round<'a> {
             // A group whose coordinator does not answer is held as one that has read nothing.
             let partitions =
                 found.iter().map(|(partition, _)| (partition.topic().clone(), partition.index())).collect();
-            let elsewhere = remote_offsets::committed(self.broker, &partitions);
-            add(&mut committed, tokio::runtime::Handle::current().block_on(elsewhere));
+            let runtime = tokio::runtime::Handle::current();
+            let Some(shared) = runtime.block_on(share_offsets::start_offsets(self.broker, &partitions)) else { return };
+            add(&mut committed, shared);
+            add(&mut committed, runtime.block_on(remote_offsets::committed(self.broker, &partitions)));
             for (partition, outlook) in &found {
                 let key = (partition.topic().clone(), partition.index());
                 self.enforce(partition, *outlook, committed.get(&key).map_or(&[], Vec::as_slice));

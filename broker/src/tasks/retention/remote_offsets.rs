@@ -5,9 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use jackdaw_protocol::messages::list_groups_response::ListedGroup;
 use jackdaw_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use jackdaw_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
-use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest, StrBytes};
+use jackdaw_protocol::messages::{
+    DescribeShareGroupOffsetsRequest, GroupId, ListGroupsRequest, OffsetFetchRequest, StrBytes,
+};
 
 use crate::broker::Broker;
 use crate::coordinator::{CommittedOffset, CommittedOffsets};
@@ -17,6 +21,10 @@ use crate::peer::{Peer, PeerError};
 const LIST_GROUPS: i16 = 4;
 /// Takes many groups at once.
 const OFFSET_FETCH: i16 = 8;
+/// The version without the lag.
+const DESCRIBE_SHARE_GROUP_OFFSETS: i16 = 0;
+/// The protocol type with which share groups are listed.
+const SHARE: &str = "share";
 /// Groups in one request.
 const GROUPS_AT_ONCE: usize = 100;
 /// The most partitions that a request names. The response has an entry for each named partition and each group, with or without a
@@ -28,7 +36,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 const EMPTY: &str = "Empty";
 
 /// Topics and partition indexes.
-type Partitions = HashSet<(Arc<str>, i32)>;
+pub(super) type Partitions = HashSet<(Arc<str>, i32)>;
 
 /// The offsets that the groups of all other unfenced brokers have committed in these partitions, as far as those brokers respond.
 pub(super) async fn committed(broker: &Broker, partitions: &Partitions) -> CommittedOffsets {
@@ -84,7 +92,37 @@ async fn ask(peer: &Peer, partitions: &Partitions) -> Result<CommittedOffsets, P
             note(&mut found, fetched, listed.is_some_and(|listed| listed.group_state.as_str() != EMPTY), partitions);
         }
     }
+    for group in listed.groups.iter().filter(|listed| listed.protocol_type.as_str() == SHARE) {
+        // The offsets of the other groups stay valid if a share coordinator is unavailable.
+        if let Err(error) = add_start_offsets(&mut found, peer, group, partitions).await {
+            tracing::debug!(%error, "retention cannot fetch the start offsets of the share groups on another broker");
+            break;
+        }
+    }
     Ok(found)
+}
+
+async fn add_start_offsets(
+    found: &mut CommittedOffsets,
+    peer: &Peer,
+    listed: &ListedGroup,
+    partitions: &Partitions,
+) -> Result<(), PeerError> {
+    let all = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(listed.group_id.clone()).with_topics(None);
+    let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![all]);
+    let response = peer.call(&request, DESCRIBE_SHARE_GROUP_OFFSETS, WITHIN).await?;
+    let (group, is_active) = (Arc::<str>::from(listed.group_id.as_str()), listed.group_state.as_str() != EMPTY);
+    for topic in response.groups.iter().flat_map(|group| &group.topics) {
+        let name: Arc<str> = topic.topic_name.as_str().into();
+        for partition in topic.partitions.iter().filter(|it| it.error_code == 0 && it.start_offset >= 0) {
+            let key = (name.clone(), partition.partition_index);
+            if partitions.contains(&key) {
+                let start = CommittedOffset { group: group.clone(), offset: partition.start_offset, is_active };
+                found.entry(key).or_default().push(start);
+            }
+        }
+    }
+    Ok(())
 }
 
 fn note(found: &mut CommittedOffsets, fetched: &OffsetFetchResponseGroup, is_active: bool, partitions: &Partitions) {

@@ -13,6 +13,7 @@ use crate::group::classic::ClassicGroup;
 use crate::group::effects::JobResult;
 use crate::group::modern::{Completion, Context, Protocol};
 use crate::group::records::{GroupType, ModernRecord, Part, Record, RecordError};
+use crate::group::share::ShareGroup;
 use crate::group::{GroupError, GroupId, Step, footprint};
 
 /// An empty group of a modern kind.
@@ -21,7 +22,7 @@ fn create(group_type: GroupType) -> Option<Box<dyn Protocol>> {
         GroupType::Classic => None,
         GroupType::Consumer => Some(Box::<crate::group::consumer::ConsumerGroup>::default()),
 
-        GroupType::Share => None,
+        GroupType::Share => Some(Box::<ShareGroup>::default()),
 
         GroupType::Streams => None,
     }

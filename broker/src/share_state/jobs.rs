@@ -1,0 +1,180 @@
+//! Runs the group coordinator's jobs: initializes, alters and deletes the state of a share group at the share coordinators.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::group::assignors::Assignment;
+use jackdaw_broker_core::group::share::{Job, JobOutcome, JobPlan};
+use jackdaw_broker_core::group::{GroupError, GroupId, Token};
+use jackdaw_broker_core::share::coordinator::{Command, NO_STATE_EPOCH};
+use jackdaw_broker_core::share::state::{ShareKey, StateError, UNINITIALIZED_OFFSET};
+use uuid::Uuid;
+
+use super::{call, call_each, keys};
+use crate::broker::Broker;
+
+/// A job waits for the group's previous one for at most this many pauses. Then the client retries.
+const BUSY_RETRIES: u32 = 100;
+const BUSY_PAUSE: Duration = Duration::from_millis(20);
+
+/// Clients get no error while partitions cannot be initialized, so the log has the reason.
+static LOG: LogThrottle = LogThrottle::new();
+
+/// Start offsets by topic id and partition.
+pub(crate) type StartOffsets = BTreeMap<(Uuid, i32), i64>;
+
+/// The results of a job's calls.
+#[derive(Default)]
+pub(crate) struct Report {
+    /// The topics whose state the job tried to delete.
+    pub(crate) deletions: BTreeMap<Uuid, Result<(), StateError>>,
+    /// The partitions that it failed to initialize.
+    pub(crate) failures: BTreeMap<(Uuid, i32), StateError>,
+}
+
+impl Report {
+    fn first_error(&self) -> Option<&StateError> {
+        self.deletions.values().filter_map(|result| result.as_ref().err()).chain(self.failures.values()).next()
+    }
+}
+
+/// Runs the job for which a heartbeat has reserved the group. The group retries it after a failure.
+pub(crate) async fn initialize(broker: Arc<Broker>, group: GroupId, token: Token) {
+    let error = match run(&broker, &group, token, Job::Initialize, &StartOffsets::new()).await {
+        Ok(report) => report.first_error().map(StateError::to_string),
+        Err(GroupError::NotCoordinator | GroupError::LoadInProgress) => None,
+        Err(error) => Some(error.to_string()),
+    };
+    if let Some(error) = error.filter(|_| LOG.is_due(broker.clock.coarse_ms())) {
+        let group = &group[..group.floor_char_boundary(256)];
+        tracing::warn!(group, %error, "cannot initialize the partitions of a share group, so they are not assigned; retrying");
+    }
+}
+
+/// AlterShareGroupOffsets.
+pub(crate) async fn alter(broker: Arc<Broker>, group: GroupId, offsets: StartOffsets) -> Result<Report, GroupError> {
+    let mut partitions = Assignment::new();
+    for (topic, partition) in offsets.keys() {
+        partitions.entry(*topic).or_default().insert(*partition);
+    }
+    run_detached(broker, group, Job::Alter(partitions), offsets).await
+}
+
+/// DeleteShareGroupOffsets. A topic without state is missing from the report.
+pub(crate) async fn delete_topics(
+    broker: Arc<Broker>,
+    group: GroupId,
+    topics: BTreeSet<Uuid>,
+) -> Result<Report, GroupError> {
+    run_detached(broker, group, Job::DeleteTopics(topics), StartOffsets::new()).await
+}
+
+/// DeleteGroups: deletes the state, and then the group.
+pub(crate) async fn delete_group(broker: Arc<Broker>, group: GroupId) -> Result<(), GroupError> {
+    let report = run_detached(broker.clone(), group.clone(), Job::DeleteAll, StartOffsets::new()).await?;
+    match report.first_error() {
+        Some(error) => Err(GroupError::NotAvailable(error.to_string())),
+        None => broker.groups.delete_group(&group).wait().await,
+    }
+}
+
+/// Runs a job on its own task, so that a closed connection does not leave the group reserved.
+async fn run_detached(
+    broker: Arc<Broker>,
+    group: GroupId,
+    job: Job,
+    offsets: StartOffsets,
+) -> Result<Report, GroupError> {
+    let task = tokio::spawn(async move { run(&broker, &group, broker.groups.token(), job, &offsets).await });
+    task.await.unwrap_or(Err(GroupError::NotCoordinator))
+}
+
+async fn run(
+    broker: &Arc<Broker>,
+    group: &GroupId,
+    token: Token,
+    job: Job,
+    offsets: &StartOffsets,
+) -> Result<Report, GroupError> {
+    let plan = match begin(broker, group, token, &job).await {
+        Ok(plan) => plan,
+        Err(error) => {
+            // This releases the group if the job has reserved it, and does nothing otherwise.
+            drop(broker.groups.finish_share_job(group, token, &JobOutcome::default()));
+            return Err(error);
+        }
+    };
+    let (mut report, mut outcome) = (Report::default(), JobOutcome::default());
+    report.deletions = delete(broker, group, &plan.delete).await;
+    outcome.deleted = report.deletions.iter().filter(|(_, result)| result.is_ok()).map(|(topic, _)| *topic).collect();
+    let (deletions, state_epoch) = (&report.deletions, plan.state_epoch);
+    let results = call_each(keys(group, &plan.initialize), |key| {
+        let start_offset = offsets.get(&(key.topic_id, key.partition)).copied();
+        async move {
+            deletions.get(&key.topic_id).cloned().unwrap_or(Ok(()))?;
+            initialize_partition(broker, &key, state_epoch, start_offset).await
+        }
+    });
+    for (key, result) in results.await {
+        match result {
+            Ok(()) => outcome.initialized.entry(key.topic_id).or_default().extend([key.partition]),
+            Err(error) => drop(report.failures.insert((key.topic_id, key.partition), error)),
+        }
+    }
+    outcome.is_complete = report.first_error().is_none();
+    broker.groups.finish_share_job(group, token, &outcome).wait().await?;
+    Ok(report)
+}
+
+async fn begin(broker: &Broker, group: &str, token: Token, job: &Job) -> Result<JobPlan, GroupError> {
+    for _ in 0..BUSY_RETRIES {
+        match broker.groups.begin_share_job(group, token, job).wait().await {
+            Err(GroupError::LoadInProgress) => tokio::time::sleep(BUSY_PAUSE).await,
+            result => return result,
+        }
+    }
+    Err(GroupError::LoadInProgress)
+}
+
+async fn delete(
+    broker: &Arc<Broker>,
+    group: &GroupId,
+    topics: &BTreeSet<Uuid>,
+) -> BTreeMap<Uuid, Result<(), StateError>> {
+    let image = broker.topics.image();
+    let existing = topics.iter().filter_map(|topic| image.topic_by_id(*topic));
+    let partitions: Assignment =
+        existing.map(|topic| (topic.id, (0..topic.partitions.len() as i32).collect())).collect();
+    let mut results: BTreeMap<_, _> = topics.iter().map(|topic| (*topic, Ok(()))).collect();
+    let deleted = call_each(keys(group, &partitions), |key| async move { call(broker, &key, Command::Delete).await });
+    for (key, result) in deleted.await {
+        if let Err(error) = result {
+            results.insert(key.topic_id, Err(error));
+        }
+    }
+    results
+}
+
+/// With a start offset, replaces the partition's state. Without one, creates the state only if it is missing.
+async fn initialize_partition(
+    broker: &Arc<Broker>,
+    key: &ShareKey,
+    state_epoch: i32,
+    start_offset: Option<i64>,
+) -> Result<(), StateError> {
+    let stored = call(broker, key, Command::Summary).await?;
+    if let Some(start_offset) = start_offset {
+        // Imported state can have a higher epoch than its group.
+        let state_epoch = state_epoch.max(stored.state_epoch.saturating_add(1));
+        return call(broker, key, Command::Initialize { state_epoch, start_offset }).await.map(drop);
+    }
+    if (stored.state_epoch, stored.start_offset) != (NO_STATE_EPOCH, UNINITIALIZED_OFFSET) {
+        return Ok(());
+    }
+    match call(broker, key, Command::Initialize { state_epoch, start_offset: UNINITIALIZED_OFFSET }).await {
+        Ok(_) | Err(StateError::FencedStateEpoch) => Ok(()),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,33 @@
+//! The start offsets of the share groups that this broker coordinates. For retention they count as committed offsets.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+
+use super::remote_offsets::Partitions;
+use crate::broker::Broker;
+use crate::coordinator::{CommittedOffset, CommittedOffsets};
+use crate::share_state::lag::summaries;
+
+/// The start offsets in `partitions`, as far as the share coordinators respond. `None` while some groups are not loaded.
+pub(super) async fn start_offsets(broker: &Arc<Broker>, partitions: &Partitions) -> Option<CommittedOffsets> {
+    let image = broker.topics.image();
+    let topics: BTreeSet<_> = partitions.iter().filter_map(|(name, _)| Some(image.topic(name)?.id)).collect();
+    let name_of = |id| image.topic_by_id(id).map(|topic| topic.name.clone()).unwrap_or_default();
+    let mut groups = broker.groups.share_groups_of(&topics).ok()?;
+    for (id, indexes) in groups.iter_mut().flat_map(|group| &mut group.partitions) {
+        indexes.retain(|index| partitions.contains(&(name_of(*id), *index)));
+    }
+    let states = join_all(groups.iter().map(|group| summaries(broker, &group.group, &group.partitions))).await;
+    let mut found = CommittedOffsets::new();
+    for (group, states) in groups.iter().zip(states) {
+        for ((id, index), state) in states {
+            if let Some(offset) = state.ok().map(|state| state.start_offset).filter(|offset| *offset >= 0) {
+                let start = CommittedOffset { group: group.group.clone(), offset, is_active: group.is_active };
+                found.entry((name_of(id), index)).or_default().push(start);
+            }
+        }
+    }
+    Some(found)
+}
