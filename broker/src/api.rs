@@ -26,7 +26,7 @@ use jackdaw_protocol::messages::{
     ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
     OffsetForLeaderEpochRequest, ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, Request,
     SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
-    UpdateFeaturesRequest, WriteTxnMarkersRequest,
+    UnregisterControllerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use jackdaw_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
@@ -130,6 +130,7 @@ pub(crate) mod shared;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
+mod unregister_controller;
 mod update_features;
 mod write_share_group_state;
 mod write_txn_markers;
@@ -477,6 +478,7 @@ pub static TABLE: &[Row] = &[
         .of_feature(&SHARE_VERSION)
         .exclusive()
         .asks(&[(Delete, Group), (Read, Topic)]),
+    forwarded_row::<UnregisterControllerRequest>("UnregisterController").asks(&[(Alter, Cluster)]),
     QUORUM,
 ];
 

@@ -1,5 +1,10 @@
-//! AddRaftVoter, 0 (KIP-853): a node votes on the metadata from now on. Before it may, it learns everything that was decided, so
-//! that the voters there are never wait for it.
+//! AddRaftVoter, 0 to 1 (KIP-853): adds a voter to the metadata quorum. The node first catches up as a learner, so that the
+//! other voters never wait for it.
+//!
+//! In version 1 the request may be acknowledged before the new set of voters is committed (KIP-1186). A node that adds itself
+//! needs this if the commit depends on it and it does nothing else until the response arrives.
+
+use std::time::Duration;
 
 use jackdaw_protocol::messages::{AddRaftVoterRequest, AddRaftVoterResponse, ResponseError, StrBytes};
 use jackdaw_quorum::{DirectoryId, MembershipError};
@@ -9,9 +14,10 @@ use super::errors::{self, Failure};
 use super::shared::forward::Forwarded;
 use super::{Context, Handler, Reply};
 
-impl Handler for AddRaftVoterRequest {
-    const MAX: i16 = 0;
+/// How often a request that does not wait for the commit checks whether the change is in the leader's log.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+impl Handler for AddRaftVoterRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AddRaftVoterResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Alter) {
             return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));
@@ -21,23 +27,37 @@ impl Handler for AddRaftVoterRequest {
             Err(failure) => return Reply::Now(answer(Some(&failure))),
         };
         let directory = (!self.voter_directory_id.is_nil()).then_some(DirectoryId(self.voter_directory_id));
-        let broker = ctx.broker.clone();
+        let (broker, ack_when_committed) = (ctx.broker.clone(), self.ack_when_committed);
         Reply::later(async move {
             let quorum = broker.topics.quorum();
             let Some(quorum) = quorum.as_voter() else {
                 return answer(Some(&errors::membership(&MembershipError::NotLeader { leader: None })));
             };
-            let added = match quorum.add_learner(id, &address, directory).await {
-                Ok(()) => quorum.promote(id).await,
-                Err(error) => Err(error),
-            };
-            match added {
-                Ok(()) => {
-                    tracing::info!(voter = id, %address, "added a voter to the metadata quorum");
-                    answer(None)
-                }
-                Err(error) => answer(Some(&errors::membership(&error))),
+            if let Err(error) = quorum.add_learner(id, &address, directory).await {
+                return answer(Some(&errors::membership(&error)));
             }
+            // A task, because the change has two steps and must finish after an early response.
+            let promoting = quorum.clone();
+            let committed = tokio::spawn(async move {
+                let result = promoting.promote(id).await;
+                match &result {
+                    Ok(()) => tracing::info!(voter = id, %address, "added a voter to the metadata quorum"),
+                    Err(error) => {
+                        tracing::warn!(voter = id, %address, %error, "cannot add a voter to the metadata quorum")
+                    }
+                }
+                result
+            });
+            let appended = async {
+                while !quorum.members().get(&id).is_some_and(|member| member.voter) {
+                    tokio::time::sleep(POLL_INTERVAL).await;
+                }
+            };
+            let added = tokio::select! {
+                result = committed => result.unwrap_or(Err(MembershipError::NotLeader { leader: None })),
+                () = appended, if !ack_when_committed => Ok(()),
+            };
+            answer(added.err().map(|error| errors::membership(&error)).as_ref())
         })
     }
 }

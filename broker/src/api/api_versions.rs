@@ -1,7 +1,8 @@
-//! ApiVersions, 0 to 4: what this broker serves, and the cluster's finalized features (KIP-35, KIP-511, KIP-584).
+//! ApiVersions, 0 to 5: what this broker serves, and the cluster's finalized features (KIP-35, KIP-511, KIP-584).
 //!
 //! The answer's header is always v0. Version 3 adds the client's software name and version and the features; version 4
-//! may name supported features whose lowest level is 0.
+//! may name supported features whose lowest level is 0. In version 5 a client may name the cluster and node that it
+//! expects, and gets `REBOOTSTRAP_REQUIRED` if its metadata has led it to another (KIP-1242).
 
 use jackdaw_broker_core::metadata::features;
 use jackdaw_protocol::extensions::QUORUM_KEY;
@@ -20,14 +21,17 @@ const FEATURES_SINCE: i16 = 3;
 
 const LEVEL_0_SINCE: i16 = 4;
 
-impl Handler for ApiVersionsRequest {
-    const MAX: i16 = 4;
+const NO_NODE: i32 = -1;
 
+impl Handler for ApiVersionsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ApiVersionsResponse> {
         if ctx.api_version >= FEATURES_SINCE
             && !(is_software_name(&self.client_software_name) && is_software_name(&self.client_software_version))
         {
             return Reply::Now(ApiVersionsResponse::default().with_error_code(ResponseError::InvalidRequest.code()));
+        }
+        if let Err(error) = check_destination(&self, ctx) {
+            return Reply::Now(ApiVersionsResponse::default().with_error_code(error.code()));
         }
         let mut response = ApiVersionsResponse::default().with_api_keys(Vec::with_capacity(TABLE.len()));
         response.api_keys.extend(served(ctx.connection.serving));
@@ -63,6 +67,16 @@ fn served(serving: Serving) -> impl Iterator<Item = ApiVersion> {
     supported().filter(move |row| row.scope.is_served(serving) && row.key != QUORUM_KEY).map(|row| {
         ApiVersion::default().with_api_key(row.key).with_min_version(row.advertised_min).with_max_version(row.max)
     })
+}
+
+/// Checks that the client has reached the node that it expects. It must name both the cluster and the node, or neither.
+fn check_destination(request: &ApiVersionsRequest, ctx: &Context<'_>) -> Result<(), ResponseError> {
+    match (request.cluster_id.as_deref(), request.node_id) {
+        (None, NO_NODE) => Ok(()),
+        (None, _) | (_, NO_NODE) => Err(ResponseError::InvalidRequest),
+        (Some(cluster), node) if cluster == ctx.broker.cluster_id() && node == ctx.broker.config().node_id => Ok(()),
+        (Some(_), _) => Err(ResponseError::RebootstrapRequired),
+    }
 }
 
 /// KIP-511: letters, digits, dots and dashes, neither first nor last a dot or dash.

@@ -1,6 +1,7 @@
-//! DescribeLogDirs, 0 to 4: what each log directory holds, and how much room it has.
+//! DescribeLogDirs, 0 to 5: what each log directory holds, and its disk space.
 //!
-//! Version 3 adds a top-level error (for ACLs), 4 the size of the disk (KIP-827). Null topics mean all.
+//! Version 3 adds a top-level error (for ACLs), 4 the size of the disk (KIP-827), 5 whether the directory is cordoned (KIP-1066).
+//! Null topics mean all.
 //! A request with the tagged field of [`log_facts`] gets the facts of each log beside.
 
 use std::collections::{BTreeMap, HashSet};
@@ -24,8 +25,6 @@ use crate::topics::absolute;
 const ERROR_SINCE: i16 = 3;
 
 impl Handler for DescribeLogDirsRequest {
-    const MAX: i16 = 4;
-
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeLogDirsResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             // Before version 3 there is no place for the error.
@@ -159,6 +158,7 @@ fn describe(
     };
     result
         .with_topics(by_topic.into_iter().map(topic).collect())
+        .with_is_cordoned(topics.is_cordoned(dir))
         .with_total_bytes(i64::try_from(total).unwrap_or(i64::MAX))
         .with_usable_bytes(i64::try_from(usable).unwrap_or(i64::MAX))
 }

@@ -1,7 +1,8 @@
-//! ListOffsets, 0 to 10: the offset of a point in time, or of an end of the log.
+//! ListOffsets, 0 to 11: the offset of a point in time, or of an end of the log.
 //!
 //! Version notes: 2 adds the isolation level, 4 leader epochs, 7 the largest timestamp (-3), 8 the local log start (-4),
-//! 9 the end of tiered storage (-5), 10 a timeout for tiered storage, which there is none of.
+//! 9 the end of tiered storage (-5), 10 a timeout for tiered storage, 11 the earliest offset that awaits upload to it (-6).
+//! Jackdaw has no tiered storage, so -5 and -6 find no offset, as on a Kafka topic without it.
 //!
 //! Version 0 returns a list instead: the segment boundaries up to that time, newest first, by the files' modification times.
 //!
@@ -25,6 +26,7 @@ const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
+const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 const CONSUMER: i32 = -1;
 const READ_COMMITTED: i8 = 1;
@@ -61,8 +63,6 @@ struct Search {
 type Responses = BTreeMap<TopicName, BTreeMap<i32, ListOffsetsPartitionResponse>>;
 
 impl Handler for ListOffsetsRequest {
-    const MAX: i16 = 10;
-
     fn handle(self, ctx: &Context<'_>) -> Reply<ListOffsetsResponse> {
         let visible = match (self.replica_id.0, self.isolation_level) {
             (CONSUMER, READ_COMMITTED) => Visible::Stable,
@@ -175,7 +175,7 @@ fn check(
 ) -> Result<(), ResponseError> {
     let not_served = |error| errors::not_served(&error);
     partition.check_leader(asked.current_leader_epoch).map_err(not_served)?;
-    let is_early = matches!(asked.timestamp, EARLIEST | EARLIEST_LOCAL | LATEST_TIERED);
+    let is_early = matches!(asked.timestamp, EARLIEST | EARLIEST_LOCAL | LATEST_TIERED | EARLIEST_PENDING_UPLOAD);
     if !is_early && !matches!(visible, Visible::LogEnd) {
         partition.check_high_watermark().map_err(|error| match not_served(error) {
             // Clients of before do not know the code.
@@ -240,7 +240,7 @@ fn offset(partition: &Partition, timestamp: i64, end: i64) -> Result<Option<Time
             let none = if start == log.log_end_offset() { partition.leader_epoch() } else { -1 };
             return Ok(Some(at(start, log.epoch_at(start).unwrap_or(none))));
         }
-        LATEST_TIERED => return Ok(Some(at(UNKNOWN, -1))),
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(Some(at(UNKNOWN, -1))),
         MAX_TIMESTAMP => log.max_timestamp(),
         timestamp => log.offset_for_timestamp(timestamp),
     };
@@ -256,6 +256,7 @@ fn is_known(timestamp: i64, version: i16) -> bool {
         MAX_TIMESTAMP => version >= 7,
         EARLIEST_LOCAL => version >= 8,
         LATEST_TIERED => version >= 9,
+        EARLIEST_PENDING_UPLOAD => version >= 11,
         _ => false,
     }
 }

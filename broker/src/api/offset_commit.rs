@@ -1,11 +1,10 @@
-//! OffsetCommit, 0 to 9: stores a group's offsets. The response waits until they are durable.
+//! OffsetCommit, 0 to 10: stores a group's offsets. The response waits until they are durable.
 //!
 //! Version 0 has no member and goes to any broker (`shared/group_relay.rs`). The commit time of version 1 is ignored: it
 //! would only move the expiry, and a client that sends 0 or seconds would lose its offsets.
 //! Versions 2 to 4 may name a retention time. Version 6 adds the leader epoch, 7 static members, 9 the error
-//! `GROUP_ID_NOT_FOUND` for a generation of an unknown group, which is `ILLEGAL_GENERATION` before.
-
-use std::sync::Arc;
+//! `GROUP_ID_NOT_FOUND` for a generation of an unknown group, which is `ILLEGAL_GENERATION` before. Version 10 identifies
+//! topics by id.
 
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::classic::Committer;
@@ -23,12 +22,11 @@ use crate::topics::FindError;
 
 const UNKNOWN_GROUP_SINCE: i16 = 9;
 const MEMBER_EPOCH_SINCE: i16 = 9;
+const TOPIC_IDS_SINCE: i16 = 10;
 /// "As long as the broker keeps offsets."
 const DEFAULT_RETENTION: i64 = -1;
 
 impl Handler for OffsetCommitRequest {
-    const MAX: i16 = 9;
-
     fn handle(self, ctx: &Context<'_>) -> Reply<OffsetCommitResponse> {
         let version = ctx.api_version;
         let (response, offsets, places) = sort_out(&self, ctx);
@@ -96,21 +94,20 @@ type Place = (usize, usize);
 fn sort_out(request: &OffsetCommitRequest, ctx: &Context<'_>) -> (OffsetCommitResponse, Vec<CommitOffset>, Vec<Place>) {
     let (mut offsets, mut places) = (Vec::new(), Vec::new());
     let mut response = OffsetCommitResponse::default();
-    let of_group = ctx.check(Operation::Read, ResourceType::Group, &request.group_id);
+    let of_group = ctx.check(Operation::Read, ResourceType::Group, &request.group_id).map_err(|denied| denied.error);
     for (topic_at, topic) in request.topics.iter().enumerate() {
-        let allowed = of_group.clone().and_then(|()| ctx.check(Operation::Read, ResourceType::Topic, &topic.name));
-        let known = ctx.broker.topics.topic(&topic.name);
-        let name: Arc<str> = owned(&topic.name);
+        let id = (ctx.api_version >= TOPIC_IDS_SINCE).then_some(topic.topic_id);
+        let known = of_group.and_then(|()| ctx.authorized_topic(Operation::Read, &topic.name, id));
         let mut answers = Vec::with_capacity(topic.partitions.len());
         for (partition_at, partition) in topic.partitions.iter().enumerate() {
             let index = partition.partition_index;
             let mut answer = OffsetCommitResponsePartition::default().with_partition_index(index);
-            match (&allowed, &known) {
-                (Err(denied), _) => answer.error_code = denied.error.code(),
-                (Ok(()), Some(known)) if known.partition(index).err() != Some(FindError::UnknownPartition) => {
+            match &known {
+                Err(error) => answer.error_code = error.code(),
+                Ok(known) if known.partition(index).err() != Some(FindError::UnknownPartition) => {
                     places.push((topic_at, partition_at));
                     offsets.push(CommitOffset {
-                        topic: name.clone(),
+                        topic: known.name().clone(),
                         topic_id: known.id(),
                         partition: index,
                         offset: partition.committed_offset,
@@ -118,12 +115,12 @@ fn sort_out(request: &OffsetCommitRequest, ctx: &Context<'_>) -> (OffsetCommitRe
                         metadata: partition.committed_metadata.as_ref().map(owned).unwrap_or_default(),
                     });
                 }
-                _ => answer.error_code = ResponseError::UnknownTopicOrPartition.code(),
+                Ok(_) => answer.error_code = ResponseError::UnknownTopicOrPartition.code(),
             }
             answers.push(answer);
         }
-        let topic = OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers);
-        response.topics.push(topic);
+        let topic = OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_topic_id(topic.topic_id);
+        response.topics.push(topic.with_partitions(answers));
     }
     (response, offsets, places)
 }

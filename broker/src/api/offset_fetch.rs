@@ -1,9 +1,9 @@
-//! OffsetFetch, 0 to 9: what groups have committed.
+//! OffsetFetch, 0 to 10: what groups have committed.
 //!
 //! Version 0 goes to any broker (`shared/group_relay.rs`), and reports a missing offset as `UNKNOWN_TOPIC_OR_PARTITION`.
 //! Versions 0 and 1 have no top-level error, so each partition carries it. From version 2 null topics mean all. Version 5 adds
 //! the leader epoch, 7 `require_stable`, 8 asks for many groups and leaves the old fields empty, 9 adds member id and
-//! epoch, which only mean something in groups of the newer protocol.
+//! epoch, which only mean something in groups of the newer protocol. Version 10 identifies topics by id (`topic_ids`).
 
 use std::sync::Arc;
 
@@ -31,6 +31,9 @@ use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::control_plane::confirm_coordinator;
 use crate::coordinator::Outcome;
+use topic_ids::TopicIds;
+
+mod topic_ids;
 
 const TOP_LEVEL_ERROR_SINCE: i16 = 2;
 const LEADER_EPOCH_SINCE: i16 = 5;
@@ -44,8 +47,6 @@ type Fetched = Vec<(Arc<str>, i32, FetchedOffset)>;
 type Told = Vec<(Arc<str>, i32, Result<FetchedOffset, ResponseError>)>;
 
 impl Handler for OffsetFetchRequest {
-    const MAX: i16 = 9;
-
     fn handle(self, ctx: &Context<'_>) -> Reply<OffsetFetchResponse> {
         if ctx.api_version >= MANY_GROUPS_SINCE { many_groups(self, ctx) } else { one_group(&self, ctx) }
     }
@@ -63,6 +64,7 @@ fn many_groups(mut request: OffsetFetchRequest, ctx: &Context<'_>) -> Reply<Offs
             });
         },
     );
+    let ids: Vec<_> = request.groups.iter_mut().map(|group| TopicIds::resolve(ctx, group)).collect();
     let limit = Arc::new(Mutex::new(ResponseLimit::new(ctx)));
     let ask = |group: &OffsetFetchRequestGroup| {
         let flat = |topics: &Vec<OffsetFetchRequestTopics>| -> Asked {
@@ -76,10 +78,13 @@ fn many_groups(mut request: OffsetFetchRequest, ctx: &Context<'_>) -> Reply<Offs
     };
     let outcome = Outcome::all(request.groups.iter().map(ask).collect());
     reply(outcome, move |answers| {
-        let groups = request.groups.into_iter().zip(answers).map(|(group, answer)| {
+        let groups = request.groups.into_iter().zip(answers).zip(ids).map(|((group, answer), ids)| {
             let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
             match answer {
-                Ok(fetched) => response.with_topics(topics_of_group(fetched)),
+                Ok(fetched) => response.with_topics(match ids {
+                    Some(ids) => ids.topics(fetched),
+                    None => topics_of_group(fetched),
+                }),
                 Err(error) => response.with_error_code(error.code()),
             }
         });

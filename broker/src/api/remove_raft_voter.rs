@@ -35,6 +35,7 @@ impl Handler for RemoveRaftVoterRequest {
             match quorum.remove(id).await {
                 Ok(()) => {
                     tracing::info!(voter = id, "removed a voter from the metadata quorum");
+                    broker.members.removed_voters.lock().insert(self.voter_id);
                     answer(None)
                 }
                 Err(error) => answer(Some(&errors::membership(&error))),

@@ -1,7 +1,8 @@
-//! TxnOffsetCommit, 0 to 5: where a group has read to, if the transaction is committed. It goes to the group's coordinator.
+//! TxnOffsetCommit, 0 to 6: where a group has read to, if the transaction is committed. It goes to the group's coordinator.
 //!
 //! Version 3 names the member (KIP-447). From 5 on the group's partition is added to the transaction by this very request;
-//! before, AddOffsetsToTxn has done so (KIP-890).
+//! before, AddOffsetsToTxn has done so (KIP-890). Version 6 identifies topics by id, and has the errors
+//! `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH`, which are `ILLEGAL_GENERATION` before (KIP-1319).
 
 use std::sync::Arc;
 
@@ -27,10 +28,10 @@ use crate::transactions::verification;
 const LOADING_SINCE: i16 = 2;
 const ABORTABLE_SINCE: i16 = 4;
 const ADDS_SINCE: i16 = 5;
+const TOPIC_IDS_SINCE: i16 = 6;
+const GROUP_ERRORS_SINCE: i16 = 6;
 
 impl Handler for TxnOffsetCommitRequest {
-    const MAX: i16 = 5;
-
     fn handle(self, ctx: &Context<'_>) -> Reply<TxnOffsetCommitResponse> {
         let version = ctx.api_version;
         let allowed = ctx.check(Operation::Write, ResourceType::TransactionalId, &self.transactional_id);
@@ -106,28 +107,27 @@ fn refusal(error: ResponseError) -> ResponseError {
     }
 }
 
-/// What is to be committed, and for each partition asked why it is not: it is not there, or the client may not read it.
+/// The offsets to commit, and for each requested partition the error if it is missing or the client may not read it.
 fn offsets(
     ctx: &Context<'_>,
     topics: &[TxnOffsetCommitRequestTopic],
 ) -> (Vec<CommitOffset>, Vec<Option<ResponseError>>) {
     let (mut offsets, mut refused) = (Vec::new(), Vec::new());
     for topic in topics {
-        if let Err(denied) = ctx.check(Operation::Read, ResourceType::Topic, &topic.name) {
-            refused.extend(topic.partitions.iter().map(|_| Some(denied.error)));
-            continue;
-        }
-        let (known, name) = (ctx.broker.topics.topic(&topic.name), owned(&topic.name));
+        let id = (ctx.api_version >= TOPIC_IDS_SINCE).then_some(topic.topic_id);
+        let known = match ctx.authorized_topic(Operation::Read, &topic.name, id) {
+            Ok(known) => known,
+            Err(error) => {
+                refused.extend(topic.partitions.iter().map(|_| Some(error)));
+                continue;
+            }
+        };
         for partition in &topic.partitions {
             let index = partition.partition_index;
-            let is_there = |known: &&_| {
-                let known: &crate::topics::Topic = known;
-                known.partition(index).err() != Some(FindError::UnknownPartition)
-            };
-            let known = known.as_deref().filter(is_there);
-            refused.push(known.is_none().then_some(ResponseError::UnknownTopicOrPartition));
-            offsets.extend(known.map(|known| CommitOffset {
-                topic: name.clone(),
+            let exists = known.partition(index).err() != Some(FindError::UnknownPartition);
+            refused.push((!exists).then_some(ResponseError::UnknownTopicOrPartition));
+            offsets.extend(exists.then(|| CommitOffset {
+                topic: known.name().clone(),
                 topic_id: known.id(),
                 partition: index,
                 offset: partition.committed_offset,
@@ -155,7 +155,8 @@ fn answer(
                 .with_partition_index(partition.partition_index)
                 .with_error_code(code)
         });
-        TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect()).with_name(topic.name)
+        let response = TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect());
+        response.with_name(topic.name).with_topic_id(topic.topic_id)
     };
     TxnOffsetCommitResponse::default().with_topics(topics.into_iter().map(topic).collect())
 }
@@ -176,6 +177,9 @@ fn code(error: &TransactionalError, version: i16) -> i16 {
             ResponseError::CoordinatorNotAvailable.code()
         }
         ResponseError::TransactionAbortable if version < ABORTABLE_SINCE => ResponseError::InvalidTxnState.code(),
+        ResponseError::GroupIdNotFound | ResponseError::StaleMemberEpoch if version < GROUP_ERRORS_SINCE => {
+            ResponseError::IllegalGeneration.code()
+        }
         error => error.code(),
     }
 }

@@ -1,5 +1,5 @@
-//! WriteTxnMarkers, 1: the coordinator of a transaction ends it in the partitions that this broker leads. Administrators end
-//! hanging ones in the same way (KIP-664).
+//! WriteTxnMarkers, 1 to 2: the coordinator of a transaction ends it in the partitions that this broker leads. Administrators end
+//! hanging ones in the same way (KIP-664). Version 2 adds the transaction version (KIP-1228).
 //!
 //! It is answered when the markers are on the disks that an acknowledgement needs: the coordinator forgets what has ended.
 
@@ -20,8 +20,6 @@ use super::{Context, Handler, Reply};
 use crate::transactions::write_marker::{Marker, write_markers};
 
 impl Handler for WriteTxnMarkersRequest {
-    const MAX: i16 = 1;
-
     const ASKS_QUOTAS: bool = true;
 
     fn handle(self, ctx: &Context<'_>) -> Reply<WriteTxnMarkersResponse> {

@@ -83,6 +83,8 @@ pub struct Members {
     pub(crate) observers: Mutex<BTreeMap<i32, Observer>>,
     /// Nodes that are being made learners of the quorum, or taken out of it.
     pub(crate) learners: Mutex<BTreeSet<i32>>,
+    /// Voters that this controller has removed. They count as registered until UnregisterController names them.
+    pub(crate) removed_voters: Mutex<BTreeSet<i32>>,
     pub(crate) offline: Mutex<Offline>,
     pub(crate) full: Mutex<Full>,
     pub(crate) news: Notify,
@@ -123,6 +125,7 @@ impl Members {
             fencing: Mutex::default(),
             observers: Mutex::default(),
             learners: Mutex::default(),
+            removed_voters: Mutex::default(),
             offline: Mutex::default(),
             full: Mutex::default(),
             news: Notify::new(),

@@ -13,7 +13,8 @@ use jackdaw_protocol::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, Decodable, DeleteAclsRequest, DeleteTopicsRequest,
     DescribeQuorumRequest, ElectLeadersRequest, EnvelopeRequest, ExpireDelegationTokenRequest,
     IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, Message, RemoveRaftVoterRequest,
-    RenewDelegationTokenRequest, Request, ResponseError, UnregisterBrokerRequest, UpdateFeaturesRequest,
+    RenewDelegationTokenRequest, Request, ResponseError, UnregisterBrokerRequest, UnregisterControllerRequest,
+    UpdateFeaturesRequest,
 };
 
 use crate::broker::Broker;
@@ -70,6 +71,7 @@ top_level_error!(
     RemoveRaftVoterRequest,
     RenewDelegationTokenRequest,
     UnregisterBrokerRequest,
+    UnregisterControllerRequest,
     UpdateFeaturesRequest
 );
 

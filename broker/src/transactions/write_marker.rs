@@ -39,13 +39,14 @@ pub struct Marker {
 
 impl Marker {
     pub fn read(asked: &WritableTxnMarker) -> Marker {
+        // Jackdaw's coordinators send version 1 of the request, which every release serves, with a tagged field.
         let version = asked.unknown_tagged_fields.get(&TRANSACTION_VERSION_TAG).and_then(|tag| tag.first());
         Marker {
             producer_id: asked.producer_id.0,
             producer_epoch: asked.producer_epoch,
             coordinator_epoch: asked.coordinator_epoch,
             commit: asked.transaction_result,
-            transaction_version: version.map_or(0, |version| i8::from_be_bytes([*version])),
+            transaction_version: version.map_or(asked.transaction_version, |version| i8::from_be_bytes([*version])),
         }
     }
 

@@ -1,9 +1,8 @@
 //! Every API at every version, with bodies that claim more than they hold: the process stays up and its memory small.
 
 use bytes::{Buf, BytesMut};
-use jackdaw_test_support::messages::*;
+use jackdaw_protocol::messages::*;
 use jackdaw_test_support::{Broker, wire};
-use kafka_protocol::protocol::{Message, Request};
 
 use crate::memory::memory_kib;
 use crate::serves;
@@ -79,7 +78,7 @@ fn inflated_counts_in_every_api_at_every_version_cost_one_connection_each() {
     send!(DescribeAclsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeUserScramCredentialsRequest);
     send!(CreateDelegationTokenRequest, RenewDelegationTokenRequest, ExpireDelegationTokenRequest);
     send!(DescribeDelegationTokenRequest, DescribeClientQuotasRequest, UpdateFeaturesRequest);
-    send!(SaslHandshakeRequest, SaslAuthenticateRequest);
+    send!(SaslHandshakeRequest, SaslAuthenticateRequest, UnregisterControllerRequest);
     send!(AlterUserScramCredentialsRequest, AlterClientQuotasRequest);
     send!(DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest);
     send!(AddPartitionsToTxnRequest, AddOffsetsToTxnRequest, EndTxnRequest, TxnOffsetCommitRequest);

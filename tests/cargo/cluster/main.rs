@@ -18,6 +18,7 @@ mod replication;
 mod size_rule;
 mod throttles;
 mod transactions;
+mod voters;
 
 use jackdaw_test_support::batch::{Batch, Record};
 use jackdaw_test_support::{Cluster, requests};

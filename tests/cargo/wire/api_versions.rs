@@ -54,7 +54,7 @@ fn the_answer_to_an_unknown_version_is_version_0_with_the_range_of_api_versions(
     assert_eq!(answer.get_i32(), 7, "correlation id, in a header without tags");
     assert_eq!(answer.get_i16(), 35, "UNSUPPORTED_VERSION");
     assert_eq!(answer.get_i32(), 1, "one API");
-    assert_eq!((answer.get_i16(), answer.get_i16(), answer.get_i16()), (18, 0, 4));
+    assert_eq!((answer.get_i16(), answer.get_i16(), answer.get_i16()), (18, 0, 5));
     assert!(answer.is_empty());
 }
 

@@ -1,8 +1,7 @@
 //! Every API that is advertised answers at every version that it is advertised with.
 
-use jackdaw_test_support::messages::*;
+use jackdaw_protocol::messages::*;
 use jackdaw_test_support::requests::text;
-use kafka_protocol::protocol::{Message, Request, VersionRange};
 
 use crate::client;
 
@@ -50,6 +49,7 @@ fn every_advertised_version_of_every_api_is_answered() {
         AddRaftVoterRequest,
         RemoveRaftVoterRequest,
         UnregisterBrokerRequest,
+        UnregisterControllerRequest,
         ListConfigResourcesRequest
     );
     ask!(

@@ -15,10 +15,12 @@ mod list_offsets;
 mod log_dirs;
 mod message_sets;
 mod metadata;
+mod newest_versions;
 mod nothing_there;
 mod old_versions;
 mod produce;
 mod timestamps;
+mod topic_ids;
 mod topics;
 mod transactions;
 

@@ -435,6 +435,8 @@ fn usable<R: Request>() -> RangeInclusive<i16> {
         Ok(ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls) => (1, i16::MAX),
         Ok(ApiKey::CreateTopics | ApiKey::OffsetForLeaderEpoch) => (2, i16::MAX),
         Ok(ApiKey::JoinGroup) => (5, 9),
+        // During an upgrade, a broker may forward it to a controller that lacks version 1.
+        Ok(ApiKey::AddRaftVoter) => (0, 0),
         Ok(ApiKey::ApiVersions) => (0, 3),
         _ => (i16::MIN, i16::MAX),
     };

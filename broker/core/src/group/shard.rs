@@ -274,7 +274,7 @@ impl Shard {
     ) -> Result<Vec<Result<Record, GroupError>>, GroupError> {
         match self.groups.get_mut(&commit.group) {
             Some(group) => group.membership.admit_commit(&commit, CommitApi::Transaction, step)?,
-            None if commit.committer.generation >= 0 => return Err(GroupError::IllegalGeneration),
+            None if commit.committer.generation >= 0 => return Err(GroupError::GroupIdNotFound),
             None => self.check_new(&commit.group)?,
         }
         let mut admitted = Usage::default();

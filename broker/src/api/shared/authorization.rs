@@ -12,6 +12,7 @@ use crate::api::errors::{self, Failure};
 use crate::api::{ConnectionInfo, Context};
 use crate::authorizer::{self, Action, Asker, Authorizer};
 use crate::broker::Broker;
+use crate::topics::Topic;
 
 impl Context<'_> {
     /// The authorizer; none for what this node asks itself.
@@ -67,11 +68,32 @@ impl Context<'_> {
             return Ok(());
         }
         // The caller does its own lookup, which may find a topic that is created or deleted concurrently with this one.
+        self.authorized_topic_by_id(operation, id).map(drop)
+    }
+
+    /// The topic with this id, if the operation on it is allowed. The errors are those of [`Context::check_topic_id`].
+    pub(crate) fn authorized_topic_by_id(&self, operation: Operation, id: Uuid) -> Result<Arc<Topic>, Failure> {
         let topic = self.broker.topics.topic_by_id(id).ok_or(ResponseError::UnknownTopicId)?;
-        self.check(operation, ResourceType::Topic, topic.name()).map_err(|denied| {
-            let is_known = self.would_be_allowed(Operation::Describe, ResourceType::Topic, topic.name());
-            if is_known { denied } else { ResponseError::UnknownTopicId.into() }
-        })
+        match self.check(operation, ResourceType::Topic, topic.name()) {
+            Ok(()) => Ok(topic),
+            Err(denied) if self.would_be_allowed(Operation::Describe, ResourceType::Topic, topic.name()) => Err(denied),
+            Err(_) => Err(ResponseError::UnknownTopicId.into()),
+        }
+    }
+
+    /// The topic that a request identifies by `id` in the versions that have one, and by `name` in the others, if the
+    /// operation on it is allowed.
+    pub(crate) fn authorized_topic(
+        &self,
+        operation: Operation,
+        name: &str,
+        id: Option<Uuid>,
+    ) -> Result<Arc<Topic>, ResponseError> {
+        if let Some(id) = id {
+            return self.authorized_topic_by_id(operation, id).map_err(|denied| denied.error);
+        }
+        self.check(operation, ResourceType::Topic, name).map_err(|denied| denied.error)?;
+        self.broker.topics.topic(name).ok_or(ResponseError::UnknownTopicOrPartition)
     }
 
     /// Whether the client may do that to a topic by its rights on it, or on the cluster.

@@ -173,6 +173,24 @@ async fn who_has_no_rights_changes_nothing_and_learns_nothing_in_any_version_of_
     assert_eq!(state(&test), before, "something was changed");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn offset_requests_authorize_a_topic_id_by_the_topics_name() {
+    let (test, secret) = with_secret().await;
+    let mut records = vec![allow("describer", Operation::Describe, ResourceType::Topic)];
+    records.push(allow("reader", Operation::Read, ResourceType::Topic));
+    records.extend(["stranger", "describer", "reader"].map(|user| allow(user, Operation::Read, ResourceType::Group)));
+    test.broker().topics.change(|_| (records, ())).unwrap();
+    let [commit, fetch] = [OffsetCommitRequest::KEY, OffsetFetchRequest::KEY].map(|key| crate::api::find(key).unwrap());
+    let (unknown, denied) = (ResponseError::UnknownTopicId.code(), ResponseError::TopicAuthorizationFailed.code());
+    for (user, expected) in [("stranger", (unknown, unknown)), ("describer", (denied, 0)), ("reader", (0, 0))] {
+        let mut committed = ask(&test, user, commit, 10, request(commit.key, 10, secret).unwrap()).await.unwrap();
+        let committed = OffsetCommitResponse::decode(&mut committed, 10).unwrap().topics.remove(0);
+        let mut fetched = ask(&test, user, fetch, 10, request(fetch.key, 10, secret).unwrap()).await.unwrap();
+        let fetched = OffsetFetchResponse::decode(&mut fetched, 10).unwrap().groups.remove(0).topics.remove(0);
+        assert_eq!((committed.partitions[0].error_code, fetched.partitions[0].error_code), expected, "{user}");
+    }
+}
+
 /// Requests of these name nothing, and some of their versions refuse nobody: the walk has nothing to compare.
 const OF_ALL: [&str; 5] =
     ["ListGroups", "ListTransactions", "DescribeCluster", "DescribeDelegationToken", "DescribeLogDirs"];
@@ -210,7 +228,8 @@ async fn who_has_the_rights_that_the_table_names_is_not_refused() {
         let version = match row.name {
             "Produce" | "Fetch" => 12,
             "Metadata" => 11,
-            "DeleteTopics" => 5,
+            "OffsetCommit" | "OffsetFetch" => 9,
+            "DeleteTopics" | "TxnOffsetCommit" => 5,
             _ => row.max,
         };
         let body = request(row.key, version, thing).unwrap();

@@ -45,6 +45,9 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
     if key == QUORUM_KEY {
         return Some(Bytes::new());
     }
+    if key == UnregisterControllerRequest::KEY {
+        return body(version, UnregisterControllerRequest::default().with_controller_id(77));
+    }
     let key = ApiKey::try_from(key).ok()?;
     let areas = [data, groups, transactions, topics, settings, replicas, share_sessions, access, nodes];
     areas.into_iter().find_map(|area| area(key, version, thing))
@@ -104,11 +107,13 @@ fn groups(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
         ApiKey::OffsetCommit => {
             let partition = offset_commit_request::OffsetCommitRequestPartition::default();
             let topic = offset_commit_request::OffsetCommitRequestTopic::default().with_name(it.topic());
+            let topic = topic.with_topic_id(it.id);
             let topics = vec![topic.with_partitions(vec![partition])];
             body(version, OffsetCommitRequest::default().with_group_id(group).with_topics(topics))
         }
         ApiKey::OffsetFetch if version >= 8 => {
             let topic = offset_fetch_request::OffsetFetchRequestTopics::default().with_name(it.topic());
+            let topic = topic.with_topic_id(it.id);
             let topics = Some(vec![topic.with_partition_indexes(vec![0])]);
             let group =
                 offset_fetch_request::OffsetFetchRequestGroup::default().with_group_id(group).with_topics(topics);
@@ -191,6 +196,7 @@ fn transactions(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
         ApiKey::TxnOffsetCommit => {
             let partition = txn_offset_commit_request::TxnOffsetCommitRequestPartition::default();
             let topic = txn_offset_commit_request::TxnOffsetCommitRequestTopic::default().with_name(it.topic());
+            let topic = topic.with_topic_id(it.id);
             let topics = vec![topic.with_partitions(vec![partition])];
             let request = TxnOffsetCommitRequest::default().with_transactional_id(id).with_group_id(it.group());
             body(version, request.with_topics(topics))

@@ -25,6 +25,7 @@ fn a_refusal_has_a_form_in_every_version() {
     refused_in_every_version::<ListPartitionReassignmentsRequest>();
     refused_in_every_version::<DescribeQuorumRequest>();
     refused_in_every_version::<UnregisterBrokerRequest>();
+    refused_in_every_version::<UnregisterControllerRequest>();
     refused_in_every_version::<AddRaftVoterRequest>();
     refused_in_every_version::<RemoveRaftVoterRequest>();
     refused_in_every_version::<AlterUserScramCredentialsRequest>();
