@@ -135,11 +135,7 @@ impl Membership {
             Membership::Classic(classic) => {
                 classic.admit_commit(&commit.committer, api == CommitApi::Transaction, step)
             }
-            Membership::Modern(modern) => modern.state.admit_commit(commit, api).map_err(|error| match error {
-                // Producers do not know the newer code.
-                GroupError::StaleMemberEpoch if api == CommitApi::Transaction => GroupError::IllegalGeneration,
-                other => other,
-            }),
+            Membership::Modern(modern) => modern.state.admit_commit(commit, api),
         }
     }
 

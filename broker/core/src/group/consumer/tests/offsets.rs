@@ -47,7 +47,7 @@ fn an_older_epoch_commits_only_what_the_member_has_held_since() {
         (MemberEpochs, "a", 2, new, Err(GroupError::StaleMemberEpoch)),
         (MemberEpochs, "a", 4, old, Err(GroupError::StaleMemberEpoch)),
         (MemberEpochs, "", -1, old, Err(GroupError::UnknownMemberId)),
-        (Transaction, "a", 2, new, Err(GroupError::IllegalGeneration)),
+        (Transaction, "a", 2, new, Err(GroupError::StaleMemberEpoch)),
         (Transaction, "", -1, old, Ok(())),
     ];
     for (api, member, epoch, partition, expected) in cases {
