@@ -10,11 +10,15 @@ use jackdaw_test_support::broker::{self, repository};
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestTopic;
-use jackdaw_test_support::messages::{GroupId, OffsetCommitRequest, OffsetFetchRequest};
+use jackdaw_test_support::messages::update_features_request::FeatureUpdateKey;
+use jackdaw_test_support::messages::{
+    GroupId, OffsetCommitRequest, OffsetFetchRequest, UnregisterBrokerRequest, UpdateFeaturesRequest,
+};
 use jackdaw_test_support::producer::{Producer, Protocol};
 use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::{Broker, Client, Options, transactions};
 
+use crate::group_kinds::{self, feature_level};
 use crate::{compaction, configs};
 
 /// It names the folder for new fixtures, and the commit of the release: `DIR/COMMIT`.
@@ -26,6 +30,8 @@ const CODECS: [&str; 4] = ["gzip", "snappy", "lz4", "zstd"];
 const MADE: [(&str, &str, &str); 2] = [("", "log.retention.ms", "-1"), ("1", "log.cleaner.threads", "2")];
 /// The releases before format 3, whose directories have no transactions and no replicated topic.
 const BEFORE_FORMAT_3: [&str; 2] = ["c23e6d6", "ed6e7e1"];
+/// The releases before format 4, whose directories have only classic groups and no levels for the features of groups.
+const BEFORE_FORMAT_4: [&str; 3] = ["c23e6d6", "ed6e7e1", "b781035a"];
 /// A file name ends with one of these. A `replicated` directory is that of a controller whose cluster had a second broker.
 const VARIANTS: [&str; 4] = ["stopped", "killed", "replicated-stopped", "replicated-killed"];
 
@@ -159,13 +165,30 @@ fn check(client: &mut Client, table: &BTreeMap<String, String>) {
     assert_eq!(committed.metadata.as_ref().map(|metadata| metadata.as_str()), Some("so far"));
 }
 
+/// The features of groups are enabled at startup, unless the stopped second broker is registered with an earlier release.
+fn check_features(broker: &Broker, has_old_broker: bool) {
+    let mut client = broker.client();
+    let levels = |client: &mut Client| {
+        ["group.version", "share.version", "streams.version"].map(|name| feature_level(client, name))
+    };
+    if has_old_broker {
+        assert_eq!(levels(&mut client), [0; 3]);
+        let update = FeatureUpdateKey::default().with_feature(text("group.version")).with_max_version_level(1);
+        let response = client.call(2, &UpdateFeaturesRequest::default().with_feature_updates(vec![update]));
+        assert!(response.error_message.unwrap().contains("Node 2 does not support this feature"));
+        assert_eq!(client.call(0, &UnregisterBrokerRequest::default().with_broker_id(2.into())).error_code, 0);
+        broker.wait_for("the features", || levels(&mut client) != [0; 3]);
+    }
+    assert_eq!(levels(&mut client), [1, 2, 1]);
+}
+
 /// `jackdaw log verify` has nothing against a directory.
 fn verify(dir: &Path) {
     let verified = Command::new(broker::binary()).args(["log", "verify"]).arg(dir).output().unwrap();
     assert!(verified.status.success(), "{}", String::from_utf8_lossy(&verified.stdout));
 }
 
-fn tar(arguments: &[&str], archive: &Path, dir: &Path) {
+pub(crate) fn tar(arguments: &[&str], archive: &Path, dir: &Path) {
     let status = Command::new("tar").args(arguments).arg(archive).arg("-C").arg(dir).arg(".").status().unwrap();
     assert!(status.success(), "tar {arguments:?} {}", archive.display());
 }
@@ -173,12 +196,16 @@ fn tar(arguments: &[&str], archive: &Path, dir: &Path) {
 /// `name` is `RELEASE-VARIANT`.
 fn opens_whole(dir: &Path, name: &str, table: &BTreeMap<String, String>) {
     let is_format_3 = !BEFORE_FORMAT_3.iter().any(|release| name.starts_with(release));
+    let is_format_4 = !BEFORE_FORMAT_4.iter().any(|release| name.starts_with(release));
     if name.contains("-stopped") {
         assert_eq!(dir.join("transactions-0/00000000000000000000.aborts").exists(), is_format_3);
         verify(dir);
     }
     // Committed offsets go after this time without a member.
     let mut broker = Options::new().set("offsets.retention.minutes", i32::MAX).data_dir(dir).start();
+    if is_format_4 {
+        group_kinds::check(&mut broker.client());
+    }
     check(&mut broker.client(), table);
     if is_format_3 {
         check_transactions(&mut broker.client());
@@ -186,6 +213,7 @@ fn opens_whole(dir: &Path, name: &str, table: &BTreeMap<String, String>) {
     if name.contains("-replicated") {
         check_removal_offset(&broker);
     }
+    check_features(&broker, name.contains("-replicated") && !is_format_4);
     assert!(broker.stop().success(), "{}", broker.said());
     verify(dir);
 }
@@ -210,6 +238,7 @@ fn what_this_release_writes_is_all_there_after_a_stop_and_after_a_kill() {
         let scratch = tempfile::tempdir().unwrap();
         let options = Options::new().set("offsets.topic.num.partitions", 1).set("log.cleaner.backoff.ms", 20);
         let options = options.set("transaction.state.log.num.partitions", 1);
+        let options = options.set("share.coordinator.state.topic.num.partitions", 1);
         let options = options.set("file.delete.delay.ms", 0).data_dir(scratch.path());
         let mut broker = options.clone().start();
         let mut client = broker.client();
@@ -219,6 +248,7 @@ fn what_this_release_writes_is_all_there_after_a_stop_and_after_a_kill() {
         compaction::write(&mut client, 0, 100, &mut table);
         compaction::wait_until_compacted(&mut client, &table, 30);
         write_transactions(&broker);
+        group_kinds::write(&mut client);
         if variant.starts_with("replicated") {
             assert!(broker.stop().success(), "{}", broker.said());
             let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();

@@ -9,6 +9,7 @@ mod config_bounds;
 mod connection;
 mod consumer_groups;
 mod every_version;
+mod features;
 mod fetch;
 mod groups;
 mod list_offsets;
