@@ -15,6 +15,7 @@ mod moves;
 mod old_versions;
 mod reading;
 mod replication;
+mod share_fetch;
 mod size_rule;
 mod throttles;
 mod transactions;

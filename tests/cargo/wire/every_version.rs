@@ -64,6 +64,8 @@ fn every_advertised_version_of_every_api_is_answered() {
     ask!(DescribeDelegationTokenRequest, DescribeClientQuotasRequest, UpdateFeaturesRequest);
     ask!(ConsumerGroupHeartbeatRequest, ConsumerGroupDescribeRequest);
     ask!(SaslHandshakeRequest, SaslAuthenticateRequest);
+    ask(&apis, &mut asked, |_| jackdaw_protocol::messages::ShareFetchRequest::default());
+    ask(&apis, &mut asked, |_| jackdaw_protocol::messages::ShareAcknowledgeRequest::default());
     ask!(AlterUserScramCredentialsRequest, AlterClientQuotasRequest);
     ask!(DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest);
     ask!(AddPartitionsToTxnRequest, AddOffsetsToTxnRequest, EndTxnRequest, TxnOffsetCommitRequest);

@@ -20,6 +20,7 @@ mod newest_versions;
 mod nothing_there;
 mod old_versions;
 mod produce;
+mod share_fetch;
 mod timestamps;
 mod topic_ids;
 mod topics;

@@ -14,6 +14,7 @@
 //! - [`producer`]: a transactional producer, as clients have it.
 //! - [`transactions`]: begun by a write and ended by a marker, without a coordinator.
 //! - [`requests`]: the few requests that nearly every test begins with.
+//! - [`share_consumer`]: the session of a share group's member on one broker.
 //! - [`shared`]: one broker for all tests that need nothing special.
 //!
 //! Everything here panics on surprise: it is called by tests only.
@@ -32,6 +33,7 @@ pub mod log_dirs;
 pub mod message_set;
 pub mod producer;
 pub mod requests;
+pub mod share_consumer;
 pub mod shared;
 pub mod transactions;
 pub mod volume;
