@@ -16,6 +16,7 @@ mod old_versions;
 mod reading;
 mod replication;
 mod share_fetch;
+mod share_groups;
 mod size_rule;
 mod throttles;
 mod transactions;

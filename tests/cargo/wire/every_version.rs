@@ -63,6 +63,12 @@ fn every_advertised_version_of_every_api_is_answered() {
     ask!(CreateDelegationTokenRequest, RenewDelegationTokenRequest, ExpireDelegationTokenRequest);
     ask!(DescribeDelegationTokenRequest, DescribeClientQuotasRequest, UpdateFeaturesRequest);
     ask!(ConsumerGroupHeartbeatRequest, ConsumerGroupDescribeRequest);
+    ask!(ShareGroupHeartbeatRequest, ShareGroupDescribeRequest);
+    ask!(AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest);
+    ask!(InitializeShareGroupStateRequest, ReadShareGroupStateRequest, DeleteShareGroupStateRequest);
+    ask(&apis, &mut asked, |_| jackdaw_protocol::messages::DescribeShareGroupOffsetsRequest::default());
+    ask(&apis, &mut asked, |_| jackdaw_protocol::messages::ReadShareGroupStateSummaryRequest::default());
+    ask(&apis, &mut asked, |_| jackdaw_protocol::messages::WriteShareGroupStateRequest::default());
     ask!(SaslHandshakeRequest, SaslAuthenticateRequest);
     ask(&apis, &mut asked, |_| jackdaw_protocol::messages::ShareFetchRequest::default());
     ask(&apis, &mut asked, |_| jackdaw_protocol::messages::ShareAcknowledgeRequest::default());

@@ -21,6 +21,7 @@ mod nothing_there;
 mod old_versions;
 mod produce;
 mod share_fetch;
+mod share_groups;
 mod timestamps;
 mod topic_ids;
 mod topics;

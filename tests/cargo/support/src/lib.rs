@@ -15,6 +15,7 @@
 //! - [`transactions`]: begun by a write and ended by a marker, without a coordinator.
 //! - [`requests`]: the few requests that nearly every test begins with.
 //! - [`share_consumer`]: the session of a share group's member on one broker.
+//! - [`share_group`]: heartbeats and offsets of share groups.
 //! - [`shared`]: one broker for all tests that need nothing special.
 //!
 //! Everything here panics on surprise: it is called by tests only.
@@ -34,6 +35,7 @@ pub mod message_set;
 pub mod producer;
 pub mod requests;
 pub mod share_consumer;
+pub mod share_group;
 pub mod shared;
 pub mod transactions;
 pub mod volume;
