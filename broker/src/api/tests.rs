@@ -6,6 +6,7 @@ mod fetch_replica;
 mod leader_hints;
 mod reassignment;
 mod sample_requests;
+mod share_requests;
 
 use super::*;
 

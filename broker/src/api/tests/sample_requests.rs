@@ -8,6 +8,8 @@ use jackdaw_protocol::messages::*;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use uuid::Uuid;
 
+use super::share_requests::share_coordinators;
+
 /// A topic, a group, a transactional id, all of one name.
 #[derive(Clone, Copy)]
 pub(crate) struct Thing {
@@ -34,7 +36,7 @@ impl Thing {
     }
 }
 
-fn body<R: Request>(version: i16, request: R) -> Option<Bytes> {
+pub(super) fn body<R: Request>(version: i16, request: R) -> Option<Bytes> {
     let mut body = BytesMut::new();
     request.encode(&mut body, version).unwrap_or_else(|error| panic!("API key {} {version}: {error}", R::KEY));
     Some(body.freeze())
@@ -49,7 +51,8 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
         return body(version, UnregisterControllerRequest::default().with_controller_id(77));
     }
     let key = ApiKey::try_from(key).ok()?;
-    let areas = [data, groups, transactions, topics, settings, replicas, share_sessions, access, nodes];
+    let areas =
+        [data, groups, transactions, topics, settings, replicas, share_sessions, share_coordinators, access, nodes];
     areas.into_iter().find_map(|area| area(key, version, thing))
 }
 
