@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::config::testing::config;
 use jackdaw_broker_core::config::topic::validate_all;
@@ -17,7 +16,6 @@ use jackdaw_protocol::messages::{JoinGroupRequest, ResponseError, StrBytes};
 use uuid::Uuid;
 
 use super::coordinators_topic;
-use super::limit_warning::Full;
 use super::machine::Machine;
 use crate::testing::{TestBroker, until};
 
@@ -56,10 +54,9 @@ fn the_topics_of_coordinators_have_the_partitions_and_replicas_that_are_set() {
 async fn groups_wait_for_members_and_keep_offsets_as_long_as_is_set() {
     let test = TestBroker::start(&[]).await;
     test.create("t", 1, &[]);
-    let (partition, full) =
-        (test.broker().topics.find("t", 0).unwrap(), Full::new("", test.broker().clock.clone(), Budget::new("", 0)));
+    let partition = test.broker().topics.find("t", 0).unwrap();
     let set = config(&[("group.initial.rebalance.delay.ms", "7000"), ("offsets.retention.minutes", "2")]);
-    let obeyed = Shard::config(&set, &partition, &full);
+    let obeyed = Shard::config(&set, &partition, &test.broker().groups.shards.outside);
     assert_eq!((obeyed.initial_rebalance_delay_ms, obeyed.offsets_retention_ms), (7_000, 120_000));
 }
 
