@@ -15,9 +15,11 @@ use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestP
 use jackdaw_test_support::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
+use jackdaw_test_support::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use jackdaw_test_support::messages::{
     ApiKey, BrokerId, DescribeConfigsRequest, DescribeLogDirsRequest, FetchRequest, FindCoordinatorRequest, GroupId,
     ListGroupsRequest, ListGroupsResponse, MetadataRequest, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest,
+    ProduceResponse,
 };
 use jackdaw_test_support::{Broker, Client, requests};
 use rustix::process::{Pid, Signal, kill_process};
@@ -226,6 +228,26 @@ fn a_connection_that_dies_without_a_word_costs_no_record() {
     let outcome = topic.run(&nodes[0], "produce", &["--timeout", "20"], "a\nb\n");
     assert_eq!((outcome.code, outcome.err.as_str()), (0, ""));
     assert_eq!(topic.read(), "a\nb\n");
+}
+
+#[test]
+fn the_second_batch_does_not_overtake_a_first_one_that_is_retried() {
+    let topic = Topic::new("first-batch", 1);
+    let was_rejected = Arc::new(AtomicBool::new(false));
+    let reject_once = move |_, asked: &mut Asked<'_>| {
+        (asked.api == ApiKey::Produce && !was_rejected.swap(true, SeqCst)).then(|| {
+            // NOT_LEADER_OR_FOLLOWER, as from a leader that has not created its log yet.
+            let partition = PartitionProduceResponse::default().with_error_code(6);
+            let name = asked.request::<ProduceRequest>().topic_data[0].name.clone();
+            let topic = TopicProduceResponse::default().with_name(name).with_partition_responses(vec![partition]);
+            asked.reply::<ProduceRequest>(&ProduceResponse::default().with_responses(vec![topic]))
+        })
+    };
+    let nodes = topic.behind(1, |_| 1, reject_once);
+    let lines: String = (0..8).map(|line| format!("{line:0>1500}\n")).collect();
+    let outcome = topic.run(&nodes[0], "produce", &["--batch-bytes", "2000", "--timeout", "20"], &lines);
+    assert_eq!((outcome.code, outcome.err.as_str()), (0, ""));
+    assert_eq!(topic.read(), lines);
 }
 
 #[test]

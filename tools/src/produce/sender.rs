@@ -80,20 +80,38 @@ pub(super) struct PartitionSender {
     has_gap: bool,
     /// Batches that were refused for the gap, in order.
     held: Vec<InFlight>,
+    /// Such batches that wait for their place in the new sequence.
+    to_restamp: VecDeque<InFlight>,
+    /// A batch of this identity was written.
+    is_known: bool,
 }
 
 impl PartitionSender {
     pub(super) fn new(shared: Arc<Shared>, partition: i32) -> PartitionSender {
-        let (in_flight, held) = (VecDeque::new(), Vec::new());
-        PartitionSender { shared, partition, identity: None, in_flight, has_gap: false, held }
+        let (in_flight, held, to_restamp) = (VecDeque::new(), Vec::new(), VecDeque::new());
+        let (has_gap, is_known) = (false, false);
+        PartitionSender { shared, partition, identity: None, in_flight, has_gap, held, to_restamp, is_known }
+    }
+
+    /// The first batch of an identity is sent alone. A broker accepts any sequence number from a producer that it does not know,
+    /// so the second batch would overtake a first one that has to be retried.
+    fn may_send(&self) -> bool {
+        let window = if self.identity.is_some() && !self.is_known { 1 } else { IN_FLIGHT };
+        !self.has_gap && self.in_flight.len() < window
     }
 
     /// Sends all that comes, until the channel is closed and everything is answered.
     pub(super) async fn run(mut self, mut batches: mpsc::Receiver<Sealed>) {
         let mut more = true;
-        while more || !self.in_flight.is_empty() {
+        while more || !self.in_flight.is_empty() || !self.to_restamp.is_empty() {
+            if self.may_send()
+                && let Some(batch) = self.to_restamp.pop_front()
+            {
+                self.send_restamped(batch).await;
+                continue;
+            }
             tokio::select! {
-                sealed = batches.recv(), if more && !self.has_gap && self.in_flight.len() < IN_FLIGHT => match sealed {
+                sealed = batches.recv(), if more && self.may_send() => match sealed {
                     Some(sealed) => self.accept(sealed).await,
                     None => more = false,
                 },
@@ -232,6 +250,7 @@ impl PartitionSender {
         };
         match result {
             SendResult::Written => {
+                self.is_known = true;
                 let done = self.in_flight.pop_front().map_or(0, |batch| batch.lines.len());
                 self.shared.written.fetch_add(done as u64, Ordering::Relaxed);
             }
@@ -255,7 +274,7 @@ impl PartitionSender {
             }
         }
         if self.has_gap && self.in_flight.is_empty() {
-            self.start_over().await;
+            self.start_over();
         }
     }
 
@@ -281,21 +300,19 @@ impl PartitionSender {
     }
 
     /// Goes on after a lost batch, when all behind it have their answers: those that were refused begin a new sequence.
-    async fn start_over(&mut self) {
-        self.has_gap = false;
-        self.identity = None;
-        for mut batch in std::mem::take(&mut self.held) {
-            match self.identity(batch.lines.len() as i32).await {
-                Ok(identity) => restamp(&mut batch.bytes, identity),
-                Err(error) => {
-                    self.lose(&batch.lines, &error);
-                    continue;
-                }
-            }
-            batch.since = Instant::now();
-            (batch.leader, batch.answer) = self.transmit(batch.bytes.clone()).await;
-            self.in_flight.push_back(batch);
+    fn start_over(&mut self) {
+        (self.has_gap, self.is_known, self.identity) = (false, false, None);
+        self.to_restamp = self.held.drain(..).chain(self.to_restamp.drain(..)).collect();
+    }
+
+    async fn send_restamped(&mut self, mut batch: InFlight) {
+        match self.identity(batch.lines.len() as i32).await {
+            Ok(identity) => restamp(&mut batch.bytes, identity),
+            Err(error) => return self.lose(&batch.lines, &error),
         }
+        batch.since = Instant::now();
+        (batch.leader, batch.answer) = self.transmit(batch.bytes.clone()).await;
+        self.in_flight.push_back(batch);
     }
 
     /// Tells which records of a refused batch are to blame, where the broker says so (KIP-467).
