@@ -7,7 +7,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use jackdaw_broker_core::metadata::features::{Feature, GROUP_VERSION, SHARE_VERSION};
+use jackdaw_broker_core::metadata::features::{Feature, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
@@ -25,8 +25,9 @@ use jackdaw_protocol::messages::{
     ListConfigResourcesRequest, ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest,
     ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
     OffsetForLeaderEpochRequest, ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, Request,
-    SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
-    UnregisterControllerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
+    SaslAuthenticateRequest, SaslHandshakeRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
+    SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest, UnregisterControllerRequest,
+    UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use jackdaw_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
@@ -127,6 +128,8 @@ mod share_fetch;
 mod share_group_describe;
 mod share_group_heartbeat;
 pub(crate) mod shared;
+mod streams_group_describe;
+mod streams_group_heartbeat;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
@@ -467,6 +470,15 @@ pub static TABLE: &[Row] = &[
     row::<ReadShareGroupStateSummaryRequest>("ReadShareGroupStateSummary")
         .of_feature(&SHARE_VERSION)
         .asks(&[(ClusterAction, Cluster)]),
+    row::<StreamsGroupHeartbeatRequest>("StreamsGroupHeartbeat").of_feature(&STREAMS_VERSION).asks(&[
+        (Read, Group),
+        (Describe, Topic),
+        (Create, Topic),
+        (Create, Cluster),
+    ]),
+    row::<StreamsGroupDescribeRequest>("StreamsGroupDescribe")
+        .of_feature(&STREAMS_VERSION)
+        .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<DescribeShareGroupOffsetsRequest>("DescribeShareGroupOffsets")
         .of_feature(&SHARE_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),

@@ -406,6 +406,7 @@ pub fn group(error: &GroupError) -> Failure {
         GroupError::UnreleasedInstanceId => ResponseError::UnreleasedInstanceId,
         GroupError::UnsupportedAssignor(_) => ResponseError::UnsupportedAssignor,
         GroupError::InvalidRegularExpression(_) => ResponseError::InvalidRegularExpression,
+        GroupError::InvalidTopology(_) => ResponseError::StreamsInvalidTopology,
         GroupError::UnsupportedVersion(_) => ResponseError::UnsupportedVersion,
     };
     Failure::with(code, error.to_string())

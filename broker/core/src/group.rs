@@ -27,6 +27,7 @@ pub mod regex;
 mod replaced;
 pub mod shard;
 pub mod share;
+pub mod streams;
 pub mod subscription;
 
 use std::sync::Arc;

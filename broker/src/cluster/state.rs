@@ -1,7 +1,7 @@
 //! The state of the exchanges between this broker and the cluster. `lifecycle`, `members`, `auto_create` and
 //! `producer_ids` in `control_plane` use it.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -156,6 +156,8 @@ pub struct Creations {
     pub(crate) asked: Mutex<HashSet<String>>,
     /// What the log was told last, for clients ask again and again.
     pub(crate) told: Mutex<String>,
+    /// When and why the last creation of a topic failed.
+    pub(crate) failed: Mutex<HashMap<String, (Duration, String)>>,
 }
 
 /// The ids in hand that no producer has yet.

@@ -22,6 +22,9 @@ use crate::coordinator;
 /// Topics that are asked for at the same time.
 const IN_FLIGHT: usize = 10_000;
 
+/// How long the reason for a failed creation is kept.
+const FAILURE_RETENTION: Duration = Duration::from_secs(60);
+
 /// The version of CreateTopics in an Envelope. From version 6 on, the controller rejects the topics beyond a quota.
 pub(crate) const ENVELOPED_VERSION: i16 = 7;
 
@@ -67,6 +70,16 @@ pub(crate) fn ask_with(
     topics: impl IntoIterator<Item = String>,
     wrap: impl FnOnce(&CreateTopicsRequest) -> Option<EnvelopeRequest>,
 ) {
+    request_topics(broker, topics, |name| wish(broker, name), wrap);
+}
+
+/// Like [`ask_with`], for topics whose settings `define` returns.
+pub(crate) fn request_topics(
+    broker: &Arc<Broker>,
+    topics: impl IntoIterator<Item = String>,
+    define: impl Fn(&str) -> CreatableTopic,
+    wrap: impl FnOnce(&CreateTopicsRequest) -> Option<EnvelopeRequest>,
+) {
     let mut asked = broker.creations.asked.lock();
     let mut new = Vec::new();
     for topic in topics {
@@ -80,14 +93,15 @@ pub(crate) fn ask_with(
     }
     let within = Duration::from_millis(broker.config().request_timeout_ms);
     let request = CreateTopicsRequest::default()
-        .with_topics(new.iter().map(|topic| wish(broker, topic)).collect())
+        .with_topics(new.iter().map(|topic| define(topic)).collect())
         .with_timeout_ms(i32::try_from(within.as_millis()).unwrap_or(i32::MAX));
     let (broker, envelope) = (broker.clone(), wrap(&request));
     tokio::spawn(async move {
-        log_failures(match envelope {
+        let response = match envelope {
             Some(envelope) => forward(&broker, &envelope, within).await,
             None => call_controller(&broker, &request, within).await.map_err(|error| error.to_string()),
-        });
+        };
+        note_failures(&broker, &new, response);
         let mut asked = broker.creations.asked.lock();
         for topic in &new {
             asked.remove(topic);
@@ -107,23 +121,42 @@ async fn forward(
     CreateTopicsResponse::decode(&mut data, ENVELOPED_VERSION).map_err(|error| error.to_string())
 }
 
-fn log_failures(response: Result<CreateTopicsResponse, String>) {
+/// Logs the topics that were not created, and keeps the reasons for [`last_failure`].
+fn note_failures(broker: &Broker, requested: &[String], response: Result<CreateTopicsResponse, String>) {
+    let mut failures = Vec::new();
     match response {
-        Ok(answer) => {
-            for topic in answer.topics {
+        Ok(response) => {
+            for topic in response.topics {
                 let is_fine = matches!(
                     ResponseError::try_from_code(topic.error_code),
                     None | Some(ResponseError::TopicAlreadyExists | ResponseError::ThrottlingQuotaExceeded)
                 );
                 if !is_fine {
-                    let words = topic.error_message.map(|words| Bytes::copy_from_slice(words.as_bytes()));
-                    let reason = reason(topic.error_code, words.as_ref());
+                    let message = topic.error_message.map(|message| Bytes::copy_from_slice(message.as_bytes()));
+                    let reason = reason(topic.error_code, message.as_ref());
                     tracing::warn!(topic = %topic.name.as_str(), reason, "the controller rejected the auto-creation of a topic");
+                    failures.push((topic.name.to_string(), format!("{reason:.500}")));
                 }
             }
         }
-        Err(error) => tracing::warn!(%error, "cannot auto-create topics"),
+        Err(error) => {
+            tracing::warn!(%error, "cannot auto-create topics");
+            failures.extend(requested.iter().map(|topic| (topic.clone(), format!("{error:.500}"))));
+        }
     }
+    let (now, mut failed) = (broker.clock.monotonic(), broker.creations.failed.lock());
+    failed.retain(|_, (at, _)| now.saturating_sub(*at) < FAILURE_RETENTION);
+    for topic in requested {
+        failed.remove(topic);
+    }
+    let capacity = IN_FLIGHT.saturating_sub(failed.len());
+    failed.extend(failures.into_iter().take(capacity).map(|(topic, reason)| (topic, (now, reason))));
+}
+
+/// How long ago and why the last attempt to create `topic` failed, if it did recently.
+pub(crate) fn last_failure(broker: &Broker, topic: &str) -> Option<(Duration, String)> {
+    let (at, reason) = broker.creations.failed.lock().get(topic)?.clone();
+    Some((broker.clock.monotonic().saturating_sub(at), reason)).filter(|(age, _)| *age < FAILURE_RETENTION)
 }
 
 fn wish(broker: &Broker, name: &str) -> CreatableTopic {

@@ -22,6 +22,7 @@ mod old_versions;
 mod produce;
 mod share_fetch;
 mod share_groups;
+mod streams_groups;
 mod timestamps;
 mod topic_ids;
 mod topics;

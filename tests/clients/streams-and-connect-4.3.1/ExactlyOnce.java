@@ -34,7 +34,7 @@ public class ExactlyOnce extends Checks {
     public static void main(String[] args) throws Exception {
         ExactlyOnce test = new ExactlyOnce(args[0], args[1], args[2], args[3]);
         try {
-            test.run(new WordCount(test), new FileSource(test));
+            test.run(new WordCount(test, "classic"), new WordCount(test, "streams"), new FileSource(test));
         } catch (Throwable error) {
             test.check("it works to the end", () -> { throw error; });
         }

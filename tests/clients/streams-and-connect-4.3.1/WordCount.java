@@ -12,7 +12,7 @@ class WordCount implements ExactlyOnce.Work {
     static final int PARTITIONS = 4;
     static final String[] WORDS = "all streams lead to the sea yet the sea is not full".split(" ");
 
-    final String input, output;
+    final String protocol, input, output;
     final Producer<String, String> producer;
     final KafkaStreams streams;
     final Committed counts;
@@ -20,26 +20,30 @@ class WordCount implements ExactlyOnce.Work {
     final Queue<String> errors = new ConcurrentLinkedQueue<>();
     int sentences, words;
 
-    WordCount(ExactlyOnce test) throws Exception {
-        input = test.topic("sentences", PARTITIONS);
-        output = test.topic("counts", PARTITIONS);
+    WordCount(ExactlyOnce test, String protocol) throws Exception {
+        this.protocol = protocol;
+        input = test.topic(protocol + "-sentences", PARTITIONS);
+        output = test.topic(protocol + "-counts", PARTITIONS);
         counts = new Committed(test.bootstrap, output, PARTITIONS);
         producer = new KafkaProducer<>(test.settings(), new StringSerializer(), new StringSerializer());
 
         Planned failure = new Planned();
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream(input).flatMapValues((number, sentence) -> {
-            failure.failAt(Integer.parseInt(number));
+            // A Streams group waits at least 45 s for a thread that dies, so it gets a new thread in feed() instead.
+            if (protocol.equals("classic")) failure.failAt(Integer.parseInt(number));
             return Arrays.asList(sentence.split(" "));
         }).groupBy((number, word) -> word).count().toStream()
             .mapValues(count -> count.toString()).to(output);
         Properties settings = test.settings();
-        settings.put("application.id", test.prefix + "-word-count");
+        settings.put("application.id", test.prefix + "-" + protocol + "-word-count");
+        settings.put("group.protocol", protocol);
         settings.put("processing.guarantee", "exactly_once_v2");
         settings.put("num.stream.threads", "2");
-        settings.put("session.timeout.ms", "6000"); // a thread that dies does not leave its group: it is waited for
+        // A thread that dies does not leave its group, which waits for its session to expire.
+        if (protocol.equals("classic")) settings.put("session.timeout.ms", "6000");
         settings.put("statestore.cache.max.bytes", "0"); // or only the last count of a commit would go out
-        settings.put("state.dir", test.folder("streams"));
+        settings.put("state.dir", test.folder(protocol));
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);
         streams = new KafkaStreams(builder.build(), settings);
@@ -56,6 +60,7 @@ class WordCount implements ExactlyOnce.Work {
 
     @Override
     public void feed() {
+        if (protocol.equals("streams") && sentences == 500) streams.addStreamThread();
         StringJoiner sentence = new StringJoiner(" ");
         for (int i = 0; i < 5; i++) {
             // Some words are rare, and some are everywhere.
@@ -77,10 +82,20 @@ class WordCount implements ExactlyOnce.Work {
     @Override
     public void end(ExactlyOnce test) throws Exception {
         producer.close();
-        boolean ended = test.check("Kafka Streams: " + words + " words in " + sentences + " sentences are counted", () ->
+        String name = "Kafka Streams with group.protocol=" + protocol + ": ";
+        boolean ended = test.check(name + words + " words in " + sentences + " sentences are counted", () ->
             ExactlyOnce.waitFor(() -> "counted " + counts.records.size() + "; " + streams.state() + " " + errors, () -> !isBehind()));
+        if (protocol.equals("streams")) test.check(name + "its three threads share the tasks", () -> {
+            String group = test.prefix + "-streams-word-count";
+            ExactlyOnce.waitFor(() -> "the tasks are not balanced", () -> {
+                var members = test.admin.describeStreamsGroups(List.of(group)).all().get().get(group).members();
+                var loads = members.stream().map(member ->
+                    member.assignment().activeTasks().stream().mapToInt(tasks -> tasks.partitions().size()).sum());
+                return loads.sorted().toList().equals(List.of(2, 3, 3));
+            });
+        });
         streams.close();
-        if (ended) test.check("Kafka Streams: every acknowledged record is counted once [INTEGRITY]", () -> {
+        if (ended) test.check(name + "every acknowledged record is counted once [INTEGRITY]", () -> {
             Map<String, Integer> counted = new HashMap<>();
             for (ConsumerRecord<String, String> record : counts.all()) {
                 int count = counted.merge(record.key(), 1, Integer::sum);
@@ -88,6 +103,6 @@ class WordCount implements ExactlyOnce.Work {
             }
             Checks.expect(counted.equals(sent), "counted " + counted + " of " + sent);
         });
-        test.check("Kafka Streams: no thread of it died of itself", () -> Checks.expect(errors.isEmpty(), errors.toString()));
+        test.check(name + "no thread failed unexpectedly", () -> Checks.expect(errors.isEmpty(), errors.toString()));
     }
 }

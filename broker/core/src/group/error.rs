@@ -99,6 +99,9 @@ pub enum GroupError {
     /// The member's regular expression is not valid.
     #[error("{0}")]
     InvalidRegularExpression(String),
+    /// The topology of a Streams member is malformed or too large.
+    #[error("{0}")]
+    InvalidTopology(String),
     /// The version of the request is too old for this kind of group.
     #[error("{0}")]
     UnsupportedVersion(String),

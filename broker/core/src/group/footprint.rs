@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::records::Part;
+use super::records::{GroupType, Part};
 use super::subscription;
 use crate::budget::Usage;
 
@@ -29,6 +29,8 @@ const MODERN_GROUP: usize = 4096;
 const MODERN_RECORD: usize = 448;
 /// The bytes in memory for each byte of a modern group's value.
 const DECODED_FACTOR: usize = 4;
+/// The same for a Streams group's topology and current assignments, whose tasks have entries in several maps.
+const TASK_FACTOR: usize = 40;
 /// A topic of a modern group, with its entry in the shard's index.
 const INDEXED_TOPIC: usize = 384;
 
@@ -78,8 +80,12 @@ pub(super) fn modern_group(id: &str, topics: usize) -> Usage {
 }
 
 /// The state that a value of `size` bytes stands for. It includes the group id, which each tombstone repeats.
-pub(super) fn modern_record(group: &str, part: &Part, size: usize) -> Usage {
-    let bytes = MODERN_RECORD + group.len() + DECODED_FACTOR * size;
+pub(super) fn modern_record(group: &str, group_type: GroupType, part: &Part, size: usize) -> Usage {
+    let factor = match (group_type, part) {
+        (GroupType::Streams, Part::Topology | Part::Current(_)) => TASK_FACTOR,
+        _ => DECODED_FACTOR,
+    };
+    let bytes = MODERN_RECORD + group.len() + factor * size;
     // Records with a name are removed with their members.
     part.name().map_or(Usage::stored(bytes), |name| Usage::active(bytes + 2 * name.len()))
 }

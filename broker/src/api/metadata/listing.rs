@@ -3,14 +3,11 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use bytes::BytesMut;
 use jackdaw_broker_core::metadata::catalog::{CreateTopic, CreateTopicError};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_protocol::messages::metadata_response::MetadataResponseTopic;
-use jackdaw_protocol::messages::{
-    CreateTopicsRequest, Encodable, EnvelopeRequest, MetadataRequest, Request, ResponseError, TopicName,
-};
+use jackdaw_protocol::messages::{MetadataRequest, ResponseError, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 use uuid::Uuid;
 
@@ -161,7 +158,9 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
     let (broker, mut quota) = (ctx.broker, MutationQuota::strict(ctx));
     if !broker.channel.is_active() {
         topics.retain(|name| names::check(name).is_ok());
-        auto_create::ask_with(broker, topics, |request| quota.applies().then(|| as_client(request, ctx)).flatten());
+        auto_create::ask_with(broker, topics, |request| {
+            quota.applies().then(|| forward::as_client(request, ctx)).flatten()
+        });
         return HashMap::new();
     }
     let (topics, _over_quota) = quota.admit(topics, |topics| {
@@ -171,14 +170,6 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
     });
     let results = broker.blocking(|| broker.topics.auto_create(&topics));
     topics.into_iter().zip(results).collect()
-}
-
-/// Wraps a request so that the controller charges it to this client.
-fn as_client(request: &CreateTopicsRequest, ctx: &Context<'_>) -> Option<EnvelopeRequest> {
-    let (api_key, api_version) = (CreateTopicsRequest::KEY, auto_create::ENVELOPED_VERSION);
-    let mut body = BytesMut::new();
-    request.encode(&mut body, api_version).ok()?;
-    Some(forward::envelope::<CreateTopicsRequest>(&Context { api_key, api_version, ..*ctx }, &body.freeze()))
 }
 
 fn failed(name: TopicName, error: ResponseError) -> Listed {

@@ -10,7 +10,8 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
-    Decodable, DefaultPrincipalData, Encodable, EnvelopeRequest, HeaderVersion, ResponseError, StrBytes,
+    CreateTopicsRequest, Decodable, DefaultPrincipalData, Encodable, EnvelopeRequest, HeaderVersion, Request,
+    ResponseError, StrBytes,
 };
 
 use super::admission::admit;
@@ -18,6 +19,7 @@ use super::throttle;
 use crate::api::errors::Failure;
 use crate::api::{ConnectionInfo, Context, Handler, Reply, Served, Serving, decode, serve, write};
 use crate::broker::Broker;
+use crate::control_plane::auto_create;
 use crate::control_plane::call::{ControllerRequest, call_controller};
 use crate::net::Outgoing;
 use crate::topics::Caller;
@@ -199,6 +201,14 @@ pub(crate) fn envelope<H: Handler>(ctx: &Context<'_>, body: &Bytes) -> EnvelopeR
         .with_request_data(data.freeze())
         .with_request_principal(Some(principal(ctx.connection)))
         .with_client_host_address(host)
+}
+
+/// Wraps a request so that the controller authorizes and charges it as this client's.
+pub(crate) fn as_client(request: &CreateTopicsRequest, ctx: &Context<'_>) -> Option<EnvelopeRequest> {
+    let (api_key, api_version) = (CreateTopicsRequest::KEY, auto_create::ENVELOPED_VERSION);
+    let mut body = BytesMut::new();
+    request.encode(&mut body, api_version).ok()?;
+    Some(envelope::<CreateTopicsRequest>(&Context { api_key, api_version, ..*ctx }, &body.freeze()))
 }
 
 /// Whose request it is, as Kafka's default principal builder writes it.

@@ -47,6 +47,13 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
     if key == QUORUM_KEY {
         return Some(Bytes::new());
     }
+    if key == StreamsGroupHeartbeatRequest::KEY {
+        let request = StreamsGroupHeartbeatRequest::default().with_group_id(thing.group());
+        return body(version, request.with_member_id(StrBytes::from_static_str("member")).with_member_epoch(1));
+    }
+    if key == StreamsGroupDescribeRequest::KEY {
+        return body(version, StreamsGroupDescribeRequest::default().with_group_ids(vec![thing.group()]));
+    }
     if key == UnregisterControllerRequest::KEY {
         return body(version, UnregisterControllerRequest::default().with_controller_id(77));
     }

@@ -143,7 +143,7 @@ impl<'a> Context<'a> {
             self.check_record(change)?;
             old = old + self.stored.usage_of(self.id, &change.part);
             if let Some(value) = &change.value {
-                new = new + footprint::modern_record(self.id, &change.part, value.len());
+                new = new + footprint::modern_record(self.id, self.group_type, &change.part, value.len());
             }
         }
         let growth =

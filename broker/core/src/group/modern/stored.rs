@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use crate::budget::Usage;
 use crate::group::footprint;
-use crate::group::records::Part;
+use crate::group::records::{GroupType, Part};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Stored {
+    group_type: GroupType,
     /// The size of each key's value.
     sizes: BTreeMap<Part, usize>,
     usage: Usage,
@@ -17,6 +18,10 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
+    pub(in crate::group) fn new(group_type: GroupType) -> Stored {
+        Stored { group_type, sizes: BTreeMap::new(), usage: Usage::default(), identity: Arc::default() }
+    }
+
     pub(in crate::group) fn is_empty(&self) -> bool {
         self.sizes.is_empty()
     }
@@ -36,7 +41,10 @@ impl Stored {
 
     /// The memory that `part` uses now.
     pub(super) fn usage_of(&self, group: &str, part: &Part) -> Usage {
-        self.sizes.get(part).map(|size| footprint::modern_record(group, part, *size)).unwrap_or_default()
+        self.sizes
+            .get(part)
+            .map(|size| footprint::modern_record(group, self.group_type, part, *size))
+            .unwrap_or_default()
     }
 
     /// Records a value of `size` bytes, or a tombstone.
@@ -44,7 +52,7 @@ impl Stored {
         self.usage = self.usage - self.usage_of(group, part);
         match size {
             Some(size) => {
-                self.usage = self.usage + footprint::modern_record(group, part, size);
+                self.usage = self.usage + footprint::modern_record(group, self.group_type, part, size);
                 self.sizes.insert(part.clone(), size);
             }
             None => {

@@ -24,7 +24,7 @@ fn create(group_type: GroupType) -> Option<Box<dyn Protocol>> {
 
         GroupType::Share => Some(Box::<ShareGroup>::default()),
 
-        GroupType::Streams => None,
+        GroupType::Streams => Some(Box::<crate::group::streams::StreamsGroup>::default()),
     }
 }
 

@@ -32,7 +32,7 @@ pub(super) struct Modern {
 
 impl Modern {
     pub(super) fn new(state: Box<dyn Protocol>) -> Modern {
-        Modern { state, stored: Stored::default(), indexed: Vec::new(), counted: None }
+        Modern { stored: Stored::new(state.group_type()), state, indexed: Vec::new(), counted: None }
     }
 
     pub(super) fn downcast<G: Protocol>(&self) -> Option<&G> {

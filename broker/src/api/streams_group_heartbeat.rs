@@ -1,0 +1,213 @@
+//! StreamsGroupHeartbeat, 0: a thread of Kafka Streams joins its group, reports its tasks and gets new ones (KIP-1071).
+
+mod internal_topics;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use jackdaw_broker_core::group::GroupError;
+use jackdaw_broker_core::group::streams::heartbeat::{EndpointPartitions, Heartbeat, Response};
+use jackdaw_broker_core::group::streams::layout::StatusCode;
+use jackdaw_broker_core::group::streams::records::Endpoint;
+use jackdaw_broker_core::group::streams::tasks::{self, Task, Tasks};
+use jackdaw_broker_core::group::streams::topology::{
+    CopartitionGroup, InternalTopic, KeyValue, MAX_TASKS, Subtopology, Topology,
+};
+use jackdaw_broker_core::metadata::features::STREAMS_VERSION;
+use jackdaw_protocol::messages::{
+    Encodable, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TopicName,
+    streams_group_heartbeat_request as request, streams_group_heartbeat_response as response,
+};
+use jackdaw_security::acl::{Operation, ResourceType};
+
+use super::errors::{self, Failure};
+use super::shared::group::{ensure_open, owned, owned_or_none, reply, wire};
+use super::{Context, Handler, Reply};
+
+/// Larger requests are rejected before they are converted and validated on a request worker.
+const MAX_REQUEST_BYTES: usize = 4 << 20;
+
+impl Handler for StreamsGroupHeartbeatRequest {
+    const MAX: i16 = 0;
+
+    fn handle(self, ctx: &Context<'_>) -> Reply<StreamsGroupHeartbeatResponse> {
+        let heartbeat = match admit(&self, ctx) {
+            Ok(heartbeat) => heartbeat,
+            Err(failure) => return Reply::Now(failed(failure)),
+        };
+        let (group, member_id) = (self.group_id.as_str(), wire(&self.member_id));
+        let outcome =
+            ctx.broker.groups.member_step(group, |shard, step| shard.streams_heartbeat(group, heartbeat, step));
+        let (broker, connection, client_id) = (ctx.broker.clone(), ctx.connection.clone(), ctx.client_id.cloned());
+        let (api_key, api_version) = (ctx.api_key, ctx.api_version);
+        reply(outcome, move |result| {
+            let mut response = match result {
+                Ok(response) => response,
+                Err(error) => return failed(failure(error)),
+            };
+            // Every heartbeat starts this again, so nothing is lost if the connection closes first.
+            if let Some(status) = response.statuses.iter_mut().find(|it| it.code == StatusCode::MissingInternalTopics) {
+                let client_id = client_id.as_ref();
+                let ctx = Context { broker: &broker, connection: &connection, client_id, api_key, api_version };
+                status.detail += &internal_topics::create(&response.missing_topics, &ctx);
+            }
+            to_message(response).with_member_id(member_id)
+        })
+    }
+}
+
+/// Authorizes, converts and validates the request.
+fn admit(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<Heartbeat, Failure> {
+    ctx.check_feature(&STREAMS_VERSION)?;
+    ctx.check(Operation::Read, ResourceType::Group, &request.group_id)?;
+    let heartbeat = from_message(request, ctx).map_err(failure)?;
+    heartbeat.validate(&request.group_id).map_err(failure)?;
+    if let Some(topology) = &heartbeat.topology {
+        topology.validate().map_err(|message| failure(GroupError::InvalidTopology(message)))?;
+        topology.topics().try_for_each(|topic| ctx.check(Operation::Describe, ResourceType::Topic, topic))?;
+        ensure_open(ctx).map_err(failure)?;
+    }
+    Ok(heartbeat)
+}
+
+fn failure(error: GroupError) -> Failure {
+    Failure::with(errors::group(&error).error, error.to_string())
+}
+
+fn failed(failure: Failure) -> StreamsGroupHeartbeatResponse {
+    let message = failure.message.map(|message| wire(&message));
+    StreamsGroupHeartbeatResponse::default().with_error_code(failure.error.code()).with_error_message(message)
+}
+
+fn from_message(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<Heartbeat, GroupError> {
+    let size = request.compute_size(ctx.api_version).unwrap_or(usize::MAX);
+    if size > MAX_REQUEST_BYTES {
+        let message = format!("The request has {size} bytes, which exceeds the limit of {MAX_REQUEST_BYTES}.");
+        let error = if request.topology.is_some() { GroupError::InvalidTopology } else { GroupError::InvalidRequest };
+        return Err(error(message));
+    }
+    if let Some(feature) = unsupported(request) {
+        return Err(GroupError::InvalidRequest(format!(
+            "{feature} not supported yet with group.protocol=streams. Use group.protocol=classic."
+        )));
+    }
+    let owned_tasks = match (&request.active_tasks, &request.standby_tasks, &request.warmup_tasks) {
+        (Some(active), Some(standby), Some(_)) => {
+            Some(Tasks { active: to_tasks(active)?, standby: to_tasks(standby)? })
+        }
+        (None, None, None) => None,
+        _ => return Err(GroupError::InvalidRequest("If one task-type is non-null, all must be non-null.".into())),
+    };
+    let endpoint = |it: &request::Endpoint| Endpoint::default().with_host(owned(&it.host)).with_port(it.port);
+    Ok(Heartbeat {
+        member_id: owned(&request.member_id),
+        member_epoch: request.member_epoch,
+        endpoint_epoch: request.endpoint_information_epoch,
+        client_id: ctx.client_id().into(),
+        client_host: ctx.client_host().into(),
+        rack_id: owned_or_none(request.rack_id.as_ref()),
+        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout| *timeout >= 0),
+        topology: request.topology.as_ref().map(to_topology),
+        owned: owned_tasks,
+        process_id: owned_or_none(request.process_id.as_ref()),
+        endpoint: request.user_endpoint.as_ref().map(endpoint),
+        client_tags: request.client_tags.as_deref().map(to_pairs),
+        shutdown: request.shutdown_application,
+    })
+}
+
+/// Kafka 4.3 rejects these too. It also rejects task offsets, which are only hints and are ignored here.
+fn unsupported(request: &StreamsGroupHeartbeatRequest) -> Option<&'static str> {
+    let mut subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
+    if request.instance_id.is_some() {
+        Some("Static membership is")
+    } else if request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty()) {
+        Some("Warm-up tasks are")
+    } else if subtopologies.any(|subtopology| !subtopology.source_topic_regex.is_empty()) {
+        Some("Regular expressions for source topics are")
+    } else {
+        None
+    }
+}
+
+fn to_tasks(lists: &[request::TaskIds]) -> Result<BTreeSet<Task>, GroupError> {
+    let count: usize = lists.iter().map(|ids| ids.partitions.len()).sum();
+    if count > MAX_TASKS {
+        return Err(GroupError::InvalidRequest(format!("The member owns {count} tasks; the limit is {MAX_TASKS}.")));
+    }
+    let mut all = BTreeSet::new();
+    for ids in lists {
+        // Comparing many tasks with a long id would be slow.
+        if ids.subtopology_id.len() > tasks::MAX_SUBTOPOLOGY_ID {
+            let message = format!("A subtopology id exceeds the limit of {} bytes.", tasks::MAX_SUBTOPOLOGY_ID);
+            return Err(GroupError::InvalidRequest(message));
+        }
+        all.extend(tasks::of_subtopology(owned(&ids.subtopology_id), ids.partitions.iter().copied()));
+    }
+    Ok(all)
+}
+
+fn to_pairs(pairs: &[request::KeyValue]) -> Vec<KeyValue> {
+    pairs.iter().map(|pair| KeyValue::default().with_key(owned(&pair.key)).with_value(owned(&pair.value))).collect()
+}
+
+fn to_topology(topology: &request::Topology) -> Topology {
+    let names = |topics: &[TopicName]| topics.iter().map(|topic| owned(topic)).collect::<Vec<_>>();
+    let internal = |topic: &request::TopicInfo| {
+        InternalTopic::default()
+            .with_name(owned(&topic.name))
+            .with_partitions(topic.partitions)
+            .with_replication_factor(topic.replication_factor)
+            .with_configs(to_pairs(&topic.topic_configs))
+    };
+    let copartitioned = |group: &request::CopartitionGroup| {
+        CopartitionGroup::default()
+            .with_source_topics(group.source_topics.clone())
+            .with_repartition_source_topics(group.repartition_source_topics.clone())
+    };
+    let subtopology = |it: &request::Subtopology| {
+        Subtopology::default()
+            .with_id(owned(&it.subtopology_id))
+            .with_source_topics(names(&it.source_topics))
+            .with_changelog_topics(it.state_changelog_topics.iter().map(internal).collect())
+            .with_repartition_sink_topics(names(&it.repartition_sink_topics))
+            .with_repartition_source_topics(it.repartition_source_topics.iter().map(internal).collect())
+            .with_copartition_groups(it.copartition_groups.iter().map(copartitioned).collect())
+    };
+    let subtopologies = topology.subtopologies.iter().map(subtopology).collect();
+    Topology::default().with_epoch(topology.epoch).with_subtopologies(subtopologies)
+}
+
+fn to_message(result: Response) -> StreamsGroupHeartbeatResponse {
+    let statuses = result.statuses.iter().map(|status| {
+        response::Status::default().with_status_code(status.code as i8).with_status_detail(wire(&status.detail))
+    });
+    let assignment = result.assignment.as_ref();
+    StreamsGroupHeartbeatResponse::default()
+        .with_member_epoch(result.member_epoch)
+        .with_heartbeat_interval_ms(result.heartbeat_interval_ms)
+        // Null would mean that the earlier statuses still hold.
+        .with_status(Some(statuses.collect()))
+        .with_active_tasks(assignment.map(|tasks| task_ids(&tasks.active)))
+        .with_standby_tasks(assignment.map(|tasks| task_ids(&tasks.standby)))
+        .with_warmup_tasks(assignment.map(|_| Vec::new()))
+        .with_endpoint_information_epoch(result.endpoint_epoch)
+        .with_partitions_by_user_endpoint(result.endpoints.map(|all| all.iter().map(endpoint_partitions).collect()))
+}
+
+fn task_ids(tasks: &BTreeSet<Task>) -> Vec<response::TaskIds> {
+    let lists = tasks::by_subtopology(tasks).into_iter();
+    lists.map(|(id, list)| response::TaskIds::default().with_subtopology_id(wire(id)).with_partitions(list)).collect()
+}
+
+fn endpoint_partitions(of: &EndpointPartitions) -> response::EndpointToPartitions {
+    let topic = |(name, partitions): &(Arc<str>, Vec<i32>)| {
+        response::TopicPartition::default().with_topic(TopicName(wire(name))).with_partitions(partitions.clone())
+    };
+    response::EndpointToPartitions::default()
+        .with_user_endpoint(
+            response::Endpoint::default().with_host(wire(&of.endpoint.host)).with_port(of.endpoint.port),
+        )
+        .with_active_partitions(of.active.iter().map(topic).collect())
+        .with_standby_partitions(of.standby.iter().map(topic).collect())
+}
