@@ -73,6 +73,7 @@ fn inflated_counts_in_every_api_at_every_version_cost_one_connection_each() {
     send!(AlterConfigsRequest, DescribeLogDirsRequest, CreatePartitionsRequest, DeleteGroupsRequest);
     send!(IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, OffsetDeleteRequest);
     send!(DescribeClusterRequest, DescribeProducersRequest, DescribeTopicPartitionsRequest, AlterReplicaLogDirsRequest);
+    send!(ConsumerGroupHeartbeatRequest, ConsumerGroupDescribeRequest);
     send!(ElectLeadersRequest, AlterPartitionReassignmentsRequest, DescribeQuorumRequest);
     send!(AddRaftVoterRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest, ListConfigResourcesRequest);
     send!(DescribeAclsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeUserScramCredentialsRequest);

@@ -191,6 +191,35 @@ async fn offset_requests_authorize_a_topic_id_by_the_topics_name() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn consumer_groups_need_permission_to_describe_their_topics() {
+    let (test, _) = with_secret().await;
+    let mut records = vec![allow("describer", Operation::Describe, ResourceType::Topic)];
+    records.extend(["stranger", "describer"].map(|user| allow(user, Operation::Read, ResourceType::Group)));
+    test.broker().topics.change(|_| (records, ())).unwrap();
+    let group = GroupId(StrBytes::from_static_str("secret"));
+    let (mut join, mut describe) = (bytes::BytesMut::new(), bytes::BytesMut::new());
+    ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(group.clone())
+        .with_member_id(StrBytes::from_static_str("a"))
+        .with_rebalance_timeout_ms(1000)
+        .with_subscribed_topic_names(Some(vec![topic("secret")]))
+        .with_topic_partitions(Some(vec![]))
+        .encode(&mut join, 1)
+        .unwrap();
+    ConsumerGroupDescribeRequest::default().with_group_ids(vec![group]).encode(&mut describe, 1).unwrap();
+    let row = |key| crate::api::find(key).unwrap();
+    for (user, code) in [("describer", 0), ("stranger", ResponseError::TopicAuthorizationFailed.code())] {
+        let mut joined =
+            ask(&test, user, row(ConsumerGroupHeartbeatRequest::KEY), 1, join.clone().freeze()).await.unwrap();
+        assert_eq!(ConsumerGroupHeartbeatResponse::decode(&mut joined, 1).unwrap().error_code, code, "{user}");
+        let mut described =
+            ask(&test, user, row(ConsumerGroupDescribeRequest::KEY), 1, describe.clone().freeze()).await.unwrap();
+        let described = ConsumerGroupDescribeResponse::decode(&mut described, 1).unwrap().groups.remove(0);
+        assert_eq!((described.error_code, described.members.len()), (code, usize::from(code == 0)), "{user}");
+    }
+}
+
 /// Requests of these name nothing, and some of their versions refuse nobody: the walk has nothing to compare.
 const OF_ALL: [&str; 5] =
     ["ListGroups", "ListTransactions", "DescribeCluster", "DescribeDelegationToken", "DescribeLogDirs"];

@@ -7,6 +7,7 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
 use jackdaw_broker_core::group::classic::Committer;
+use jackdaw_broker_core::group::consumer::{Heartbeat, HeartbeatResponse, TopicFilter};
 use jackdaw_broker_core::group::shard::{Commit, CommitOffset, FetchedOffset};
 use jackdaw_broker_core::group::{GroupError, GroupId};
 use jackdaw_broker_core::metadata::image::Configs;
@@ -14,7 +15,7 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
-use crate::coordinator::Groups;
+use crate::coordinator::{Groups, Outcome};
 use crate::testing::TestBroker;
 
 /// In sync by the metadata, and asks for no records by itself.
@@ -85,4 +86,31 @@ async fn without_replicas_the_next_coordinator_tells_offsets_though_another_grou
     assert_eq!(fetched("committing").wait().await, Err(GroupError::LoadInProgress), "it may be lost yet");
     let described = next.describe(&GroupId::from("committing")).wait().await;
     assert!(described.unwrap().is_some());
+}
+
+fn heartbeat(groups: &Groups, member_epoch: i32) -> Outcome<Result<HeartbeatResponse, GroupError>> {
+    let request = Heartbeat { member_id: "a", member_epoch, ..Heartbeat::default() };
+    let filter = || -> TopicFilter { Box::new(|_| true) };
+    groups.member_step("g", |shard, step| shard.consumer_heartbeat("g", &request, &filter, step))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_heartbeat_waits_for_a_load_and_for_its_epoch_but_not_for_offset_commits() {
+    let test = with_silent_replica().await;
+    let here = test.broker();
+    let joined = heartbeat(&here.groups, 0);
+    assert!(matches!(joined, Outcome::Later(_)));
+    assert!(matches!(heartbeat(&here.groups, 0), Outcome::Later(_)), "a retry depends on the same records");
+    let partition = here.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
+    let (epoch, end) = (partition.leader_epoch(), partition.log().log_end_offset());
+    partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), end, 0).unwrap();
+    let generation = joined.wait().await.unwrap().member_epoch;
+
+    let committer = Committer { member_id: "a".into(), instance_id: None, generation };
+    assert!(matches!(here.groups.commit(Commit { committer, ..commit("g", 7) }), Outcome::Later(_)));
+    assert!(matches!(heartbeat(&here.groups, generation), Outcome::Now(Ok(_))));
+
+    let next = Groups::new(Arc::new(ArcSwap::from_pointee(Config::clone(&here.config()))), here.clock.clone());
+    next.follow(&here.topics.registry(), here.node_id());
+    assert_eq!(heartbeat(&next, generation).wait().await, Err(GroupError::LoadInProgress));
 }
