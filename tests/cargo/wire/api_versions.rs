@@ -37,10 +37,10 @@ fn produce_is_advertised_from_version_zero_so_that_old_librdkafka_turns_compress
 }
 
 #[test]
-fn what_is_not_there_yet_is_not_advertised() {
-    let keys: Vec<i16> = ask(4).api_keys.iter().map(|api| api.api_key).collect();
-    for later in [68, 76] {
-        assert!(!keys.contains(&later), "API {later} is advertised");
+fn the_versions_by_which_clients_recognize_kafka_4_4_are_advertised() {
+    let newest: Vec<_> = ask(4).api_keys.iter().map(|api| (api.api_key, api.max_version)).collect();
+    for api in [(2, 11), (8, 10), (9, 10), (18, 5), (28, 6), (35, 5), (42, 3), (68, 1), (76, 1), (80, 1), (94, 0)] {
+        assert!(newest.contains(&api), "{api:?} is not in {newest:?}");
     }
 }
 

@@ -32,7 +32,7 @@ fn an_older_epoch_commits_only_the_tasks_that_it_had() {
     world.reload();
     let stale = [
         (CommitApi::MemberEpochs, GroupError::StaleMemberEpoch),
-        (CommitApi::Transaction, GroupError::IllegalGeneration),
+        (CommitApi::Transaction, GroupError::StaleMemberEpoch),
     ];
     for (api, stale) in stale {
         assert_eq!(commit(&mut world, api, "a", 3, 1), Ok(()));
