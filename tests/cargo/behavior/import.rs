@@ -3,8 +3,8 @@
 //! `import/` has two directories:
 //! - `kafka-4.3.1.tar.gz`: Kafka wrote it, with the groups of `group_kinds` and `transaction.version` lowered to 1. The first test writes
 //!   such an archive to the path in `JACKDAW_KAFKA_FIXTURE`, if that is set.
-//! - `imported-by-db82f21.tar.gz`: that release, which skips the records of these groups, imported the first directory and ran
-//!   `jackdaw group delete consumers`.
+//! - `imported-by-db82f21.tar.gz`: that release, which skips the records of these groups and leaves share state behind, imported the
+//!   partitions that Jackdaw wrote for `group_kinds`, and then ran `jackdaw group delete consumers`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -30,9 +30,9 @@ fn fixture(name: &str) -> PathBuf {
     broker::repository().join("tests/cargo/behavior/import").join(name)
 }
 
-fn unpack(name: &str) -> TempDir {
+fn unpack(archive: &Path) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    tar(&["-xzf"], &fixture(name), dir.path());
+    tar(&["-xzf"], archive, dir.path());
     dir
 }
 
@@ -61,10 +61,8 @@ fn options(dir: &Path) -> Options {
 
 #[test]
 fn groups_of_all_kinds_continue_after_an_import_with_their_configs_and_share_state() {
-    if let Some(archive) = std::env::var_os(WRITE_FIXTURE) {
-        write_kafka_fixture(Path::new(&archive));
-    }
-    let (kafka, ours) = (unpack(KAFKA_FIXTURE), tempfile::tempdir().unwrap());
+    let archive = std::env::var_os(WRITE_FIXTURE).map(PathBuf::from).inspect(|archive| write_kafka_fixture(archive));
+    let (kafka, ours) = (unpack(&archive.unwrap_or_else(|| fixture(KAFKA_FIXTURE))), tempfile::tempdir().unwrap());
     let printed = import(kafka.path(), ours.path(), &[]);
     assert!(printed.contains("transaction.version was downgraded in Kafka and stays at 1"), "{printed}");
     let broker = options(ours.path()).start();
@@ -76,7 +74,7 @@ fn groups_of_all_kinds_continue_after_an_import_with_their_configs_and_share_sta
 
 #[test]
 fn an_import_of_selected_topics_lists_the_group_state_that_it_skips() {
-    let (kafka, ours) = (unpack(KAFKA_FIXTURE), tempfile::tempdir().unwrap());
+    let (kafka, ours) = (unpack(&fixture(KAFKA_FIXTURE)), tempfile::tempdir().unwrap());
     let printed = import(kafka.path(), ours.path(), &["--dry-run", "--topic", TOPIC]);
     for note in ["the configs of 3 groups are not imported", "add --topic __share_group_state"] {
         assert!(printed.contains(note), "{printed}");
@@ -85,7 +83,7 @@ fn an_import_of_selected_topics_lists_the_group_state_that_it_skips() {
 
 #[test]
 fn records_that_an_earlier_release_skipped_do_not_revive_a_deleted_group_or_block_the_others() {
-    let dir = unpack("imported-by-db82f21.tar.gz");
+    let dir = unpack(&fixture("imported-by-db82f21.tar.gz"));
     let options = options(dir.path())
         .set("share.coordinator.state.topic.num.partitions", 1)
         .set("group.streams.min.heartbeat.interval.ms", 100)
