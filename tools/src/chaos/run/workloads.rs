@@ -2,7 +2,8 @@
 //!
 //! - `load` describes the load, `clients` starts and stops the clients, `client` is their connection, and `history` records them.
 //! - Plain clients: `producer`, `consumer`, `group_member`, `observer` and `rdkafka`.
-//! - Groups that the broker assigns: `consumer_group` (KIP-848) and `share_group`, which `broker_assigned` prepares.
+//! - Groups that the broker assigns: `consumer_group` (KIP-848) and `share_group`, which `broker_assigned` prepares
+//!   with `group_settings`.
 //! - Transactional clients: `transactional_writer` and `copier`, both built on `transactional_producer`.
 //! - `side_topics` are checked without the history: `compacted_topic` and `offset_checks`.
 
@@ -14,6 +15,7 @@ pub(super) mod consumer;
 pub(super) mod consumer_group;
 pub(super) mod copier;
 pub(super) mod group_member;
+pub(super) mod group_settings;
 pub(super) mod history;
 pub(super) mod load;
 pub(super) mod observer;

@@ -6,7 +6,8 @@
 //!
 //! [`Config`]: crate::config::Config
 
-use crate::config::alter::Settings;
+use std::collections::BTreeMap;
+
 use crate::config::definition;
 use crate::config::values::Values;
 
@@ -26,20 +27,20 @@ impl Bounded {
     }
 
     /// The group's value, or the default. As in Kafka, a stored value is clamped, because the bounds can change after it is set.
-    fn of(self, overrides: Option<&Settings>, name: &str) -> i32 {
+    fn of(self, overrides: Option<&BTreeMap<String, String>>, name: &str) -> i32 {
         number(overrides, name).map_or(self.default, |value| value.max(self.min).min(self.max))
     }
 }
 
-fn text<'a>(overrides: Option<&'a Settings>, name: &str) -> Option<&'a str> {
+fn text<'a>(overrides: Option<&'a BTreeMap<String, String>>, name: &str) -> Option<&'a str> {
     overrides?.get(name).map(|value| value.trim())
 }
 
-fn number(overrides: Option<&Settings>, name: &str) -> Option<i32> {
+fn number(overrides: Option<&BTreeMap<String, String>>, name: &str) -> Option<i32> {
     text(overrides, name)?.parse().ok()
 }
 
-fn flag(overrides: Option<&Settings>, name: &str) -> Option<bool> {
+fn flag(overrides: Option<&BTreeMap<String, String>>, name: &str) -> Option<bool> {
     text(overrides, name).map(|value| value.eq_ignore_ascii_case("true"))
 }
 
@@ -112,7 +113,7 @@ impl ConsumerGroupSettings {
     }
 
     /// The effective settings of a group with these overrides.
-    pub fn of_group(&self, overrides: Option<&Settings>) -> ConsumerGroupConfig {
+    pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> ConsumerGroupConfig {
         ConsumerGroupConfig {
             session_timeout_ms: self.session_timeout_ms.of(overrides, "consumer.session.timeout.ms"),
             heartbeat_interval_ms: self.heartbeat_interval_ms.of(overrides, "consumer.heartbeat.interval.ms"),
@@ -196,7 +197,7 @@ impl ShareGroupSettings {
     }
 
     /// The effective settings of a group with these overrides.
-    pub fn of_group(&self, overrides: Option<&Settings>) -> ShareGroupConfig {
+    pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> ShareGroupConfig {
         let delivery_count_limit = self.delivery_count_limit.of(overrides, "share.delivery.count.limit");
         let auto_offset_reset = text(overrides, "share.auto.offset.reset").and_then(ShareOffsetReset::parse);
         let dead_letter_topic = text(overrides, super::DEAD_LETTER_TOPIC).filter(|name| !name.is_empty());
@@ -300,7 +301,7 @@ impl StreamsGroupSettings {
     }
 
     /// The effective settings of a group with these overrides.
-    pub fn of_group(&self, overrides: Option<&Settings>) -> StreamsGroupConfig {
+    pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> StreamsGroupConfig {
         let initial_delay_ms = number(overrides, "streams.initial.rebalance.delay.ms");
         StreamsGroupConfig {
             session_timeout_ms: self.session_timeout_ms.of(overrides, "streams.session.timeout.ms"),

@@ -9,7 +9,7 @@ use super::node::{Node, Plan, Target};
 use super::proxy::{self, Pids};
 use super::volume::{self, Volume};
 use crate::chaos::run::faults::schedule::{Kind, Need, Schedule};
-use crate::chaos::run::workloads::broker_assigned;
+use crate::chaos::run::workloads::group_settings;
 use crate::chaos::run::{RunArgs, RunError};
 use crate::output;
 
@@ -169,7 +169,7 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
     let plan = Plan {
         target,
         nodes: args.drawn.nodes,
-        settings: [args.drawn.broker_settings(), broker_assigned::broker_settings(), args.settings.clone()].concat(),
+        settings: [args.drawn.broker_settings(), group_settings::broker_settings(), args.settings.clone()].concat(),
         out: out.to_owned(),
         faketime: means.faketime.clone().filter(|_| kinds.iter().any(|kind| kind.need() == Need::Clock)),
         first_port: if means.namespaces { 0 } else { free_ports()? },

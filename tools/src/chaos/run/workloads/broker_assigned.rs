@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jackdaw_protocol::messages::{ConsumerGroupHeartbeatRequest, Request, ResponseError, ShareGroupHeartbeatRequest};
 
+use super::group_settings::{BrokerAssigned, DELIVERY_LIMIT, DELIVERY_LIMIT_SETTING};
 use super::{consumer_group, share_group};
 use crate::chaos::run::admin::Admin;
 use crate::chaos::run::faults::cluster_changes::Whose;
@@ -11,34 +12,8 @@ use crate::chaos::run::random_config::Drawn;
 use crate::client::{ClientError, group_id, text};
 
 const PATIENCE: Duration = Duration::from_secs(60);
-const DELIVERY_LIMIT_SETTING: &str = "group.share.delivery.count.limit=";
-/// The highest limit that every broker allows, so that faults alone do not archive a record.
-const DELIVERY_LIMIT: u16 = 10;
 /// A group that is never created: heartbeats of its unknown member show whether a protocol is enabled.
 const PROBE: &str = "feature-probe";
-
-/// The groups that a run has on this cluster.
-#[derive(Debug, Default)]
-pub(crate) struct BrokerAssigned {
-    pub(crate) consumer_members: u32,
-    pub(crate) share_members: u32,
-    pub(crate) delivery_limit: u16,
-}
-
-/// Broker settings with which these groups replace a crashed member as quickly as the classic ones.
-pub(crate) fn broker_settings() -> Vec<String> {
-    let timeouts = ["consumer", "share"].into_iter().flat_map(|kind| {
-        [("session.timeout", 10_000), ("heartbeat.interval", 1_000)].into_iter().flat_map(move |(name, ms)| {
-            [format!("group.{kind}.min.{name}.ms={ms}"), format!("group.{kind}.{name}.ms={ms}")]
-        })
-    });
-    let share = [
-        "group.share.min.record.lock.duration.ms=10000".to_owned(),
-        "group.share.record.lock.duration.ms=10000".to_owned(),
-        format!("{DELIVERY_LIMIT_SETTING}{DELIVERY_LIMIT}"),
-    ];
-    timeouts.chain(share).collect()
-}
 
 /// Omits the groups that the cluster does not support, and adds a line for each to `not_run`. `settings` are the
 /// user's broker settings.

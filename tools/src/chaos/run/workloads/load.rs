@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use super::broker_assigned::BrokerAssigned;
+use super::group_settings::BrokerAssigned;
 use crate::chaos::run::random_config::Drawn;
 
 /// A partition under test.
