@@ -74,6 +74,11 @@ fn inflated_counts_in_every_api_at_every_version_cost_one_connection_each() {
     send!(IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, OffsetDeleteRequest);
     send!(DescribeClusterRequest, DescribeProducersRequest, DescribeTopicPartitionsRequest, AlterReplicaLogDirsRequest);
     send!(ConsumerGroupHeartbeatRequest, ConsumerGroupDescribeRequest);
+    send!(AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest);
+    send!(DescribeShareGroupOffsetsRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest);
+    send!(ReadShareGroupStateSummaryRequest, ShareAcknowledgeRequest, ShareFetchRequest);
+    send!(ShareGroupDescribeRequest, ShareGroupHeartbeatRequest, StreamsGroupDescribeRequest);
+    send!(StreamsGroupHeartbeatRequest, WriteShareGroupStateRequest);
     send!(ElectLeadersRequest, AlterPartitionReassignmentsRequest, DescribeQuorumRequest);
     send!(AddRaftVoterRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest, ListConfigResourcesRequest);
     send!(DescribeAclsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeUserScramCredentialsRequest);
