@@ -39,6 +39,11 @@ type Transactional interface {
 	Transactional(id, topic string) (Transaction, error)
 }
 
+// Extended is a Client with checks of its own.
+type Extended interface {
+	MoreChecks(prefix string, check func(what string, body func() error))
+}
+
 type Transaction func(records []Record, commit bool) (committed bool, err error)
 
 // A Member of a group.
@@ -143,6 +148,9 @@ func (r *run) topic() {
 	})
 	if client, ok := r.client.(Transactional); ok {
 		r.check("transactions: one aborted, one committed, read_committed", func() error { return r.transactions(client) })
+	}
+	if client, ok := r.client.(Extended); ok {
+		client.MoreChecks(r.prefix, r.check)
 	}
 	r.check("unknown topic is a clear error", func() error {
 		if err := r.client.DeleteTopic(r.prefix + "-nobody"); !r.client.IsUnknownTopic(err) {
