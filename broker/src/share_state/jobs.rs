@@ -98,6 +98,8 @@ async fn run(
     job: Job,
     offsets: &StartOffsets,
 ) -> Result<Report, GroupError> {
+    // Read before the job begins. A job that was superseded meanwhile would otherwise outbid its successor's state epoch.
+    let epochs = &stored_epochs(broker, group, &job).await;
     let plan = match begin(broker, group, token, &job).await {
         Ok(plan) => plan,
         Err(error) => {
@@ -111,10 +113,15 @@ async fn run(
     outcome.deleted = report.deletions.iter().filter(|(_, result)| result.is_ok()).map(|(topic, _)| *topic).collect();
     let (deletions, state_epoch) = (&report.deletions, plan.state_epoch);
     let results = call_each(keys(group, &plan.initialize), |key| {
-        let start_offset = offsets.get(&(key.topic_id, key.partition)).copied();
+        let id = (key.topic_id, key.partition);
+        let altered = offsets.get(&id).copied().zip(epochs.get(&id).cloned());
         async move {
             deletions.get(&key.topic_id).cloned().unwrap_or(Ok(()))?;
-            initialize_partition(broker, &key, state_epoch, start_offset).await
+            let Some((start_offset, stored_epoch)) = altered else {
+                return initialize_partition(broker, &key, state_epoch).await;
+            };
+            // Imported state can have a higher epoch than its group.
+            alter_partition(broker, &key, state_epoch.max(stored_epoch?.saturating_add(1)), start_offset).await
         }
     });
     for (key, result) in results.await {
@@ -126,6 +133,18 @@ async fn run(
     outcome.is_complete = report.first_error().is_none();
     broker.groups.finish_share_job(group, token, &outcome).wait().await?;
     Ok(report)
+}
+
+/// The state epochs of the partitions that `job` alters.
+async fn stored_epochs(
+    broker: &Arc<Broker>,
+    group: &GroupId,
+    job: &Job,
+) -> BTreeMap<(Uuid, i32), Result<i32, StateError>> {
+    let Job::Alter(partitions) = job else { return BTreeMap::new() };
+    let read = call_each(keys(group, partitions), |key| async move { call(broker, &key, Command::Summary).await });
+    let summaries = read.await.into_iter();
+    summaries.map(|(key, state)| ((key.topic_id, key.partition), state.map(|state| state.state_epoch))).collect()
 }
 
 async fn begin(broker: &Broker, group: &str, token: Token, job: &Job) -> Result<JobPlan, GroupError> {
@@ -157,19 +176,22 @@ async fn delete(
     results
 }
 
-/// With a start offset, replaces the partition's state. Without one, creates the state only if it is missing.
-async fn initialize_partition(
+/// Replaces the partition's state.
+async fn alter_partition(
     broker: &Arc<Broker>,
     key: &ShareKey,
     state_epoch: i32,
-    start_offset: Option<i64>,
+    start_offset: i64,
 ) -> Result<(), StateError> {
+    call(broker, key, Command::Initialize { state_epoch, start_offset }).await?;
+    // Concurrent jobs can derive the same epoch from imported state, and then only the first takes effect.
     let stored = call(broker, key, Command::Summary).await?;
-    if let Some(start_offset) = start_offset {
-        // Imported state can have a higher epoch than its group.
-        let state_epoch = state_epoch.max(stored.state_epoch.saturating_add(1));
-        return call(broker, key, Command::Initialize { state_epoch, start_offset }).await.map(drop);
-    }
+    if stored.start_offset == start_offset { Ok(()) } else { Err(StateError::FencedStateEpoch) }
+}
+
+/// Creates the partition's state if it is missing.
+async fn initialize_partition(broker: &Arc<Broker>, key: &ShareKey, state_epoch: i32) -> Result<(), StateError> {
+    let stored = call(broker, key, Command::Summary).await?;
     if (stored.state_epoch, stored.start_offset) != (NO_STATE_EPOCH, UNINITIALIZED_OFFSET) {
         return Ok(());
     }

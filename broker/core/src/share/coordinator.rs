@@ -190,8 +190,12 @@ impl Shard {
         let stored = self.entries.get(key).map(|entry| &entry.current);
         match stored.map(|stored| stored.state.state_epoch) {
             Some(epoch) if state_epoch != UNSET && state_epoch < epoch => return Err(StateError::FencedStateEpoch),
-            // A delayed duplicate would make `share.auto.offset.reset` apply again, and so skip records.
-            Some(epoch) if state_epoch == epoch && start_offset == UNINITIALIZED_OFFSET => return Ok(()),
+            // A delayed duplicate would erase progress, or make `share.auto.offset.reset` apply again and skip records.
+            Some(epoch)
+                if state_epoch == epoch && (epoch != NO_STATE_EPOCH || start_offset == UNINITIALIZED_OFFSET) =>
+            {
+                return Ok(());
+            }
             Some(_) => {}
             None => self.account.check(Usage::stored(footprint(key, 0)))?,
         }

@@ -111,6 +111,16 @@ fn delayed_requests_do_not_move_the_start_offset_back() {
 }
 
 #[test]
+fn a_delayed_duplicate_of_an_alteration_keeps_the_progress() {
+    let (mut it, accepted) = (Coordinator::new(), [batch(51, 52, Acknowledged, 1)]);
+    it.initialize(0, 2, 10).unwrap();
+    it.run(0, write(2, 0, 50, &accepted)).unwrap();
+    it.initialize(0, 2, 10).unwrap();
+    let state = it.read(0).unwrap();
+    assert_eq!((state.start_offset, state.batches), (50, accepted.to_vec()));
+}
+
+#[test]
 fn invalid_and_oversized_writes_change_nothing() {
     let mut it = Coordinator::new();
     it.initialize(0, 1, 0).unwrap();
@@ -209,7 +219,8 @@ proptest! {
         for (partition, kind, batch) in steps {
             match kind {
                 0 => drop(it.run(partition, Command::Delete)),
-                1 | 2 => drop(it.initialize(partition, 1, batch.first_offset)),
+                1 => drop(it.initialize(partition, 1, batch.first_offset)),
+                2 => drop(it.initialize(partition, UNSET, batch.first_offset)),
                 3 => assert!(!it.step(|shard, step| shard.renew_snapshots(5, step))),
                 _ => drop(it.run(partition, write(1, 0, batch.first_offset / 2, &[batch]))),
             }
