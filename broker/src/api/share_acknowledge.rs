@@ -47,6 +47,10 @@ fn acknowledge(request: ShareAcknowledgeRequest, ctx: &Context<'_>) -> Result<(R
             "Only ShareFetch can open a share session.",
         ));
     }
+    share_session::check_distinct(request.topics.iter().flat_map(|topic| {
+        let acknowledged = topic.partitions.iter().filter(|it| !it.acknowledgement_batches.is_empty());
+        acknowledged.map(|partition| (topic.topic_id, partition.partition_index))
+    }))?;
     let (member, mut results) = (Member::enter(ctx, key, request.share_session_epoch)?, Results::default());
     for topic in request.topics {
         for partition in topic.partitions {

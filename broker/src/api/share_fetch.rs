@@ -36,6 +36,8 @@ use crate::tasks::share_partition;
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
+/// By how many partitions a session may exceed those of the cluster, for topics that were just created or deleted.
+const SPARE_PARTITIONS: usize = 1000;
 
 impl Handler for ShareFetchRequest {
     const ASKS_QUOTAS: bool = true;
@@ -105,7 +107,10 @@ fn validate(request: &ShareFetchRequest) -> Result<(), Failure> {
     } else if ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&request.share_acquire_mode) {
         "ShareAcquireMode must be 0 (batch_optimized) or 1 (record_limit)."
     } else {
-        return Ok(());
+        return share_session::check_distinct(request.topics.iter().flat_map(|topic| {
+            let acknowledged = topic.partitions.iter().filter(|it| !it.acknowledgement_batches.is_empty());
+            acknowledged.map(|partition| (topic.topic_id, partition.partition_index))
+        }));
     };
     Err(Failure::with(ResponseError::InvalidRequest, message))
 }
@@ -368,7 +373,7 @@ impl Fetch {
 }
 
 /// Applies a request's epoch and partitions to its session, and returns the number of the fetch. A session that
-/// outgrows the broker's limit is closed.
+/// outgrows its own limit or the broker's is closed.
 fn update_session(
     broker: &Broker,
     member: &Member,
@@ -383,14 +388,32 @@ fn update_session(
         return Ok(number);
     }
     state.update(added, forgotten, epoch == INITIAL_EPOCH);
-    if state.partition_count() != before {
+    let count = state.partition_count();
+    if count != before {
+        let fits = if count > before { check_session_size(broker, count) } else { Ok(()) };
         let mut sessions = broker.share_leader.sessions.lock();
-        if let Err(error) = sessions.resize(&member.key, state.partition_count()) {
+        let resized = fits.and_then(|()| sessions.resize(&member.key, count).map_err(share_session::session_failure));
+        if let Err(failure) = resized {
             let _ = sessions.close(&member.key);
             drop(sessions);
             state.close();
-            return Err(share_session::session_failure(error));
+            return Err(failure);
         }
     }
     Ok(number)
+}
+
+/// Keeps one session from using up the broker's limit with partitions that do not exist.
+fn check_session_size(broker: &Broker, count: usize) -> Result<(), Failure> {
+    if count <= SPARE_PARTITIONS {
+        return Ok(());
+    }
+    let existing = broker.topics.image().partition_count();
+    if count <= existing + SPARE_PARTITIONS {
+        return Ok(());
+    }
+    Err(Failure::with(
+        ResponseError::ShareSessionLimitReached,
+        format!("The share session has {count} partitions, but the cluster has {existing}: fetch only assigned ones."),
+    ))
 }

@@ -144,6 +144,8 @@ struct Active {
     /// The acknowledgements that the next write stores.
     waiters: Vec<WriteWaiter>,
     verification: Verification,
+    /// The last call was a verification. A due write comes next, so that new sessions cannot starve acknowledgements.
+    verified_last: bool,
     is_loading_records: bool,
     /// The offset at which records were loaded into the page cache.
     loaded_offset: Option<i64>,
@@ -468,6 +470,7 @@ impl LedPartition {
                 read_committed: settings.config.read_committed,
                 waiters: Vec::new(),
                 verification: Verification::Done,
+                verified_last: false,
                 is_loading_records: false,
                 loaded_offset: None,
                 stalled: None,
@@ -491,10 +494,11 @@ impl LedPartition {
         }
         let call = if !may_call {
             None
-        } else if active.verification == Verification::Due {
-            active.verification = Verification::InFlight;
+        } else if active.verification == Verification::Due && !(active.verified_last && active.state.needs_write()) {
+            (active.verification, active.verified_last) = (Verification::InFlight, true);
             Some(Call::Verify(active.state.stored_start_offset()))
         } else {
+            active.verified_last = false;
             active.state.begin_write().map(|update| Call::Write(update, std::mem::take(&mut active.waiters)))
         };
         let undeliverable = if may_archive { active.state.undeliverable().collect() } else { Vec::new() };
@@ -511,6 +515,17 @@ impl LedPartition {
                 active.wakes_at_ms = 0;
             }
         });
+    }
+
+    /// Without sessions, nothing else detects that the group was deleted or that its offsets were altered.
+    pub(crate) fn verify_if_unused(&self) {
+        let mut inner = self.inner.lock();
+        if inner.sessions == 0
+            && let Some(active) = inner.active()
+        {
+            active.verification = Verification::Due;
+            self.changed.notify_one();
+        }
     }
 
     pub(crate) fn end_verification(&self) {

@@ -94,6 +94,17 @@ impl Member {
     }
 }
 
+/// Rejects a request with several lists of acknowledgements for one partition. Each list costs a copy of its state.
+pub(crate) fn check_distinct(acknowledged: impl Iterator<Item = PartitionId>) -> Result<(), Failure> {
+    let mut ids: Vec<_> = acknowledged.collect();
+    ids.sort_unstable();
+    let Some(&[(topic, index), _]) = ids.windows(2).find(|pair| pair[0] == pair[1]) else { return Ok(()) };
+    Err(Failure::with(
+        ResponseError::InvalidRequest,
+        format!("Partition {index} of topic {topic} has acknowledgements in several entries: send them in one."),
+    ))
+}
+
 pub(crate) fn now_ms(broker: &Broker) -> u64 {
     broker.clock.monotonic().as_millis() as u64
 }

@@ -56,6 +56,7 @@ pub(super) async fn archive(broker: &Arc<Broker>, led: &LedPartition, source: &P
             );
         }
         last_reason = reason;
+        led.verify_if_unused();
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(LONGEST_PAUSE);
     }

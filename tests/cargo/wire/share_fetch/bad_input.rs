@@ -31,6 +31,34 @@ fn invalid_acknowledgements_leave_all_locks_in_place() {
 }
 
 #[test]
+fn repeated_acknowledgements_for_a_partition_are_rejected() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(5);
+    let mut a = queue.consumer();
+    assert_eq!(a.fetch(1), vec![(0, 4, 1)]);
+    let epoch = a.epoch;
+    let mut request = a.request(1, 0);
+    let mut partition = queue.consumer().request(1, 0).topics.remove(0);
+    let batch = AcknowledgementBatch::default().with_last_offset(4).with_acknowledge_types(vec![ACCEPT]);
+    partition.partitions[0].acknowledgement_batches.push(batch);
+    request.topics = vec![partition; 2];
+    assert_eq!(a.client.call(1, &request).error_code, INVALID_REQUEST);
+    a.epoch = epoch;
+    assert_eq!(a.acknowledge(0, 4, &[ACCEPT]), 0);
+}
+
+#[test]
+fn a_session_cannot_have_far_more_partitions_than_the_cluster() {
+    let queue = Queue::on(Arc::new(options().start()), 0, &[]);
+    let mut a = queue.consumer();
+    let mut request = a.request(1, 0);
+    let partition = request.topics[0].partitions[0].clone();
+    request.topics[0].partitions = (0..2000).map(|index| partition.clone().with_partition_index(index)).collect();
+    assert_eq!(a.client.call(1, &request).error_code, SHARE_SESSION_LIMIT_REACHED);
+    assert_eq!(queue.consumer().poll(0).error_code, 0);
+}
+
+#[test]
 fn requests_without_a_valid_session_are_rejected() {
     let queue = Queue::new(&[]);
     let mut a = queue.consumer();
