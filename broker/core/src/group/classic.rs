@@ -201,10 +201,9 @@ impl ClassicGroup {
         for stored in value.members {
             group.add(Member::from_value(stored, protocol.clone()));
         }
-        group.leader = value.leader.filter(|leader| group.members.contains_key(leader));
-        if group.leader.is_none() {
-            group.leader = group.members.keys().next().cloned();
-        }
+        group.leader = value.leader.and_then(|leader| {
+            if group.members.contains_key(&leader) { Some(leader) } else { group.members.keys().next().cloned() }
+        });
         if !group.members.is_empty() {
             group.state = State::Stable { pending_sync: BTreeSet::new() };
         }
@@ -236,12 +235,15 @@ impl ClassicGroup {
         self.members.values().map(convert).collect()
     }
 
-    /// After loading: the members' sessions start again, and a group above `group.max.size` sheds members.
+    /// After loading: the members' sessions restart. The group rebalances if it exceeds `group.max.size`, or if it was
+    /// stored without a leader, as an unsettled consumer group is when it is downgraded.
     pub fn resume(&mut self, step: &mut Step) {
         for (id, member) in &self.members {
             set_timer(step, &self.id, TimerKind::Session(id.clone()), member.session_ms());
         }
-        if matches!(self.state, State::Stable { .. }) && self.members.len() > step.config.max_size {
+        let must_rebalance = self.leader.is_none() || self.members.len() > step.config.max_size;
+        if matches!(self.state, State::Stable { .. }) && must_rebalance {
+            self.leader = self.leader.take().or_else(|| self.members.keys().next().cloned());
             self.prepare_rebalance(step);
         }
     }

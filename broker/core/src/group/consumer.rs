@@ -129,6 +129,7 @@ impl ConsumerGroup {
         if old.as_ref() == Some(&spec) {
             return Ok(false);
         }
+        self.regexes.check_capacity(&spec.regex, old.as_ref().map_or("", |old| &*old.regex))?;
         let record = values::member(id, &spec);
         cx.check_record(&record)?;
         let enabled = &cx.broker().consumer_groups.assignors;

@@ -28,7 +28,7 @@ impl ClassicGroup {
         }
     }
 
-    pub(in crate::group) fn prepare_rebalance(&mut self, step: &mut Step) {
+    pub(super) fn prepare_rebalance(&mut self, step: &mut Step) {
         if matches!(self.state, State::CompletingRebalance { .. }) {
             self.answer_syncs_with_error(&GroupError::RebalanceInProgress, step);
         }

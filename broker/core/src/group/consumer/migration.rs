@@ -1,8 +1,9 @@
 //! Converts a group with members from the classic protocol, and back to it.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::member::{Classic, Current, Member, Spec, to_assignment};
+use super::member::{Classic, Current, Member, Partition, Spec, to_assignment};
 use super::{ConsumerGroup, embedded, values};
 use crate::group::classic::StateName;
 use crate::group::modern::{Context, Epochs, MemberEpoch};
@@ -34,12 +35,21 @@ impl ConsumerGroup {
         let too_large = || reject("its state does not fit into one batch of __consumer_offsets");
         let size = members.iter().map(|(member, _)| member.subscription.len() + member.assignment.len()).sum();
         cx.check_size(size).map_err(|_| too_large())?;
-        let mut changes = Vec::new();
+        let mut upgraded = Vec::new();
         for (stored, protocols) in members {
             let id = stored.member_id.clone();
-            let member = upgrade_member(stored, protocols, generation, cx.image()).ok_or_else(|| {
+            let (member, owned) = upgrade_member(stored, protocols, generation, cx.image()).ok_or_else(|| {
                 reject("a subscription or assignment is malformed, or has the user data of a custom assignor")
             })?;
+            upgraded.push((id, member, owned));
+        }
+        let mut held: HashSet<Partition> =
+            upgraded.iter().flat_map(|(_, member, _)| member.current.assigned.keys().copied()).collect();
+        let mut changes = Vec::new();
+        for (id, mut member, owned) in upgraded {
+            // During a rebalance, a cooperative member still consumes partitions that are in no assignment.
+            let unassigned = owned.into_iter().filter(|partition| held.insert(*partition));
+            member.current.assigned.extend(unassigned.map(|partition| (partition, generation)));
             let target = to_assignment(&member.current.assigned);
             changes.extend(values::whole_member(&id, &member, Some(&target)));
             member.extend_session(&id, cx);
@@ -48,7 +58,9 @@ impl ConsumerGroup {
         }
         self.topics.refresh(cx.image());
         let epoch = generation.max(1);
-        self.epochs = Epochs { group: epoch, metadata_hash: self.topics.hash(), target: epoch, target_ms: 0 };
+        // The classic assignments may be incomplete. Without a hash, the joining member starts an epoch even if it only
+        // replaces a static member.
+        self.epochs = Epochs { group: epoch, metadata_hash: 0, target: epoch, target_ms: 0 };
         changes.splice(0..0, [values::metadata(&self.epochs), self.epochs.target_change()]);
         cx.write_atomically(changes).map_err(|error| match error {
             GroupError::RecordTooLarge { .. } => too_large(),
@@ -61,8 +73,9 @@ impl ConsumerGroup {
         self.classic_members > 0 && self.classic_members == self.members.len()
     }
 
-    /// The classic group that continues this one, and whether it must rebalance. `None` if its members share no protocol.
-    pub(in crate::group) fn downgrade(&self, image: &Image, now_ms: i64) -> Option<(GroupValue, bool)> {
+    /// The classic group that continues this one. It has no leader if it must rebalance, so that a reload rebalances too.
+    /// `None` if its members share no protocol.
+    pub(in crate::group) fn downgrade(&self, image: &Image, now_ms: i64) -> Option<GroupValue> {
         let (leader, first) = self.members.iter().next()?;
         let (protocol, _) = self.common_protocol(&first.spec.classic.as_ref()?.protocols)?;
         let members = self.members.iter().map(|(id, Member { spec, current, .. })| {
@@ -80,24 +93,24 @@ impl ConsumerGroup {
             })
         });
         // The generation is the target's epoch, so that settled members can still commit before they rejoin.
-        let value = GroupValue {
+        Some(GroupValue {
             protocol_type: CONSUMER_PROTOCOL_TYPE.into(),
             generation: self.epochs.target,
             protocol: Some(protocol.clone()),
-            leader: Some(leader.clone()),
+            leader: (self.members.state(&self.epochs) == StateName::Stable).then(|| leader.clone()),
             state_since_ms: Some(now_ms),
             members: members.collect::<Option<_>>()?,
-        };
-        Some((value, self.members.state(&self.epochs) != StateName::Stable))
+        })
     }
 }
 
+/// The member, and the partitions that it reported as owned when it joined.
 fn upgrade_member(
     stored: MemberValue,
     protocols: classic::Protocols,
     generation: i32,
     image: &Image,
-) -> Option<Member> {
+) -> Option<(Member, Vec<Partition>)> {
     let subscription = embedded::decode_subscription(&stored.subscription, image)?;
     let assigned = embedded::decode_assignment(&stored.assignment, image)?;
     let spec = Spec {
@@ -115,5 +128,5 @@ fn upgrade_member(
         assigned: assigned.into_iter().map(|partition| (partition, generation)).collect(),
         ..Current::default()
     };
-    Some(Member { spec, current, ..Member::default() })
+    Some((Member { spec, current, ..Member::default() }, subscription.owned))
 }

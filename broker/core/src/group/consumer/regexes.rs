@@ -20,6 +20,9 @@ const MAX_PAUSE_MS: usize = 10_000;
 /// The most matches of all expressions of a group together, which bounds the memory of a resolution.
 const MAX_MATCHES: usize = 1 << 20;
 
+/// The most distinct expressions of a group, which bounds how long a resolution delays the jobs of other groups.
+pub(super) const MAX_PATTERNS: usize = 100;
+
 /// Sorted topic names.
 type Names = Arc<[Arc<str>]>;
 
@@ -28,7 +31,9 @@ pub(super) struct Regexes {
     by_pattern: BTreeMap<Arc<str>, Entry>,
     /// The image version and the time of the last resolution. `None` after a load.
     resolved: Option<(u64, i64)>,
-    /// Whether an expression is new, or its result could not be stored.
+    /// When the last resolution of all expressions started. `None` after a load, or if a result could not be stored.
+    refreshed_ms: Option<i64>,
+    /// Whether an expression is new.
     is_incomplete: bool,
     is_resolving: bool,
 }
@@ -59,6 +64,18 @@ impl Regexes {
         self.is_incomplete |= entry.topics.is_none();
     }
 
+    /// Checks that the group stays within [`MAX_PATTERNS`] if a member changes its expression from `old` to `new`.
+    pub(super) fn check_capacity(&self, new: &str, old: &str) -> Result<(), GroupError> {
+        let adds = !new.is_empty() && !self.by_pattern.contains_key(new);
+        let removes = self.by_pattern.get(old).is_some_and(|entry| entry.members == 1);
+        if adds && !removes && self.by_pattern.len() >= MAX_PATTERNS {
+            return Err(GroupError::InvalidRegularExpression(format!(
+                "the group has reached the limit of {MAX_PATTERNS} distinct regular expressions; use one of them, or another group"
+            )));
+        }
+        Ok(())
+    }
+
     pub(super) fn drop_if_unused(&mut self, pattern: &Arc<str>, cx: &mut Context) {
         if self.by_pattern.get(pattern).is_some_and(|entry| entry.members == 0) {
             self.by_pattern.remove(pattern);
@@ -86,23 +103,34 @@ impl Regexes {
             .extend(topics.map(|topics| (pattern.clone(), Entry { topics: Some(topics), ..Entry::default() })));
     }
 
+    /// Whether resolved expressions may be outdated: the topics changed, or permissions may have, which happens without notice.
+    fn is_stale(&self, cx: &Context) -> bool {
+        let interval_ms: i64 = cx.broker().consumer_groups.regex_refresh_interval_ms.into();
+        self.resolved.is_none_or(|(version, _)| version < cx.topic_list_version)
+            || self.refreshed_ms.is_none_or(|at_ms| !(0..interval_ms).contains(&cx.now_ms().saturating_sub(at_ms)))
+    }
+
     fn is_due(&self, cx: &Context) -> bool {
         if self.by_pattern.is_empty() || self.is_resolving {
             return false;
         }
-        let Some((version, at_ms)) = self.resolved else { return true };
-        let pause_ms = if self.is_incomplete || version < cx.topic_list_version {
-            (self.by_pattern.len() * cx.image().topics().len() / MATCHES_PER_MS).min(MAX_PAUSE_MS) as i64
-        } else {
-            // Permissions change without notice.
-            cx.broker().consumer_groups.regex_refresh_interval_ms.into()
-        };
+        let Some((_, at_ms)) = self.resolved else { return true };
+        if !self.is_incomplete && !self.is_stale(cx) {
+            return false;
+        }
+        let pause_ms = (self.by_pattern.len() * cx.image().topics().len() / MATCHES_PER_MS).min(MAX_PAUSE_MS) as i64;
         !(0..pause_ms).contains(&cx.now_ms().saturating_sub(at_ms))
     }
 }
 
 /// The visible topics that match each pattern. Patterns after the first [`MAX_MATCHES`] matches stay unresolved.
-fn resolve(patterns: Vec<Arc<str>>, image: &Image, is_visible: &TopicFilter) -> Vec<(Arc<str>, Names)> {
+/// `total` is the number of matches of the group's other expressions.
+fn resolve(
+    patterns: Vec<Arc<str>>,
+    mut total: usize,
+    image: &Image,
+    is_visible: &TopicFilter,
+) -> Vec<(Arc<str>, Names)> {
     let resolve_one = |pattern: Arc<str>| {
         // An imported expression may use syntax that this broker rejects. It matches nothing.
         let regex = TopicRegex::new(&pattern).ok();
@@ -110,7 +138,6 @@ fn resolve(patterns: Vec<Arc<str>>, image: &Image, is_visible: &TopicFilter) -> 
         let names: Names = image.topics().map(|topic| &topic.name).filter(matches).cloned().collect();
         (pattern, names)
     };
-    let mut total = 0;
     let results = patterns.into_iter().map(resolve_one).take_while(|(_, names)| {
         let fits = total < MAX_MATCHES;
         total += names.len();
@@ -133,9 +160,16 @@ impl ConsumerGroup {
         }
         if regexes.is_due(cx) {
             (regexes.is_resolving, regexes.is_incomplete) = (true, false);
-            let (patterns, image, filter) = (regexes.patterns(), cx.image().clone(), filter());
+            let (mut patterns, image, filter) = (regexes.patterns(), cx.image().clone(), filter());
+            let mut kept = 0;
+            if regexes.is_stale(cx) {
+                regexes.refreshed_ms = Some(cx.now_ms());
+            } else {
+                kept = patterns.iter().map(|pattern| regexes.topics_of(pattern).len()).sum();
+                patterns.retain(|pattern| !regexes.is_known(pattern));
+            }
             cx.offload(
-                move || (image.version, resolve(patterns, &image, &filter)),
+                move || (image.version, resolve(patterns, kept, &image, &filter)),
                 |group: &mut ConsumerGroup, (version, results), cx| group.put_resolved(version, results, cx),
             );
         }
@@ -171,7 +205,7 @@ impl ConsumerGroup {
                     }
                     entry.too_large = Some(error);
                 }
-                Err(_) => self.regexes.is_incomplete = true,
+                Err(_) => self.regexes.refreshed_ms = None,
             }
         }
         if is_changed {

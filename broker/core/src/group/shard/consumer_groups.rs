@@ -84,7 +84,7 @@ impl Shard {
         {
             return;
         }
-        let Some((value, must_rebalance)) = state.downgrade(&environment.image, step.now_ms) else { return };
+        let Some(value) = state.downgrade(&environment.image, step.now_ms) else { return };
         let id: GroupId = id.clone();
         let record = Record::Group { group: id.clone(), value: Some(value.clone()) };
         let removed = tombstones(&id, &group.membership);
@@ -97,9 +97,6 @@ impl Shard {
         step.effects.records.push(record);
         if let Some(classic) = self.classic_mut(&id) {
             classic.resume(step);
-            if must_rebalance {
-                classic.prepare_rebalance(step);
-            }
         }
         self.charge(&id);
     }

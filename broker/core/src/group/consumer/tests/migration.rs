@@ -13,6 +13,10 @@ use crate::group::{Answer, GroupType, Joined, Token};
 
 /// Joins as an eager consumer of a topic with a name of one character.
 fn classic_join(world: &mut World, member_id: &str, instance_id: Option<&str>, topic: u8) -> Joined {
+    join_with_subscription(world, member_id, instance_id, vec![0, 0, 0, 0, 0, 1, 0, 1, topic, 255, 255, 255, 255])
+}
+
+fn join_with_subscription(world: &mut World, member_id: &str, instance_id: Option<&str>, bytes: Vec<u8>) -> Joined {
     let join = Join {
         token: Token(1),
         member_id: member_id.into(),
@@ -22,7 +26,7 @@ fn classic_join(world: &mut World, member_id: &str, instance_id: Option<&str>, t
         session_timeout_ms: 30_000,
         rebalance_timeout_ms: REBALANCE_MS,
         protocol_type: "consumer".into(),
-        protocols: vec![("range".into(), vec![0, 0, 0, 0, 0, 1, 0, 1, topic, 255, 255, 255, 255].into())],
+        protocols: vec![("range".into(), bytes.into())],
         fresh: Uuid::from_u128(world.log.len() as u128),
         requires_known_id: false,
         can_skip_assignment: true,
@@ -170,4 +174,39 @@ fn classic_members_rejoin_only_when_the_target_is_ahead() {
     assert_eq!((describe(&world).state, classic_beat(&mut world, &old)), (StateName::Assigning, Ok(())));
     world.advance(1000);
     assert_eq!(classic_beat(&mut world, &old), Err(GroupError::RebalanceInProgress));
+}
+
+#[test]
+fn an_upgrade_by_a_static_member_assigns_partitions_that_have_no_owner() {
+    let (mut world, all) = with_topic(2);
+    let assignment = embedded::encode_assignment(&[(all[0], 0)].into(), &[0, 0], &world.config.environment.image);
+    let old = classic_join(&mut world, "", Some("i"), b't');
+    classic_sync(&mut world, &old, assignment);
+    assert_eq!(send(&mut world, static_join("new", "i", &["t"])).1, Some(all));
+}
+
+#[test]
+fn an_upgrade_during_a_cooperative_rebalance_waits_for_owned_partitions() {
+    let (mut world, _) = with_topic(2);
+    // Version 1: subscribes to `t`, and owns its partitions 0 and 1.
+    let mut subscription = vec![0, 1, 0, 0, 0, 1, 0, 1, b't', 255, 255, 255, 255];
+    subscription.extend([0, 0, 0, 1, 0, 1, b't', 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 1]);
+    let old = join_with_subscription(&mut world, "", None, subscription);
+    assert_eq!(send(&mut world, join("new", &["t"])), (2, Some(vec![])));
+    classic_join(&mut world, &old.member_id, None, b't');
+    assert_eq!(send(&mut world, beat("new", 2)).1.unwrap().len(), 1);
+}
+
+#[test]
+fn the_rebalance_after_a_downgrade_survives_a_reload() {
+    let (mut world, all) = with_topic(2);
+    let old = start_classic(&mut world, &all);
+    send(&mut world, join("new", &["t"]));
+    let old = classic_join(&mut world, &old.member_id, None, b't');
+    classic_sync(&mut world, &old, Bytes::new());
+    send(&mut world, beat("new", -1));
+    world.reload();
+    assert_eq!(world.shard.group_type(GROUP), Some(GroupType::Classic));
+    assert_eq!(classic_beat(&mut world, &old), Err(GroupError::RebalanceInProgress));
+    assert_eq!(classic_join(&mut world, &old.member_id, None, b't').leader, old.member_id);
 }

@@ -1,6 +1,7 @@
 //! Subscriptions by regular expression.
 
 use super::*;
+use crate::group::consumer::regexes::MAX_PATTERNS;
 
 pub(super) fn join_matching<'a>(member_id: &'a str, regex: &'a str) -> Heartbeat<'a> {
     Heartbeat { topics: None, regex: Some(regex), ..join(member_id, &[]) }
@@ -57,4 +58,30 @@ fn a_result_for_a_group_that_was_reloaded_is_dropped() {
     world.reload();
     world.run_jobs();
     assert_eq!(describe(&world).group_epoch, 2);
+}
+
+#[test]
+fn a_new_expression_is_resolved_without_the_others() {
+    let (mut world, all) = with_topic(1);
+    send(&mut world, join_matching("a", "t"));
+    world.run_jobs();
+    assert_eq!(send(&mut world, beat("a", 2)), (3, Some(all)));
+    let filter = || -> TopicFilter { Box::new(|topic| panic!("{topic} was matched again")) };
+    world.step(|shard, step| shard.consumer_heartbeat(GROUP, &join_matching("b", "u"), &filter, step)).unwrap();
+    let epoch = describe(&world).group_epoch;
+    world.run_jobs();
+    assert_eq!(describe(&world).group_epoch, epoch + 1);
+}
+
+#[test]
+fn the_distinct_expressions_of_a_group_are_limited() {
+    let mut world = World::new();
+    for index in 0..MAX_PATTERNS {
+        send(&mut world, join_matching(&format!("m{index}"), &format!("t{index}")));
+    }
+    let error = try_send(&mut world, join_matching("a", "new")).unwrap_err();
+    assert!(matches!(error, GroupError::InvalidRegularExpression(why) if why.contains("limit of 100")));
+    send(&mut world, join_matching("a", "t0"));
+    send(&mut world, join_matching("m1", "new"));
+    assert_eq!(describe(&world).members.len(), MAX_PATTERNS + 1);
 }
