@@ -297,9 +297,9 @@ fn an_interrupt_is_heard_while_no_broker_answers() {
     let (out, produced) = (is_out.clone(), Arc::new(AtomicU32::new(0)));
     let asked_to_write = produced.clone();
     let silent = move |_, asked: &mut Asked<'_>| {
-        let is_write = asked.api == ApiKey::Produce;
-        asked_to_write.fetch_add(is_write.into(), SeqCst);
-        (is_write || out.load(SeqCst)).then_some(Reply::Silence)
+        // The first batch is sent alone, so it gets a response.
+        let is_later_write = asked.api == ApiKey::Produce && asked_to_write.fetch_add(1, SeqCst) > 0;
+        (is_later_write || out.load(SeqCst)).then_some(Reply::Silence)
     };
     let nodes = topic.behind(1, |_| 1, silent);
 
@@ -307,7 +307,7 @@ fn an_interrupt_is_heard_while_no_broker_answers() {
     let mut producer = Running::new(topic.command(&nodes[0], "produce", &arguments));
     // More than may be under way: the last ones wait to be sent.
     producer.write(&"b\n".repeat(20));
-    while produced.load(SeqCst) < 5 {
+    while produced.load(SeqCst) < 1 + 5 {
         std::thread::sleep(Duration::from_millis(5));
     }
     assert_eq!(producer.interrupt(), Some(1));

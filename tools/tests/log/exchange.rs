@@ -233,7 +233,7 @@ fn old_messages_after_a_batch_are_converted_too() {
     batch.push(jackdaw_test_support::batch::now_ms(), None, Some(b"0"), &[]);
     let partition = source.join("lowered-2");
     std::fs::create_dir(&partition).unwrap();
-    let segment = [batch.build().to_vec(), Message::of(1, 1, "1".to_owned()).bytes()].concat();
+    let segment = [batch.build().to_vec(), Message::of(1, 1, "1").bytes()].concat();
     std::fs::write(partition.join("00000000000000000000.log"), segment).unwrap();
     std::fs::write(partition.join("00000000000000000002.log"), "").unwrap();
     let target = scratch.path().join("ours");

@@ -13,7 +13,6 @@ use crate::group::records::GroupType;
 use crate::group::{GroupError, Step, footprint};
 
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "a group that only has offsets is classic, and needs no allocation")]
 pub(super) enum Membership {
     Classic(ClassicGroup),
     Modern(Modern),
