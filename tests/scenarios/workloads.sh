@@ -10,13 +10,14 @@ report() { # WHAT STATUS
 
 workloads=()
 declare -A workload_pid workload_in
-start_workloads() { # SECONDS CLIENT[:transact]...: SECONDS is their time limit; `:transact` runs only transactions
+start_workloads() { # SECONDS CLIENT[:MODE]...: SECONDS is their time limit; `:transact` runs only transactions, `:consumer` uses KIP-848
   local seconds=$1 workload command
   shift
   workloads=("$@")
   for workload; do
     command=("$scenarios/../clients/${workload%:*}/workload" "$bootstrap")
     [[ $workload != *:transact ]] || command=("$scenarios/../clients/${workload%:*}/run" "$bootstrap" transact)
+    [[ $workload != *:consumer ]] || command+=(consumer)
     mkfifo "$scratch/$workload.in"
     timeout "$seconds" "${command[@]}" <"$scratch/$workload.in" >"$scratch/$workload.output" 2>&1 &
     workload_pid[$workload]=$!

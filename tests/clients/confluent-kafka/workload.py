@@ -1,14 +1,14 @@
 """Produces to a topic of its own, and consumes from it in a group of two, until the second line of input; then says whether anything
 was to be noticed of what happened to the brokers meanwhile. Record n of a partition has the value n.
 
-Called as: workload.py BOOTSTRAP PREFIX
+Called as: workload.py BOOTSTRAP PREFIX [GROUP_PROTOCOL]
 """
 import sys
 import threading
 import time
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
 
 from lifecycle import Checks, expect, wait_for
 
@@ -16,8 +16,9 @@ PARTITIONS = 6
 
 
 class Workload(Checks):
-    def __init__(self, bootstrap, prefix):
-        super().__init__("confluent-kafka")
+    def __init__(self, bootstrap, prefix, protocol="classic"):
+        super().__init__("confluent-kafka" if protocol == "classic" else f"confluent-kafka:{protocol}")
+        self.protocol = protocol
         self.settings = {"bootstrap.servers": bootstrap}
         self.topic, self.group = f"{prefix}-workload", f"{prefix}-workload-group"
         self.errors = []  # what an application would have had to handle
@@ -26,10 +27,16 @@ class Workload(Checks):
         self.read = [[] for _ in range(PARTITIONS)]
         self.sent, self.longest = [0] * PARTITIONS, 0.0
         self.producing = self.consuming = True
+        self.crashing = False
 
     def run(self):
         admin = AdminClient(self.settings)
         admin.create_topics([NewTopic(self.topic, PARTITIONS, 3)])[self.topic].result()
+        if self.protocol == "consumer":
+            # librdkafka uses the interval as the heartbeat's timeout. Jackdaw's default of 500 ms is too short on a loaded machine.
+            interval = ConfigEntry("consumer.heartbeat.interval.ms", "5000", incremental_operation=AlterConfigOpType.SET)
+            group = ConfigResource(ResourceType.GROUP, self.group, incremental_configs=[interval])
+            admin.incremental_alter_configs([group])[group].result()
         members = [Member(self), Member(self)]
         share = PARTITIONS // 2
         wait_for(lambda: all(len(m.assigned) == share for m in members), "two members do not share the partitions")
@@ -38,7 +45,8 @@ class Workload(Checks):
         producer.start()
         wait_for(lambda: all(len(records) > 10 for records in self.read), "nothing is read")
         print("workload started", flush=True)
-        sys.stdin.readline()  # what comes next is worse; this client need not know
+        sys.stdin.readline()
+        self.crashing = True
         sys.stdin.readline()
         self.producing = False
         producer.join()
@@ -97,19 +105,23 @@ class Workload(Checks):
 class Member(threading.Thread):
     def __init__(self, workload):
         super().__init__(daemon=True)
-        self.workload, self.assigned, self.changes = workload, [], 0
+        self.workload, self.assigned, self.changes = workload, set(), 0
         self.start()
 
     def moved(self, assigned):
         def told(_, partitions):
             if self.workload.consuming:
-                self.assigned = partitions if assigned else []
-                self.changes += 1
+                moved = {p.partition for p in partitions}
+                self.changes += bool(moved)
+                self.assigned = self.assigned | moved if assigned else self.assigned - moved
 
         return told
 
     def committed(self, error, _):
         # What is worth another try is tried with the next commit, also when the coordinator was not found yet.
+        # With KIP-848, a commit also times out if it delays a heartbeat by one interval, as it does while a killed broker is in the ISR.
+        if error and error.code() == KafkaError._TIMED_OUT and self.workload.protocol == "consumer" and self.workload.crashing:
+            return
         if error and not error.retriable() and error.code() not in (KafkaError._WAIT_COORD, KafkaError._TRANSPORT):
             self.workload.errors.append(f"commit: {error}")
 
@@ -117,7 +129,7 @@ class Member(threading.Thread):
         try:
             consumer = Consumer({
                 **self.workload.settings, "group.id": self.workload.group, "auto.offset.reset": "earliest",
-                "auto.commit.interval.ms": 200, "on_commit": self.committed,
+                "auto.commit.interval.ms": 200, "on_commit": self.committed, "group.protocol": self.workload.protocol,
             })
             consumer.subscribe([self.workload.topic], on_assign=self.moved(True), on_revoke=self.moved(False))
             while self.workload.consuming:

@@ -265,9 +265,13 @@ func (w *workload) join() *groupMember {
 			}
 		}
 	}
-	client := w.open(kgo.ConsumerGroup(w.group), kgo.ConsumeTopics(w.topic), kgo.DisableAutoCommit(),
+	options := []kgo.Opt{kgo.ConsumerGroup(w.group), kgo.ConsumeTopics(w.topic), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.OnPartitionsAssigned(change(1)), kgo.OnPartitionsRevoked(change(-1)), kgo.OnPartitionsLost(change(-1)))
+		kgo.OnPartitionsAssigned(change(1)), kgo.OnPartitionsRevoked(change(-1)), kgo.OnPartitionsLost(change(-1))}
+	if slices.Contains(os.Args[4:], "consumer") {
+		options = append(options, kgo.ServerSideBalancer())
+	}
+	client := w.open(options...)
 	go func() {
 		defer close(m.done)
 		defer client.Close()

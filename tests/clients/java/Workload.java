@@ -6,11 +6,12 @@ import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.*;
 
 /**
- * Produces to a topic of its own, and consumes from it in a group of two, until the second line of input; then says whether anything
- * was to be noticed of what happened to the brokers meanwhile. Record n of a partition has the value n.
+ * Produces to a topic of its own until the second line of input. A classic group, a KIP-848 group and a share group, each of two
+ * members, consume it. Then checks whether broker restarts were visible to the application. Record n of a partition has the value n.
  *
  * Called as: Workload NAME BOOTSTRAP PREFIX
  */
@@ -18,25 +19,20 @@ public class Workload extends Checks {
     static final int PARTITIONS = 6;
     static final long PATIENCE_MS = 30_000;
 
-    final String bootstrap, topic, group;
-    /** What an application would have had to handle. */
+    final String bootstrap, topic;
+    /** The errors that the producer reported to the application. */
     final Queue<String> errors = new ConcurrentLinkedQueue<>();
-    /** The offset of each acknowledged record, and those read in their order, by partition. */
+    /** The offset of each acknowledged record, by partition. */
     final List<Map<Integer, Long>> acknowledged = new ArrayList<>();
-    final List<List<ConsumerRecord<byte[], String>>> read = new ArrayList<>();
     final int[] sent = new int[PARTITIONS];
     volatile long longestWaitMs;
-    volatile boolean producing = true, consuming = true;
+    volatile boolean producing = true;
 
     Workload(String name, String bootstrap, String prefix) {
         super(name);
         this.bootstrap = bootstrap;
         topic = prefix + "-workload";
-        group = prefix + "-workload-group";
-        for (int p = 0; p < PARTITIONS; p++) {
-            acknowledged.add(new ConcurrentHashMap<>());
-            read.add(Collections.synchronizedList(new ArrayList<>()));
-        }
+        for (int p = 0; p < PARTITIONS; p++) acknowledged.add(new ConcurrentHashMap<>());
     }
 
     public static void main(String[] args) throws Exception {
@@ -45,57 +41,39 @@ public class Workload extends Checks {
         System.exit(workload.failed ? 1 : 0);
     }
 
-    void run() throws Exception {
+    Properties settings() {
         Properties settings = new Properties();
         settings.put("bootstrap.servers", bootstrap);
-        try (Admin admin = Admin.create(settings)) {
+        return settings;
+    }
+
+    void run() throws Exception {
+        try (Admin admin = Admin.create(settings())) {
             admin.createTopics(List.of(new NewTopic(topic, PARTITIONS, (short) 3))).all().get();
-            Member[] members = {new Member(), new Member()};
-            waitFor("two members do not share the partitions", () ->
-                members[0].assigned.size() == PARTITIONS / 2 && members[1].assigned.size() == PARTITIONS / 2);
-            int changes = members[0].changes + members[1].changes;
+            List<Group> groups = List.of(new Group("classic"), new Group("consumer"));
+            ShareGroup shareGroup = new ShareGroup(admin);
+            for (Group group : groups) group.waitUntilBalanced();
             Thread producer = new Thread(this::produce);
             producer.start();
-            waitFor("nothing is read", () -> read.stream().allMatch(records -> records.size() > 10));
+            for (Group group : groups) waitFor(group.id + " reads nothing", () -> group.read.stream().allMatch(records -> records.size() > 10));
+            waitFor("the share group reads nothing", () -> shareGroup.delivered.stream().noneMatch(Map::isEmpty));
             System.out.println("workload started");
             BufferedReader lines = new BufferedReader(new InputStreamReader(System.in));
             lines.readLine(); // what comes next is worse; this client need not know
             lines.readLine();
             producing = false;
             producer.join();
-            ends(admin, members, changes);
+            checkSends();
+            for (Group group : groups) group.finish(admin);
+            shareGroup.finish(admin);
         }
     }
 
-    void ends(Admin admin, Member[] members, int changes) throws Exception {
+    void checkSends() {
         int total = acknowledged.stream().mapToInt(Map::size).sum();
         check("no send failed of " + Arrays.stream(sent).sum() + ", the longest took " + longestWaitMs + " ms", () -> {
             expect(total == Arrays.stream(sent).sum(), total + " were acknowledged; " + errors);
             expect(longestWaitMs < PATIENCE_MS, "too long");
-        });
-        check("every acknowledged record is read once, in order, at its offset [INTEGRITY]", () -> {
-            waitFor("only " + read.stream().mapToInt(List::size).sum() + " of " + total + " are read", () ->
-                read.stream().mapToInt(List::size).sum() >= total);
-            for (int p = 0; p < PARTITIONS; p++) {
-                for (int n = 0; n < read.get(p).size(); n++) {
-                    ConsumerRecord<byte[], String> record = read.get(p).get(n);
-                    expect(record.value().equals("" + n), "record " + n + " of partition " + p + " is " + record.value());
-                    expect(acknowledged.get(p).get(n) == record.offset(), "acknowledged at " + acknowledged.get(p).get(n) + ": " + record);
-                }
-                expect(read.get(p).size() == sent[p], "partition " + p + " has " + read.get(p).size() + " of " + sent[p]);
-            }
-        });
-        consuming = false;
-        for (Member member : members) member.join();
-        check("no poll and no commit failed", () -> expect(errors.isEmpty(), errors.toString()));
-        check("no rebalance, as no member came or went", () ->
-            expect(members[0].changes + members[1].changes == changes, (members[0].changes + members[1].changes - changes) + " changes"));
-        check("committed offsets are those of the ends", () -> {
-            Map<TopicPartition, OffsetAndMetadata> committed = admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get();
-            for (int p = 0; p < PARTITIONS; p++) {
-                OffsetAndMetadata found = committed.get(new TopicPartition(topic, p));
-                expect(found != null && found.offset() == sent[p], "partition " + p + ": " + found + ", not " + sent[p]);
-            }
         });
     }
 
@@ -108,8 +86,7 @@ public class Workload extends Checks {
     }
 
     void produce() {
-        Properties settings = new Properties();
-        settings.put("bootstrap.servers", bootstrap);
+        Properties settings = settings();
         settings.put("linger.ms", "2");
         try (Producer<byte[], String> producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new StringSerializer())) {
             for (int i = 0; producing; i++) {
@@ -127,42 +104,153 @@ public class Workload extends Checks {
         }
     }
 
+    /** A group of two consumers with the given `group.protocol`. */
+    class Group {
+        final String protocol, id;
+        /** The records in the order in which they were read, by partition. */
+        final List<List<ConsumerRecord<byte[], String>>> read = new ArrayList<>();
+        final Queue<String> errors = new ConcurrentLinkedQueue<>();
+        final List<Member> members;
+        volatile boolean consuming = true;
+        int initialChanges;
+
+        Group(String protocol) {
+            this.protocol = protocol;
+            id = topic + "-" + protocol;
+            for (int p = 0; p < PARTITIONS; p++) read.add(Collections.synchronizedList(new ArrayList<>()));
+            members = List.of(new Member(this), new Member(this));
+            members.forEach(Thread::start);
+        }
+
+        int changes() {
+            return members.stream().mapToInt(member -> member.changes).sum();
+        }
+
+        void waitUntilBalanced() throws Exception {
+            waitFor("the members of " + id + " do not share the partitions", () ->
+                members.stream().allMatch(member -> member.assigned.size() == PARTITIONS / 2));
+            initialChanges = changes();
+        }
+
+        void finish(Admin admin) throws Exception {
+            String label = protocol + " group: ";
+            int total = acknowledged.stream().mapToInt(Map::size).sum();
+            check(label + "every acknowledged record is read once, in order, at its offset [INTEGRITY]", () -> {
+                waitFor("not all of " + total + " are read", () -> read.stream().mapToInt(List::size).sum() >= total);
+                for (int p = 0; p < PARTITIONS; p++) {
+                    for (int n = 0; n < read.get(p).size(); n++) {
+                        ConsumerRecord<byte[], String> record = read.get(p).get(n);
+                        expect(record.value().equals("" + n), "record " + n + " of partition " + p + " is " + record.value());
+                        expect(acknowledged.get(p).get(n) == record.offset(), "acknowledged at " + acknowledged.get(p).get(n) + ": " + record);
+                    }
+                    expect(read.get(p).size() == sent[p], "partition " + p + " has " + read.get(p).size() + " of " + sent[p]);
+                }
+            });
+            int changes = changes() - initialChanges;
+            consuming = false;
+            for (Member member : members) member.join();
+            check(label + "no poll and no commit failed", () -> expect(errors.isEmpty(), errors.toString()));
+            check(label + "no rebalance, as no member came or went", () -> expect(changes == 0, changes + " changes"));
+            check(label + "committed offsets are those of the ends", () -> {
+                Map<TopicPartition, OffsetAndMetadata> committed = admin.listConsumerGroupOffsets(id).partitionsToOffsetAndMetadata().get();
+                for (int p = 0; p < PARTITIONS; p++) {
+                    OffsetAndMetadata found = committed.get(new TopicPartition(topic, p));
+                    expect(found != null && found.offset() == sent[p], "partition " + p + ": " + found + ", not " + sent[p]);
+                }
+            });
+        }
+    }
+
+    /** A share group of two that accepts every record. A record is delivered again if its leader changes before it is accepted. */
+    class ShareGroup {
+        final String id = topic + "-share";
+        /** The offset of each delivered record, by partition. */
+        final List<Map<Integer, Long>> delivered = new ArrayList<>();
+        final Queue<String> errors = new ConcurrentLinkedQueue<>();
+        final List<Thread> members = List.of(new Thread(this::consume), new Thread(this::consume));
+        volatile boolean consuming = true;
+
+        ShareGroup(Admin admin) throws Exception {
+            for (int p = 0; p < PARTITIONS; p++) delivered.add(new ConcurrentHashMap<>());
+            AlterConfigOp earliest = new AlterConfigOp(new ConfigEntry("share.auto.offset.reset", "earliest"), AlterConfigOp.OpType.SET);
+            admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, id), List.of(earliest))).all().get();
+            members.forEach(Thread::start);
+        }
+
+        void consume() {
+            Properties settings = settings();
+            settings.put("group.id", id);
+            try (ShareConsumer<byte[], String> consumer = new KafkaShareConsumer<>(settings, new ByteArrayDeserializer(), new StringDeserializer())) {
+                consumer.subscribe(List.of(topic));
+                while (consuming) {
+                    for (ConsumerRecord<byte[], String> record : consumer.poll(Duration.ofMillis(100))) {
+                        delivered.get(record.partition()).put(Integer.valueOf(record.value()), record.offset());
+                    }
+                }
+                consumer.close(Duration.ofSeconds(2)); // After brokers have restarted, closing can take its whole timeout.
+            } catch (Exception error) {
+                errors.add("share consumer: " + error);
+            }
+        }
+
+        boolean startsAtEnds(Admin admin) throws Exception {
+            Map<TopicPartition, SharePartitionOffsetInfo> offsets =
+                admin.listShareGroupOffsets(Map.of(id, new ListShareGroupOffsetsSpec())).partitionsToOffsetInfo(id).get();
+            for (int p = 0; p < PARTITIONS; p++) {
+                SharePartitionOffsetInfo found = offsets.get(new TopicPartition(topic, p));
+                if (found == null || found.startOffset() != sent[p]) return false;
+            }
+            return true;
+        }
+
+        void finish(Admin admin) throws Exception {
+            check("share group: every acknowledged record is delivered, at its offset [INTEGRITY]", () ->
+                waitFor("the delivered records are not the acknowledged ones", () -> delivered.equals(acknowledged)));
+            check("share group: start offsets are those of the ends", () -> waitFor("records remain", () -> startsAtEnds(admin)));
+            consuming = false;
+            for (Thread member : members) member.join();
+            check("share group: no poll failed", () -> expect(errors.isEmpty(), errors.toString()));
+        }
+    }
+
     /** Commits what it has read, as it goes; a commit that goes back would show as an offset that is not the end's. */
     class Member extends Thread implements ConsumerRebalanceListener {
-        volatile Set<TopicPartition> assigned = Set.of();
+        final Group group;
+        final Set<TopicPartition> assigned = ConcurrentHashMap.newKeySet();
         volatile int changes;
 
-        Member() {
-            start();
+        Member(Group group) {
+            this.group = group;
         }
 
         @Override
         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-            assigned = new HashSet<>(partitions);
-            changes++;
+            if (!partitions.isEmpty()) changes++; // A KIP-848 member is also notified after it has only revoked partitions.
+            assigned.addAll(partitions);
         }
 
         @Override
         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-            if (consuming) changes++;
+            changes++;
+            assigned.removeAll(partitions);
         }
 
         @Override
         public void run() {
-            Properties settings = new Properties();
-            settings.put("bootstrap.servers", bootstrap);
-            settings.put("group.id", group);
+            Properties settings = settings();
+            settings.put("group.id", group.id);
+            settings.put("group.protocol", group.protocol);
             settings.put("enable.auto.commit", "false");
             settings.put("auto.offset.reset", "earliest");
             try (Consumer<byte[], String> consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new StringDeserializer())) {
                 consumer.subscribe(List.of(topic), this);
-                while (consuming) {
+                while (group.consuming) {
                     ConsumerRecords<byte[], String> records = consumer.poll(Duration.ofMillis(100));
-                    for (ConsumerRecord<byte[], String> record : records) read.get(record.partition()).add(record);
+                    for (ConsumerRecord<byte[], String> record : records) group.read.get(record.partition()).add(record);
                     if (!records.isEmpty()) consumer.commitSync();
                 }
             } catch (Exception error) {
-                errors.add("consumer: " + error);
+                group.errors.add("consumer: " + error);
             }
         }
     }
