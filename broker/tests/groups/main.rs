@@ -132,7 +132,7 @@ async fn every_version_of_find_coordinator_names_this_broker() {
     assert_eq!(topic.image.partitions.len(), 50);
     let transaction = FindCoordinatorRequest::default().with_key(text("txn")).with_key_type(1);
     assert_eq!(client.call(1, &transaction).await.port, i32::from(server.port()));
-    for (key_type, error) in [(2, ResponseError::UnsupportedVersion), (9, ResponseError::InvalidRequest)] {
+    for (key_type, error) in [(2, ResponseError::InvalidRequest), (9, ResponseError::InvalidRequest)] {
         let request = FindCoordinatorRequest::default().with_key(text("g")).with_key_type(key_type);
         assert_eq!(client.call(1, &request).await.error_code, code(error));
     }

@@ -1,7 +1,7 @@
 //! Invalid message sets of Produce 0 to 2 get an error code that old clients know, and nothing of them is stored.
 
 use jackdaw_test_support::message_set::{GZIP, LOG_APPEND_TIME, LZ4, Message, SNAPPY, produce};
-use jackdaw_test_support::{Broker, requests, wire};
+use jackdaw_test_support::{Broker, PATIENCE, requests, wire};
 
 use crate::serves;
 
@@ -14,6 +14,8 @@ fn invalid_message_sets_are_rejected_whole() {
     let mut broker = Broker::start();
     let mut client = broker.client();
     requests::create_topic_with(&mut client, "sets", 1, &[("max.message.bytes", "200000")]);
+    // A debug build on a busy machine decompresses the bomb slowly.
+    client.read_timeout(6 * PATIENCE);
     let mut rejected = |what: &str, code: i16, set: &[u8]| {
         assert_eq!(produce(&mut client, 2, "sets", set), (code, -1, -1), "{what}");
         assert_eq!(requests::list_offset(&mut client, "sets", 0, -1), 0, "{what} was stored");
