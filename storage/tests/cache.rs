@@ -122,6 +122,9 @@ fn evicted_records_are_cold_until_they_are_read_in() {
     log.flush().unwrap();
     assert!(log.segment_count() > 1);
     dir.set_time(Duration::from_secs(60));
+    // Loading this program's own code would count as a major fault too.
+    read_pages(&log, 0, MIB);
+    faults();
     for offset in [0, 5, 40, 85, 165, 239] {
         dir.let_go_of_idle_files();
         dir.let_go_of_idle_files();
