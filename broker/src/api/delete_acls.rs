@@ -1,4 +1,4 @@
-//! DeleteAcls, 0 to 3: removes the rules that filters find, all in one change of the metadata. Each filter is told what it found.
+//! DeleteAcls, 0 to 3: removes the ACLs that match the filters, in one metadata change, and returns the matches of each filter.
 
 use std::collections::BTreeSet;
 

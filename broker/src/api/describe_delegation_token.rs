@@ -1,4 +1,4 @@
-//! DescribeDelegationToken, 0 to 3 (KIP-48): the tokens of who asks, and those that he may know. Version 3 names who asked for
+//! DescribeDelegationToken, 0 to 3 (KIP-48): the tokens that the principal owns or may describe. Version 3 names the requester of
 //! each (KIP-373).
 
 use bytes::Bytes;

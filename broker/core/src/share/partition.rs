@@ -235,7 +235,7 @@ impl SharePartition {
     }
 
     /// Completes the write in flight. After a failure, acknowledged records are acquired again, as their members are
-    /// told; the other changes stay, and those that finish a record are written again.
+    /// notified; the other changes stay, and those that finish a record are written again.
     pub fn end_write(&mut self, is_stored: bool) {
         let Some(start_offset) = self.writing.take() else { return };
         if is_stored {

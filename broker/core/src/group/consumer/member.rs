@@ -19,7 +19,7 @@ pub(super) type Held = BTreeMap<Partition, i32>;
 pub(super) struct Member {
     pub(super) spec: Spec,
     pub(super) current: Current,
-    /// Whether a classic member was told to rejoin, and its rebalance timer is running.
+    /// Whether a classic member was required to rejoin, and its rebalance timer is running.
     pub(super) must_rejoin: bool,
     /// Whether a classic member has joined and not yet sent SyncGroup.
     pub(super) must_sync: bool,
@@ -55,7 +55,7 @@ pub(super) struct Current {
     pub(super) epoch: MemberEpoch,
     pub(super) state: State,
     pub(super) assigned: Held,
-    /// The partitions that the member was told to revoke and may still own.
+    /// The partitions that the member must revoke and may still own.
     pub(super) revoking: Held,
 }
 
