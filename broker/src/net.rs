@@ -16,7 +16,7 @@ pub(crate) mod stream;
 pub(crate) mod tls;
 mod unsent;
 
-pub use connections::Registry;
+pub use connections::{Registry, Software};
 pub use hosts::{is_at, is_known};
 pub use outgoing::Outgoing;
 pub use request_budget::RequestBudget;

@@ -1,7 +1,9 @@
-//! What our nodes and tools say to each other beyond Kafka's protocol: one API, and tagged fields in Kafka's messages.
+//! Jackdaw's additions to Kafka's protocol, for its nodes and tools: three APIs, and tagged fields in Kafka's messages.
 //!
 //! Look here before an upgrade: nodes of two releases speak to each other then. No entry changes its meaning; a new field gets the
 //! next free tag of its message.
+
+use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use uuid::Uuid;
@@ -12,6 +14,11 @@ pub const QUORUM_KEY: i16 = 31_000;
 pub const QUORUM_MESSAGE: i16 = 0;
 /// The version of Quorum that asks a node who it is.
 pub const QUORUM_WHO: i16 = 1;
+
+/// The keys of the APIs that only our tools use: DescribeClients and DescribeNode.
+pub const MONITORING_KEYS: Range<i16> = 20_000..20_002;
+/// The software name that our tools send in ApiVersions. No other client is offered [`MONITORING_KEYS`].
+pub const OWN_SOFTWARE_NAME: &str = "jackdaw";
 
 /// Our first tag, far from Kafka's, which count from 0.
 const FIRST_TAG: i32 = 0x4a44;

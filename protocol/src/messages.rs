@@ -19,6 +19,7 @@ mod cluster;
 pub mod error_codes;
 mod groups;
 mod log_dirs;
+mod monitoring;
 mod partitions;
 mod share_fetch;
 mod share_state;
@@ -44,6 +45,7 @@ described! {
     cluster: ApiVersions, AddRaftVoter, UnregisterController;
     groups: OffsetCommit, OffsetFetch, DeleteGroups;
     log_dirs: AlterReplicaLogDirs, DescribeLogDirs;
+    monitoring: DescribeClients, DescribeNode;
     partitions: ListOffsets, OffsetForLeaderEpoch;
     share_fetch: ShareFetch, ShareAcknowledge;
     share_state: WriteShareGroupState, ReadShareGroupStateSummary, DescribeShareGroupOffsets;

@@ -12,7 +12,7 @@ use jackdaw_protocol::messages::{
 };
 
 use super::{Context, Handler, Reply, Serving, TABLE, supported};
-use crate::net::Outgoing;
+use crate::net::{Outgoing, Software};
 
 /// API key.
 pub const KEY: i16 = ApiVersionsRequest::KEY;
@@ -36,6 +36,11 @@ impl Handler for ApiVersionsRequest {
         let mut response = ApiVersionsResponse::default().with_api_keys(Vec::with_capacity(TABLE.len()));
         response.api_keys.extend(served(ctx.connection.serving));
         if ctx.api_version >= FEATURES_SINCE {
+            if let Some(vitals) = ctx.broker.connections.vitals(ctx.connection.id) {
+                vitals
+                    .software
+                    .get_or_init(|| Software::new(&self.client_software_name, &self.client_software_version));
+            }
             let image = ctx.broker.topics.image();
             response.finalized_features_epoch = i64::try_from(image.version).unwrap_or(i64::MAX);
             for feature in features::ALL.iter().filter(|feature| feature.is_supported()) {

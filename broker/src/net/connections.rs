@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::future::poll_fn;
 use std::hash::Hash;
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -15,6 +15,26 @@ use parking_lot::Mutex;
 
 /// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
 pub(crate) const HELD_UP: u64 = u64::MAX;
+
+/// The client library of a connection, as its first ApiVersions request of version 3 or later named it (KIP-511).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Software {
+    /// Such as `apache-kafka-java` or `librdkafka`.
+    pub name: Arc<str>,
+    /// Its release.
+    pub version: Arc<str>,
+}
+
+impl Software {
+    /// The most bytes that are kept of a name or version.
+    const MAX_BYTES: usize = 128;
+
+    /// Copies the two texts, so that they do not keep their request in memory.
+    pub(crate) fn new(name: &str, version: &str) -> Software {
+        let bounded = |text: &str| Arc::from(&text[..text.floor_char_boundary(Software::MAX_BYTES)]);
+        Software { name: bounded(name), version: bounded(version) }
+    }
+}
 
 /// What a connection's task and the watch share. Times are the coarse clock's milliseconds; 0 means "not now".
 #[derive(Default)]
@@ -31,6 +51,7 @@ pub(crate) struct Vitals {
     is_of_node: AtomicBool,
     /// Its first request need not be looked at to see whose it is.
     pub(crate) is_known: bool,
+    pub(crate) software: OnceLock<Software>,
     closing: AtomicBool,
     reason: Mutex<Option<&'static str>>,
     pub(crate) waker: AtomicWaker,
@@ -279,6 +300,11 @@ impl Registry {
         connections.on_trial.remove(&id);
         connections.hold_place(&origin);
         Ok(())
+    }
+
+    /// The state that an open connection shares with other tasks.
+    pub(crate) fn vitals(&self, id: u64) -> Option<Arc<Vitals>> {
+        self.connections.lock().by_id.get(&id).map(|known| known.vitals.clone())
     }
 
     /// Closes a connection, if it is still open.

@@ -17,6 +17,7 @@ mod topics;
 mod transactions;
 
 use super::shape::Api;
+use crate::extensions::MONITORING_KEYS;
 
 pub(super) use groups::{CONSUMER_ASSIGNMENT, CONSUMER_SUBSCRIPTION};
 
@@ -32,8 +33,23 @@ const GROUPS: [&[Api]; 9] = [
     share::APIS,
 ];
 
-/// More than the highest API key.
-const KEYS: usize = 128;
+/// More than the highest of Kafka's API keys.
+const KAFKA_KEYS: i16 = 128;
+
+/// The length of the index: Kafka's keys, then those of our own APIs.
+const KEYS: usize = (KAFKA_KEYS + (MONITORING_KEYS.end - MONITORING_KEYS.start)) as usize;
+
+/// The position of a key in the index.
+#[inline]
+const fn position(key: i16) -> Option<usize> {
+    if key >= 0 && key < KAFKA_KEYS {
+        Some(key as usize)
+    } else if key >= MONITORING_KEYS.start && key < MONITORING_KEYS.end {
+        Some((key - MONITORING_KEYS.start + KAFKA_KEYS) as usize)
+    } else {
+        None
+    }
+}
 
 static BY_KEY: [Option<&Api>; KEYS] = by_key();
 
@@ -44,8 +60,9 @@ const fn by_key() -> [Option<&'static Api>; KEYS] {
         let mut i = 0;
         while i < GROUPS[group].len() {
             let api = &GROUPS[group][i];
-            assert!(index[api.key as usize].is_none(), "two rows for one API key");
-            index[api.key as usize] = Some(api);
+            let Some(at) = position(api.key) else { panic!("an API key is outside the index") };
+            assert!(index[at].is_none(), "two rows for one API key");
+            index[at] = Some(api);
             i += 1;
         }
         group += 1;
@@ -56,7 +73,7 @@ const fn by_key() -> [Option<&'static Api>; KEYS] {
 /// The API with this key, if the codec knows it.
 #[inline]
 pub(super) fn find(key: i16) -> Option<&'static Api> {
-    BY_KEY.get(usize::try_from(key).ok()?).copied().flatten()
+    BY_KEY.get(position(key)?).copied().flatten()
 }
 
 /// All APIs, by ascending key.

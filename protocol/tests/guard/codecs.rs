@@ -201,4 +201,6 @@ subjects! {
     DeleteShareGroupOffsetsRequest,
     StreamsGroupTopologyDescriptionUpdateRequest,
     UnregisterControllerRequest,
+    DescribeClientsRequest,
+    DescribeNodeRequest,
 }

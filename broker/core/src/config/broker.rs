@@ -61,6 +61,7 @@ pub struct Config {
     pub fetch_max_bytes: usize,
     pub max_incremental_fetch_session_cache_slots: usize,
     pub max_request_partition_size_limit: usize,
+    pub telemetry_max_bytes: usize,
 
     // topics
     pub num_partitions: i32,
@@ -174,6 +175,7 @@ impl Config {
             fetch_max_bytes: v.size("fetch.max.bytes"),
             max_incremental_fetch_session_cache_slots: v.size("max.incremental.fetch.session.cache.slots"),
             max_request_partition_size_limit: v.size("max.request.partition.size.limit"),
+            telemetry_max_bytes: v.size("telemetry.max.bytes"),
             num_partitions: v.int("num.partitions"),
             default_replication_factor: factor("default.replication.factor"),
             auto_create_topics_enable: v.flag("auto.create.topics.enable"),

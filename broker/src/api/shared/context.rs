@@ -10,6 +10,7 @@ pub use crate::authentication::Authenticated;
 use crate::authentication::Login;
 use crate::broker::Broker;
 pub use crate::broker::Serving;
+use crate::net::Software;
 use jackdaw_broker_core::quota::Worked;
 
 /// One client connection, as handlers see it.
@@ -71,6 +72,13 @@ impl Context<'_> {
     /// The client id, or "" where the client sent none.
     pub fn client_id(&self) -> &str {
         self.client_id.map_or("", |id| id.as_str())
+    }
+
+    /// The client's library, if it has sent ApiVersions 3 or later on this connection.
+    ///
+    /// This takes the lock of the connection registry, so it is for rare requests, such as a member's first heartbeat.
+    pub fn client_software(&self) -> Option<Software> {
+        self.broker.connections.vitals(self.connection.id)?.software.get().cloned()
     }
 
     /// The client's host as group members report it: `/127.0.0.1`, as Kafka prints it.

@@ -60,6 +60,7 @@ throttled! {
         CreateAclsResponse, CreateDelegationTokenResponse, CreatePartitionsResponse, CreateTopicsResponse,
         DeleteAclsResponse, DeleteGroupsResponse, DeleteRecordsResponse, DeleteShareGroupOffsetsResponse,
         DeleteTopicsResponse, DescribeAclsResponse, DescribeClientQuotasResponse, DescribeClusterResponse,
+        DescribeClientsResponse, DescribeNodeResponse,
         DescribeConfigsResponse, DescribeDelegationTokenResponse, DescribeGroupsResponse,
         DescribeLogDirsResponse, DescribeProducersResponse, DescribeShareGroupOffsetsResponse,
         DescribeTopicPartitionsResponse, DescribeTransactionsResponse, DescribeUserScramCredentialsResponse,

@@ -14,8 +14,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(100, 3_600_000),
         Medium,
         ClusterWide,
-        "Has no effect: the interval at which clients would push these metrics. The broker requests no client \
-         metrics, like Apache Kafka without a reporter for them.",
+        "The interval at which clients push these metrics. Client telemetry needs metrics.listener.",
     ),
     row(
         "match",
@@ -24,9 +23,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Has no effect: selects the clients of this subscription, as NAME=REGULAR EXPRESSION. Names are \
+        "Selects the clients of this subscription, as NAME=REGULAR EXPRESSION. Names are \
          client_instance_id, client_id, client_software_name, client_software_version, client_source_address and \
-         client_source_port. The broker requests no client metrics, like Apache Kafka without a reporter for them.",
+         client_source_port. Empty selects all clients.",
     ),
     row(
         "metrics",
@@ -35,7 +34,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Has no effect: the name prefixes of the subscribed metrics, or * for all. The broker requests no client \
-         metrics, like Apache Kafka without a reporter for them.",
+        "The name prefixes of the subscribed metrics, or * for all.",
     ),
 ];

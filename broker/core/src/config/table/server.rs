@@ -24,8 +24,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Has no effect: Java classes are not loaded. No reporter receives client metrics, so the broker requests \
-         none, like Apache Kafka without such a reporter.",
+        "Has no effect: Java classes are not loaded. Client telemetry is exposed at metrics.listener.",
     ),
     row(
         "auto.create.topics.enable",
@@ -403,6 +402,6 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Low,
         ReadOnly,
-        "Has no effect: the broker requests no client metrics, like Apache Kafka without a reporter for them.",
+        "The largest size of the metrics in one PushTelemetry request. Client telemetry needs metrics.listener.",
     ),
 ];
