@@ -2,6 +2,8 @@
 //! when somebody asks. Series are bounded by [`limits::METRIC_SERIES`] and [`limits::METRIC_TOPICS`].
 //! Labels that clients choose go through [`escape`]: the text format escapes no control character except the newline.
 
+pub(crate) mod scrape;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use jackdaw_broker_core::limits;
 use jackdaw_security::text::escape;
 use prometheus_client::encoding::EncodeLabelSet;
-use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -15,6 +14,8 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::broker::Broker;
 use crate::cleaner::CleanerStats;
 use crate::metrics::PartitionLabels;
+pub use crate::metrics::scrape::older_text;
+use crate::metrics::scrape::{Format, Scrape};
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfTopic {
@@ -33,24 +34,32 @@ struct OfQuota {
     client_id: String,
 }
 
-/// Everything as of now, in the text format of OpenMetrics; [`older_text`] makes Prometheus' own of it.
+/// All metrics in the OpenMetrics format.
 ///
 /// # Errors
-/// Only what the formatter says.
+/// A metric cannot be encoded.
 pub fn text(broker: &Broker) -> Result<String, std::fmt::Error> {
-    let mut registry = Registry::with_prefix("jackdaw");
-    broker.metrics.register_retention(&mut registry);
-    register_logs(&mut registry, broker);
-    register_dirs(&mut registry, broker);
-    register_cleaner(&mut registry, &broker.cleaner.stats);
-    register_quotas(&mut registry, broker);
-    gauge(&mut registry, "connections", "Open client connections", broker.connections.count());
+    render(broker, Format::OpenMetrics)
+}
+
+/// Collects the metrics of every part of the broker.
+pub(crate) fn render(broker: &Broker, format: Format) -> Result<String, std::fmt::Error> {
+    let mut scrape = Scrape::new(format);
+    register(scrape.registry(), broker);
+    // One line for each part: `broker.part.collect(&mut scrape);`.
+    scrape.finish()
+}
+
+fn register(registry: &mut Registry, broker: &Broker) {
+    broker.metrics.register_retention(registry);
+    register_logs(registry, broker);
+    register_dirs(registry, broker);
+    register_cleaner(registry, &broker.cleaner.stats);
+    register_quotas(registry, broker);
+    gauge(registry, "connections", "Open client connections", broker.connections.count());
     registry.register("logins", "Successful authentications", broker.authentication.logins.clone());
     let help = "Connections closed because authentication failed or timed out, or the session expired";
     registry.register("logins_refused", help, broker.authentication.refused.clone());
-    let mut text = String::new();
-    encode(&mut text, &registry)?;
-    Ok(text)
 }
 
 /// Sizes and offsets of the first topics by name, all partitions of a topic together.
@@ -174,26 +183,6 @@ fn register_damage(registry: &mut Registry, broker: &Broker) {
     registry.register("log_damaged_ranges", "Offset ranges that are unreadable because of corruption", damaged);
     let help = "Partitions that reject writes because corruption was found at startup";
     gauge(registry, "partitions_quarantined", help, quarantined.len());
-}
-
-/// Prometheus' text format, version 0.0.4, of one in OpenMetrics. There a counter has the name of its samples, and some comments
-/// do not exist.
-pub fn older_text(text: &str) -> String {
-    let counter = |line: &'_ str| line.strip_prefix("# TYPE ")?.strip_suffix(" counter").map(str::to_owned);
-    let counters: BTreeSet<String> = text.lines().filter_map(counter).collect();
-    let mut older = String::with_capacity(text.len() + 32 * counters.len());
-    for line in text.lines() {
-        let mut words = line.splitn(4, ' ');
-        match (words.next(), words.next(), words.next(), words.next()) {
-            (Some("#"), Some("UNIT" | "EOF"), ..) => continue,
-            (Some("#"), Some(kind), Some(name), Some(rest)) if counters.contains(name) => {
-                older.extend(["# ", kind, " ", name, "_total ", rest]);
-            }
-            _ => older.push_str(line),
-        }
-        older.push('\n');
-    }
-    older
 }
 
 fn gauge(registry: &mut Registry, name: &str, help: &str, value: usize) {

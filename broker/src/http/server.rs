@@ -15,7 +15,8 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 
 use crate::broker::Broker;
-use crate::http::metrics::{older_text, text};
+use crate::http::metrics::render;
+use crate::metrics::scrape::Format;
 use crate::net::bind::Bound;
 
 const OPEN_METRICS: HeaderValue =
@@ -75,9 +76,10 @@ fn prefers_older_text(accepted: &str) -> bool {
 }
 
 fn answer(method: &Method, path: &str, accepted: &str, broker: &Broker) -> Response<Full<Bytes>> {
+    let format = if prefers_older_text(accepted) { Format::Text } else { Format::OpenMetrics };
     let (status, kind, body) = match (method, path) {
-        (&Method::GET | &Method::HEAD, "/metrics") => match text(broker) {
-            Ok(text) if prefers_older_text(accepted) => (StatusCode::OK, OLDER_TEXT, older_text(&text)),
+        (&Method::GET | &Method::HEAD, "/metrics") => match render(broker, format) {
+            Ok(text) if format == Format::Text => (StatusCode::OK, OLDER_TEXT, text),
             Ok(text) => (StatusCode::OK, OPEN_METRICS, text),
             Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, PLAIN, error.to_string()),
         },

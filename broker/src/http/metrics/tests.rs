@@ -1,3 +1,5 @@
+use prometheus_client::encoding::text::encode;
+
 use super::*;
 
 #[test]
