@@ -150,9 +150,7 @@ impl<M: Machine> Quorum<M> {
     /// # Errors
     /// The files cannot be read, or belong elsewhere. Nothing on the disk has been changed then.
     pub async fn start(options: Options, machine: M, transport: Arc<dyn Transport>) -> Result<Quorum<M>, StartError> {
-        let disk = Directory::open(&options.directory);
-        let disk = disk.map_err(|error| StartError::Io { path: options.directory.clone(), error })?;
-        Quorum::start_on(Arc::new(disk), options, machine, transport).await
+        Quorum::start_wrapped(options, machine, transport, false, |disk| disk).await
     }
 
     /// Like [`Quorum::start`], for a founder that has state to import into a new quorum. When all other founders have reported
@@ -165,9 +163,24 @@ impl<M: Machine> Quorum<M> {
         machine: M,
         transport: Arc<dyn Transport>,
     ) -> Result<Quorum<M>, StartError> {
+        Quorum::start_wrapped(options, machine, transport, true, |disk| disk).await
+    }
+
+    /// [`Quorum::start`], or with `seeds` [`Quorum::start_as_seed`], on the disk that `wrap` returns for the directory. A
+    /// wrapper can measure the calls to the disk.
+    ///
+    /// # Errors
+    /// As [`Quorum::start`].
+    pub async fn start_wrapped(
+        options: Options,
+        machine: M,
+        transport: Arc<dyn Transport>,
+        seeds: bool,
+        wrap: impl FnOnce(Arc<dyn Disk>) -> Arc<dyn Disk>,
+    ) -> Result<Quorum<M>, StartError> {
         let disk = Directory::open(&options.directory);
         let disk = disk.map_err(|error| StartError::Io { path: options.directory.clone(), error })?;
-        Quorum::launch(Arc::new(disk), options, machine, transport, true).await
+        Quorum::launch(wrap(Arc::new(disk)), options, machine, transport, seeds).await
     }
 
     /// Like [`Quorum::start`], on a disk of a simulation.

@@ -45,6 +45,7 @@ impl Clock {
 }
 
 /// See [`Clock::stopwatch`].
+#[derive(Clone, Copy, Debug)]
 pub struct Stopwatch(Instant);
 
 impl Stopwatch {
