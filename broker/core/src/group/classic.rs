@@ -283,6 +283,11 @@ impl ClassicGroup {
         matches!(self.state, State::Empty)
     }
 
+    /// The number of members, including those that were given an id and have not joined with it yet.
+    pub(super) fn size(&self) -> usize {
+        self.members.len() + self.pending_joins.len()
+    }
+
     /// Nobody is in it or about to be, and nothing of it was ever stored.
     pub fn is_trace(&self) -> bool {
         self.is_empty() && self.pending_joins.is_empty() && self.generation == 0 && self.protocol_type.is_none()

@@ -48,6 +48,14 @@ impl Shard {
         self.groups.get(id).map(|group| group.membership.group_type())
     }
 
+    /// The number of members of a group of any kind, including pending ones; 0 if the group does not exist.
+    pub fn group_size(&self, id: &str) -> usize {
+        self.groups.get(id).map_or(0, |group| match &group.membership {
+            Membership::Classic(classic) => classic.size(),
+            Membership::Modern(modern) => modern.state.member_count(),
+        })
+    }
+
     pub(crate) fn modern<G: Protocol + Default>(&self, id: &str) -> Result<&G, GroupError> {
         let group = self.groups.get(id).ok_or(GroupError::GroupIdNotFound)?;
         let state = group.membership.modern().and_then(Modern::downcast);
