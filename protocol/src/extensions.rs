@@ -49,6 +49,10 @@ pub const CONTROLLER_TAG: i32 = FIRST_TAG + 7;
 /// alone.
 pub const MIN_ISR_TAG: i32 = FIRST_TAG;
 
+/// A partition in ListOffsets: offsets, 8 bytes each. In the response: for each of them, the timestamp of the first record
+/// from there on, 8 bytes; `i64::MAX` if there is none below the high watermark, and negative if it is unknown.
+pub const RECORD_TIMES_TAG: i32 = FIRST_TAG;
+
 /// WriteTxnMarkers: the `transaction.version` of the transaction, 1 byte. In Kafka's protocol it comes with version 2.
 pub const TRANSACTION_VERSION_TAG: i32 = FIRST_TAG;
 
@@ -93,6 +97,16 @@ pub fn write_brokers(brokers: &[i32]) -> Bytes {
 /// The brokers that a heartbeat names.
 pub fn read_brokers(bytes: &Bytes) -> Vec<i32> {
     bytes.as_chunks().0.iter().map(|id| i32::from_be_bytes(*id)).collect()
+}
+
+/// The encoding of offsets and timestamps in [`RECORD_TIMES_TAG`].
+pub fn write_longs(values: &[i64]) -> Bytes {
+    values.iter().flat_map(|value| value.to_be_bytes()).collect()
+}
+
+/// The values of [`write_longs`]. An incomplete one at the end is ignored.
+pub fn read_longs(bytes: &Bytes) -> Vec<i64> {
+    bytes.as_chunks().0.iter().map(|value| i64::from_be_bytes(*value)).collect()
 }
 
 #[cfg(test)]

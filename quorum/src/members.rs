@@ -153,6 +153,16 @@ impl<M: Machine> Quorum<M> {
         membership.nodes().map(member).collect()
     }
 
+    /// The index of the last entry in this node's log, committed or not.
+    pub fn last_index(&self) -> Option<u64> {
+        self.inner.raft.metrics().borrow().last_log_index
+    }
+
+    /// The node that this node voted for in the current term.
+    pub fn vote(&self) -> Option<u64> {
+        self.inner.raft.metrics().borrow().vote.leader_id().voted_for()
+    }
+
     /// The state of the quorum; how far the others are is known to the leader only.
     pub fn status(&self) -> Status {
         let leadership = *self.inner.leadership.borrow();

@@ -76,7 +76,7 @@ pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,
 };
-pub use disk::{FileSystem, OpenMode, Operation, is_directory, map_budget, send_from_file};
+pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};

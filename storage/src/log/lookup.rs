@@ -20,6 +20,22 @@ impl Log {
         self.with_segments(|segments| offset_for_timestamp(segments, timestamp, log_start))
     }
 
+    /// The first record at or after `offset` that a consumer receives: transaction markers are skipped.
+    pub fn first_record_from(&self, offset: i64) -> Result<Option<TimestampOffset>, StorageError> {
+        let offset = offset.max(self.log_start_offset());
+        self.with_segments(|segments| {
+            for segment in segments.iter().filter(|segment| segment.end().offset > offset) {
+                let record = |step: Step<'_>| {
+                    if step.header.is_control() { None } else { first_record(&step, offset, |_| true) }
+                };
+                if let Some(found) = search(segment, offset.max(segment.base()), record, |_| true)? {
+                    return Ok(Some(found));
+                }
+            }
+            Ok(None)
+        })
+    }
+
     /// The first of the records with the largest timestamp; `None` if no record has one.
     pub fn max_timestamp(&self) -> Result<Option<TimestampOffset>, StorageError> {
         let log_start = self.log_start_offset();

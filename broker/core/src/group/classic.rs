@@ -278,6 +278,11 @@ impl ClassicGroup {
         self.state_since_ms
     }
 
+    /// The number of members.
+    pub(super) fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
     /// Nobody is in it.
     pub fn is_empty(&self) -> bool {
         matches!(self.state, State::Empty)

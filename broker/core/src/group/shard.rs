@@ -449,6 +449,12 @@ impl Shard {
         self.groups.iter().map(|(id, group)| (id, !group.membership.is_empty(), &group.offsets))
     }
 
+    /// Every group with its kind, its number of members and its committed offsets.
+    pub fn summaries(&self) -> impl Iterator<Item = (&GroupId, GroupType, usize, &Offsets)> {
+        let groups = self.groups.iter();
+        groups.map(|(id, group)| (id, group.membership.group_type(), group.membership.member_count(), &group.offsets))
+    }
+
     /// ListGroups.
     pub fn list(&self) -> impl Iterator<Item = ListedGroup> {
         self.groups.iter().map(|(id, group)| ListedGroup {

@@ -105,6 +105,13 @@ impl Membership {
         }
     }
 
+    pub(super) fn member_count(&self) -> usize {
+        match self {
+            Membership::Classic(classic) => classic.member_count(),
+            Membership::Modern(modern) => modern.state.member_count(),
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         match self {
             Membership::Classic(classic) => classic.is_empty(),
