@@ -3,13 +3,8 @@
 //! A new API is one file with `impl Handler for FooRequest`, its `mod` line and its row. Code that several handlers use
 //! is in `shared`.
 
-use std::future::Future;
-use std::pin::Pin;
-
-use bytes::Bytes;
-use jackdaw_broker_core::metadata::features::{Feature, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
+use jackdaw_broker_core::metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
-use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddRaftVoterRequest, AllocateProducerIdsRequest,
     AlterClientQuotasRequest, AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
@@ -19,12 +14,12 @@ use jackdaw_protocol::messages::{
     DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest, DescribeClientQuotasRequest,
     DescribeClusterRequest, DescribeConfigsRequest, DescribeDelegationTokenRequest, DescribeGroupsRequest,
     DescribeLogDirsRequest, DescribeProducersRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest,
-    DescribeTransactionsRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest, Encodable, EndTxnRequest,
+    DescribeTransactionsRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest, EndTxnRequest,
     EnvelopeRequest, ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest, HeaderVersion,
     HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
     ListConfigResourcesRequest, ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest,
     ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
-    OffsetForLeaderEpochRequest, ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, Request,
+    OffsetForLeaderEpochRequest, ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest,
     SaslAuthenticateRequest, SaslHandshakeRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
     SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest, UnregisterControllerRequest,
     UpdateFeaturesRequest, WriteTxnMarkersRequest,
@@ -36,20 +31,17 @@ use jackdaw_protocol::messages::{
     WriteShareGroupStateRequest,
 };
 use jackdaw_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
-use jackdaw_protocol::splice::Appender;
-use jackdaw_security::acl::Operation::{self, *};
-use jackdaw_security::acl::ResourceType::{self, *};
+use jackdaw_security::acl::Operation::*;
+use jackdaw_security::acl::ResourceType::*;
 
 pub use shared::context::{Authenticated, ConnectionInfo, Context, Serving};
 pub use shared::forward::Forwarded;
+pub use shared::handler::{Handler, Reply, Served, decode};
+pub use shared::row::{GaveWay, Right, Row, Scope, Serve};
 pub use shared::throttle::Throttled;
 
 pub use crate::errors;
-use crate::net::Outgoing;
-use crate::topics::Caller;
-use shared::admission::admit;
-use shared::forward::{gave_way, serve_or_forward};
-use shared::throttle;
+use shared::row::{Work, forwarded_row, row};
 
 #[doc(hidden)]
 pub use crate::compat::api::*;
@@ -137,167 +129,6 @@ mod unregister_controller;
 mod update_features;
 mod write_share_group_state;
 mod write_txn_markers;
-
-/// What a handler answers.
-///
-/// A handler changes state before it returns, and leaves only the waiting to `Later`: so requests of one connection take
-/// effect in order, and one that waits does not hold up the work of those behind it. An API that has to change state in
-/// its future is marked `exclusive` in the table.
-pub enum Reply<R> {
-    /// The answer.
-    Now(R),
-    /// The answer, once the future is done.
-    Later(Pin<Box<dyn Future<Output = R> + Send>>),
-    /// No answer at all (Produce with acks=0).
-    Silent,
-    /// Close the connection, for this reason.
-    Close(String),
-}
-
-impl<R> Reply<R> {
-    /// An answer that waits.
-    pub fn later(future: impl Future<Output = R> + Send + 'static) -> Reply<R> {
-        Reply::Later(Box::pin(future))
-    }
-}
-
-/// An API: its versions and what it does.
-pub trait Handler: Request<Response: Send + Throttled> + Send + 'static {
-    /// Lowest version served.
-    const MIN: i16 = <Self as jackdaw_protocol::messages::Message>::VERSIONS.min;
-    /// Highest version served.
-    const MAX: i16 = <Self as jackdaw_protocol::messages::Message>::VERSIONS.max;
-    /// Lowest version named in ApiVersions.
-    const ADVERTISED_MIN: i16 = Self::MIN;
-    /// Whether it asks the quotas for thread time by itself, or has none.
-    const ASKS_QUOTAS: bool = false;
-
-    /// Whether handling this request may create a topic as a side effect. It then waits for a permit, so its API must be
-    /// `exclusive`.
-    fn auto_creates(&self, _ctx: &Context<'_>) -> bool {
-        false
-    }
-
-    /// Does the work of one request of version `ctx.api_version`.
-    fn handle(self, ctx: &Context<'_>) -> Reply<Self::Response>;
-
-    /// Appends a response to `out`.
-    fn encode(response: Self::Response, correlation_id: i32, version: i16, out: &mut Outgoing) -> Result<(), String> {
-        let flexible = <Self::Response as HeaderVersion>::header_version(version) >= 1;
-        out.frame(correlation_id, flexible, |tail| response.encode(&mut Appender(tail), version))
-            .map_err(|error| format!("cannot encode the response in version {version}: {error}"))
-    }
-}
-
-/// What became of a request.
-pub enum Served {
-    /// Its answer is in `Outgoing`.
-    Answered,
-    /// Its answer comes.
-    Later(Pin<Box<dyn Future<Output = Outgoing> + Send>>),
-    /// It has no answer.
-    Silent,
-    /// The connection must be closed.
-    Close(String),
-}
-
-/// An operation on resources of a type.
-pub type Right = (Operation, ResourceType);
-
-/// One row of the table.
-pub struct Row {
-    /// API key.
-    pub key: i16,
-    /// Name, for logs and metrics.
-    pub name: &'static str,
-    /// Lowest version served.
-    pub min: i16,
-    /// Highest version served.
-    pub max: i16,
-    /// Lowest version named in ApiVersions.
-    pub advertised_min: i16,
-    /// Where it is served.
-    pub scope: Scope,
-    /// Whether only the active controller decides, and other brokers pass it on.
-    pub is_forwarded: bool,
-    /// What it asks for, of the resources that a request names or of the cluster; which of it, depends on the request. None
-    /// until somebody has thought about it.
-    pub rights: Option<&'static [Right]>,
-    /// Whether its future may change state, so that later requests of the connection have to wait for its response.
-    pub(crate) is_exclusive: bool,
-    /// Whether this build supports the feature that the API belongs to. Otherwise it is neither advertised nor served.
-    is_supported: bool,
-    request_header_version: fn(i16) -> i16,
-    gave_way: GaveWay,
-    work: Work,
-}
-
-/// On which listeners an API is served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
-    /// Those for clients and brokers.
-    Clients,
-    /// The controller's.
-    Controller,
-    /// All.
-    Everywhere,
-}
-
-impl Scope {
-    /// Whether a listener that serves so takes requests of this scope.
-    pub fn is_served(self, serving: Serving) -> bool {
-        match self {
-            Scope::Clients => serving == Serving::Clients,
-            Scope::Controller => serving == Serving::Controller,
-            Scope::Everywhere => true,
-        }
-    }
-}
-
-/// Guards, decodes and handles one request body.
-pub type Serve = fn(&Context<'_>, i32, Bytes, &mut Outgoing) -> Served;
-
-/// Whether the body of a controller's answer, of that version, says that another controller is to be asked.
-pub type GaveWay = fn(i16, &Bytes) -> bool;
-
-/// How requests of an API are worked on.
-enum Work {
-    /// One by one.
-    Each(Serve),
-    /// Those that arrived together, together: see [`produce::ProduceRun`].
-    InRuns,
-}
-
-const fn row<H: Handler>(name: &'static str) -> Row {
-    Row {
-        key: H::KEY,
-        name,
-        min: H::MIN,
-        max: H::MAX,
-        advertised_min: H::ADVERTISED_MIN,
-        scope: Scope::Clients,
-        is_forwarded: false,
-        is_exclusive: false,
-        is_supported: true,
-        rights: None,
-        request_header_version: H::header_version,
-        gave_way: |_, _| false,
-        work: Work::Each(serve::<H>),
-    }
-}
-
-/// The row of an API that only the controller decides: any broker takes its requests and passes them on.
-const fn forwarded_row<H: Forwarded>(name: &'static str) -> Row {
-    let work = Work::Each(serve_or_forward::<H>);
-    Row {
-        scope: Scope::Everywhere,
-        is_forwarded: true,
-        is_exclusive: true,
-        gave_way: gave_way::<H>,
-        work,
-        ..row::<H>(name)
-    }
-}
 
 const PRODUCE: Row = Row {
     key: produce::KEY,
@@ -507,97 +338,6 @@ pub fn find(key: i16) -> Option<&'static Row> {
 /// Whether the request header of this API version has tagged fields; `None` for an API that is not served.
 pub fn is_flexible(key: i16, version: i16) -> Option<bool> {
     find(key).map(|row| (row.request_header_version)(version.min(row.max)) >= 2)
-}
-
-impl Row {
-    const fn served_on(self, scope: Scope) -> Row {
-        Row { scope, ..self }
-    }
-
-    /// For an API that encodes its responses itself.
-    const fn served_by(self, serve: Serve) -> Row {
-        Row { work: Work::Each(serve), ..self }
-    }
-
-    const fn exclusive(self) -> Row {
-        Row { is_exclusive: true, ..self }
-    }
-
-    /// For an API of a feature. Its handler checks the cluster's level with [`Context::check_feature`].
-    const fn of_feature(self, feature: &Feature) -> Row {
-        Row { is_supported: feature.is_supported(), ..self }
-    }
-
-    /// What the API asks for; nothing means that everybody may use it.
-    const fn asks(self, rights: &'static [Right]) -> Row {
-        Row { rights: Some(rights), ..self }
-    }
-
-    /// Whether later requests of the connection have to wait for the response to a request of this version.
-    pub(crate) fn is_exclusive_in(&self, version: i16) -> bool {
-        // The future of OffsetCommit 0 may relay the commit to the coordinator.
-        self.is_exclusive || version == 0 && self.key == OffsetCommitRequest::KEY
-    }
-
-    /// What guards, decodes and handles one request body; none for requests that are collected in a
-    /// [`produce::ProduceRun`].
-    pub fn each(&self) -> Option<Serve> {
-        match self.work {
-            Work::Each(serve) => Some(serve),
-            Work::InRuns => None,
-        }
-    }
-}
-
-/// Guards and decodes a request body of a version in the served range.
-pub fn decode<R: Request>(version: i16, body: Bytes) -> Result<R, String> {
-    let mut body = guard::readable_request(R::KEY, version, body).map_err(|error| error.to_string())?;
-    R::decode(&mut body, version).map_err(|error| error.to_string())
-}
-
-fn serve<H: Handler>(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Served {
-    match decode::<H>(ctx.api_version, body) {
-        Ok(request) if request.auto_creates(ctx) => {
-            admit(Caller::AutoCreation, ctx, out, move |ctx, out| respond(request, ctx, correlation_id, out))
-        }
-        Ok(request) => respond(request, ctx, correlation_id, out),
-        Err(reason) => Served::Close(reason),
-    }
-}
-
-fn respond<H: Handler>(request: H, ctx: &Context<'_>, correlation_id: i32, out: &mut Outgoing) -> Served {
-    let version = ctx.api_version;
-    let reply = request.handle(ctx);
-    let throttle_ms = if H::ASKS_QUOTAS { 0 } else { throttle::of_request(ctx) };
-    match reply {
-        Reply::Now(response) => match write::<H>(response, throttle_ms, correlation_id, version, out) {
-            Ok(()) => Served::Answered,
-            Err(reason) => Served::Close(reason),
-        },
-        Reply::Later(future) => Served::Later(Box::pin(async move {
-            let mut out = Outgoing::default();
-            match write::<H>(future.await, throttle_ms, correlation_id, version, &mut out) {
-                Ok(()) => out,
-                Err(reason) => Outgoing::broken(reason),
-            }
-        })),
-        Reply::Silent => Served::Silent,
-        Reply::Close(reason) => Served::Close(reason),
-    }
-}
-
-/// Writes an answer that tells its client to wait for at least so long, and has the connection not be read meanwhile.
-fn write<H: Handler>(
-    mut response: H::Response,
-    throttle_ms: i32,
-    correlation_id: i32,
-    version: i16,
-    out: &mut Outgoing,
-) -> Result<(), String> {
-    let throttle_ms = response.throttle(throttle_ms);
-    <H as Handler>::encode(response, correlation_id, version, out)?;
-    out.pause(throttle_ms);
-    Ok(())
 }
 
 #[cfg(test)]

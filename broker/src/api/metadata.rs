@@ -21,7 +21,7 @@ use jackdaw_protocol::messages::{MetadataRequest, MetadataResponse, StrBytes};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::shared::admission::admit;
-use super::shared::throttle;
+use super::shared::{handler, throttle};
 use super::{ConnectionInfo, Context, Handler, Reply, Served};
 use crate::broker::Broker;
 use crate::net::{Outgoing, unsent_below, unsent_bytes};
@@ -92,7 +92,7 @@ fn try_serve(
     }
     if partitions < CACHED_FROM_PARTITIONS && has_memory {
         let response = response::message(listing, ctx);
-        super::write::<MetadataRequest>(response, throttle::of_request(ctx), correlation_id, version, out)?;
+        handler::write::<MetadataRequest>(response, throttle::of_request(ctx), correlation_id, version, out)?;
         return Ok(Served::Answered);
     }
     let pieces = Pieces::of(&listing, ctx)?;

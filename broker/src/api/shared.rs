@@ -1,5 +1,6 @@
 //! Code that the handlers of several APIs share.
 //!
+//! - `row`, `handler`: what the table of APIs is made of, and what an API implements.
 //! - `context`, `authorization`, `throttle`, `response_budget`: the state, ACL checks, quotas and size limits of a
 //!   request.
 //! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
@@ -18,9 +19,11 @@ mod features;
 pub(crate) mod forward;
 pub(super) mod group;
 pub(super) mod group_relay;
+pub(super) mod handler;
 pub(super) mod leader_hints;
 pub(crate) mod local_dispatch;
 pub(super) mod response_budget;
+pub(super) mod row;
 pub(super) mod share_offsets;
 pub(super) mod share_session;
 pub(super) mod share_state;

@@ -52,7 +52,8 @@ fn assert_pieces_match_codec(request: &MetadataRequest, ctx: &Context<'_>) {
     let message = response::message(listing, ctx);
     assert_eq!(pieces.bytes(), message.compute_size(ctx.api_version).unwrap());
     pieces.write(THROTTLE_MS, 1, &mut from_pieces).unwrap();
-    crate::api::write::<MetadataRequest>(message, THROTTLE_MS, 1, ctx.api_version, &mut from_codec).unwrap();
+    crate::api::shared::handler::write::<MetadataRequest>(message, THROTTLE_MS, 1, ctx.api_version, &mut from_codec)
+        .unwrap();
     assert_eq!(from_pieces.take_pause(), from_codec.take_pause());
     assert_eq!(from_pieces.into_bytes(), from_codec.into_bytes(), "version {}", ctx.api_version);
 }

@@ -1,6 +1,6 @@
 //! Forwards requests that only the active controller can handle, and relays its responses.
 //!
-//! An API is forwarded if its row is built with [`forwarded_row`](crate::api::forwarded_row). The request is sent
+//! An API is forwarded if its row is built with [`forwarded_row`](super::row::forwarded_row). The request is sent
 //! unchanged to the controller's listener, in an Envelope with the client's address and principal.
 
 use std::net::IpAddr;
@@ -15,9 +15,10 @@ use jackdaw_protocol::messages::{
 };
 
 use super::admission::admit;
+use super::handler::{serve, write};
 use super::throttle;
 use crate::api::errors::Failure;
-use crate::api::{ConnectionInfo, Context, Handler, Reply, Served, Serving, decode, serve, write};
+use crate::api::{ConnectionInfo, Context, Handler, Reply, Served, Serving, decode};
 use crate::broker::Broker;
 use crate::control_plane::auto_create;
 use crate::control_plane::call::{ControllerRequest, call_controller};
