@@ -332,8 +332,30 @@ pub fn supported() -> impl Iterator<Item = &'static Row> {
 
 /// The row of an API key, if the API is served.
 pub fn find(key: i16) -> Option<&'static Row> {
-    TABLE.iter().find(|row| row.key == key).filter(|row| row.is_supported)
+    position(key).map(|position| &TABLE[position])
 }
+
+/// The position in [`TABLE`] of an API key's row, if the API is served. It also indexes the API's metrics.
+#[inline]
+pub(crate) fn position(key: i16) -> Option<usize> {
+    match POSITIONS.get(usize::from(key.cast_unsigned())) {
+        Some(position) => position.map(usize::from),
+        None => TABLE.iter().position(|row| row.key == key && row.is_supported),
+    }
+}
+
+/// The positions of Kafka's APIs, by key. Our own have larger keys.
+static POSITIONS: [Option<u8>; 128] = {
+    let (mut positions, mut position) = ([None; 128], 0);
+    while position < TABLE.len() {
+        let key = TABLE[position].key as usize;
+        if key < positions.len() && TABLE[position].is_supported {
+            positions[key] = Some(position as u8);
+        }
+        position += 1;
+    }
+    positions
+};
 
 /// Whether the request header of this API version has tagged fields; `None` for an API that is not served.
 pub fn is_flexible(key: i16, version: i16) -> Option<bool> {

@@ -26,6 +26,8 @@ use crate::coordinator::share_states::ShareStates;
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::metrics::Metrics;
+use crate::metrics::requests::RequestMetrics;
+use crate::metrics::workers::WorkerLoad;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::retained_sets::RetainedSets;
@@ -80,6 +82,8 @@ pub struct Broker {
     pub request_budget: RequestBudget,
     /// Handles a request of this node to itself: the API's key, a version and a body in, the answer's body out.
     pub(crate) ask_here: fn(Arc<Broker>, i16, i16, Bytes) -> AnswerHere,
+    pub(crate) requests: Arc<RequestMetrics>,
+    pub(crate) worker_load: WorkerLoad,
     pub(crate) share_states: Arc<ShareStates>,
     pub(crate) share_calls: ShareCalls,
     pub(crate) cold_reads: ColdReads,

@@ -2,7 +2,11 @@
 //! when somebody asks. Series are bounded by [`limits::METRIC_SERIES`] and [`limits::METRIC_TOPICS`].
 //! Labels that clients choose go through [`escape`]: the text format escapes no control character except the newline.
 
+pub(crate) mod requests;
 pub(crate) mod scrape;
+pub(crate) mod syncs;
+pub(crate) mod traffic;
+pub(crate) mod workers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -11,6 +11,7 @@
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
 //! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
+//! - `traffic`: the bytes, records and requests of a topic, for metrics.
 //! - `view`: the cluster state that partitions read, and the queues for the work that they request.
 //!
 //! If this broker has the only replica, the high watermark follows the log end offset; otherwise it follows the ISR
@@ -38,6 +39,7 @@ pub(crate) mod retained_sets;
 mod role;
 mod stall;
 pub mod throttle;
+pub(crate) mod traffic;
 pub(crate) mod validation;
 mod view;
 mod workers;
@@ -68,6 +70,7 @@ pub(crate) use removal::RemovalLimits;
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use stall::AppendMutex;
+use traffic::{Flow, Traffic};
 pub use view::{BrokerView, Brokers, IsrRequest, View};
 pub(crate) use workers::Workers;
 use workers::off_worker;
@@ -141,6 +144,8 @@ pub struct Partition {
     replica_fetchers: FetchWaiters,
     /// Producers waiting for every byte below an offset to be acknowledged.
     waits: Mutex<Waits>,
+    /// Shared with the topic and its other partitions.
+    traffic: Arc<Traffic>,
 }
 
 /// Whether `flush.messages` or `flush.ms` is set.
@@ -157,6 +162,19 @@ impl Partition {
         log: Arc<Log>,
         config: Arc<TopicConfig>,
         flusher: Arc<Flusher>,
+    ) -> Arc<Partition> {
+        Partition::with_traffic(topic, topic_id, index, log, config, flusher, Arc::default())
+    }
+
+    /// [`Partition::new`] with the counters of its topic.
+    pub(crate) fn with_traffic(
+        topic: Arc<str>,
+        topic_id: Uuid,
+        index: i32,
+        log: Arc<Log>,
+        config: Arc<TopicConfig>,
+        flusher: Arc<Flusher>,
+        traffic: Arc<Traffic>,
     ) -> Arc<Partition> {
         // After a crash, the unsynced end of the log may hold a marker.
         let sync_required_below = if is_internal(&topic) { i64::MAX } else { log.log_end_offset() };
@@ -177,6 +195,7 @@ impl Partition {
             fetchers: FetchWaiters::default(),
             replica_fetchers: FetchWaiters::default(),
             waits: Mutex::default(),
+            traffic,
         })
     }
 
@@ -193,6 +212,11 @@ impl Partition {
     /// Index within the topic.
     pub fn index(&self) -> i32 {
         self.index
+    }
+
+    /// The counters of its topic.
+    pub(crate) fn traffic(&self) -> &Traffic {
+        &self.traffic
     }
 
     /// The log beneath, as of now.
@@ -342,15 +366,18 @@ impl Partition {
             return self.append_checked(batches, origin, check, now_ms, results);
         }
         let appended = results[first..].iter().zip(batches).filter_map(|(result, batch)| match result {
-            Ok(appended) if !appended.duplicate => Some((appended.last_offset, batch.bytes().len())),
+            Ok(appended) if !appended.duplicate => Some((appended, batch.bytes().len())),
             _ => None,
         });
-        let (mut end, mut bytes) = (-1, 0);
-        for (last_offset, len) in appended {
-            end = last_offset + 1;
+        let (mut end, mut records, mut bytes) = (-1, 0, 0);
+        for (appended, len) in appended {
+            end = appended.last_offset + 1;
+            records += end.abs_diff(appended.base_offset);
             bytes += len;
         }
         if end >= 0 {
+            self.traffic.add(Flow::MessagesIn, records);
+            self.traffic.add(Flow::BytesIn, bytes as u64);
             if origin != Origin::Client && self.require_sync_of_markers(batches, end) {
                 self.ask_for_sync();
             }

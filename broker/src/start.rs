@@ -15,6 +15,7 @@ use jackdaw_broker_core::quota::Quotas;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
 use tokio::task::JoinHandle;
 
+use crate::api::TABLE;
 use crate::api::shared::local_dispatch;
 use crate::authentication::{Authentication, MetadataState, confirm};
 use crate::authorizer::Authorizer;
@@ -33,6 +34,8 @@ use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::server as metrics_listener;
 use crate::metrics::Metrics;
+use crate::metrics::requests::RequestMetrics;
+use crate::metrics::workers::WorkerLoad;
 use crate::net::bind::{Bound, ListenError, Reserved, bind, reserve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls};
 use crate::partition::cold_reads::ColdReads;
@@ -236,6 +239,8 @@ impl Broker {
             authorizer: Authorizer::of(&config.load()),
             tls,
             metrics: Metrics::default(),
+            requests: Arc::new(RequestMetrics::new(TABLE.iter().map(|row| (row.key, row.name)))),
+            worker_load: WorkerLoad::of(&tokio::runtime::Handle::current()),
             metadata_cache: MetadataCache::default(),
             cleaner: Arc::new(
                 Cleaner::new(config.clone(), clock.clone(), flushers.clone()).with_topics(topics.clone()),

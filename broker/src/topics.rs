@@ -28,6 +28,7 @@ pub(crate) mod quorum;
 pub mod registry;
 pub mod seed;
 pub mod store;
+mod timed_disk;
 mod update;
 
 #[doc(hidden)]

@@ -99,6 +99,7 @@ pub fn unsupported(correlation_id: i32, out: &mut Outgoing) -> Result<(), String
     let own = served(Serving::Clients).filter(|api| api.api_key == ApiKey::ApiVersions as i16).collect();
     let response =
         ApiVersionsResponse::default().with_error_code(ResponseError::UnsupportedVersion.code()).with_api_keys(own);
+    out.errors.add(response.error_code);
     out.frame(correlation_id, false, |tail| response.encode(tail, 0)).map_err(|error| error.to_string())
 }
 

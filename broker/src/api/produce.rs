@@ -29,8 +29,10 @@ use super::shared::leader_hints::LeaderHints;
 use super::shared::throttle;
 use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
+use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::Outgoing;
 use crate::net::response_queue::Answers;
+use crate::partition::traffic::Flow;
 use crate::partition::{NotDurable, Partition, Records, validation};
 
 mod deferred;
@@ -59,6 +61,7 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 
 /// One request of a run.
 struct Pending {
+    in_flight: Option<InFlight>,
     correlation_id: i32,
     version: i16,
     acks: i16,
@@ -133,6 +136,17 @@ impl ProduceRun {
     /// Guards, decodes and checks one request; errors in a partition's records go into its answer. Returns for how many milliseconds
     /// the connection is not to be read. An error is the reason to close it.
     pub fn add(&mut self, ctx: &Context<'_>, correlation_id: i32, body: Bytes) -> Result<i32, String> {
+        self.add_request(None, ctx, correlation_id, body)
+    }
+
+    /// [`ProduceRun::add`] for a request of a connection, which ends when its response is ready.
+    pub(crate) fn add_request(
+        &mut self,
+        in_flight: Option<InFlight>,
+        ctx: &Context<'_>,
+        correlation_id: i32,
+        body: Bytes,
+    ) -> Result<i32, String> {
         let (body_bytes, is_large) = (body.len(), body.len() > limits::READ_BUFFER_BYTES);
         if !self.request.read(ctx.api_version, &body) {
             decode(ctx.api_version, body, &mut self.request)?;
@@ -157,13 +171,17 @@ impl ProduceRun {
                 let admitted = match &refused {
                     Some(failure) => Err(failure.clone()),
                     None => find(ctx, &topic.name, topic.id, data.index).and_then(|partition| {
-                        Ok((admit(ctx, &partition, data.records, acks, &mut self.now_ms)?, partition))
+                        partition.traffic().add(Flow::ProduceRequests, 1);
+                        let batch = admit(ctx, &partition, data.records, acks, &mut self.now_ms)
+                            .inspect_err(|failure| count_error(&partition, failure.error.code()))?;
+                        Ok((batch, partition))
                     }),
                 };
                 match admitted {
-                    Ok((batch, _)) if batch.header().is_transactional() && transactional_id.is_none() => {
+                    Ok((batch, partition)) if batch.header().is_transactional() && transactional_id.is_none() => {
                         let reason = "the request has a transactional batch but no transactional_id";
                         fail(&mut outcome, Failure::with(ResponseError::TransactionalIdAuthorizationFailed, reason));
+                        count_error(&partition, outcome.error_code);
                     }
                     Ok((batch, partition)) => {
                         if let Some(id) = transactional_id.as_ref().filter(|_| batch.header().is_transactional())
@@ -191,7 +209,16 @@ impl ProduceRun {
         let throttle_ms = throttle::of_produce(ctx, body_bytes, acks != 0);
         let (topics, version) = (self.request.topics.len(), ctx.api_version);
         self.topics.append(&mut self.request.topics);
-        self.requests.push(Pending { correlation_id, version, acks, timeout_ms, throttle_ms, topics, outcomes });
+        self.requests.push(Pending {
+            in_flight,
+            correlation_id,
+            version,
+            acks,
+            timeout_ms,
+            throttle_ms,
+            topics,
+            outcomes,
+        });
         Ok(throttle_ms)
     }
 
@@ -241,7 +268,9 @@ impl ProduceRun {
             while let Some((item, (last_offset, epoch))) =
                 items.next_if(|(item, _)| item.outcome < first + pending.outcomes)
             {
-                if pending.acks == ALL && *last_offset >= 0 {
+                if *last_offset < 0 {
+                    count_error(&item.partition, self.outcomes[item.outcome].error_code);
+                } else if pending.acks == ALL {
                     waits_for_others |= item.partition.leads_others();
                     syncs.push((item.outcome - first, item.partition.durable(last_offset + 1, *epoch)));
                 }
@@ -250,14 +279,19 @@ impl ProduceRun {
             let (correlation_id, version) = (pending.correlation_id, pending.version);
             let throttle_ms = pending.throttle_ms;
             match pending.acks {
-                0 => close_on_error(own_outcomes)?,
+                0 => {
+                    let mut errors = ErrorCounts::default();
+                    own_outcomes.iter().for_each(|outcome| errors.add(outcome.error_code));
+                    answers.end_silent(pending.in_flight, errors);
+                    close_on_error(own_outcomes)?;
+                }
                 -1 if !syncs.is_empty() => {
                     let (own_topics, mut own_outcomes) = (own_topics.to_vec(), own_outcomes.to_vec());
                     let timeout = Duration::from_millis(u64::try_from(pending.timeout_ms).unwrap_or(0));
                     // Only for replicas may a client wait in vain.
                     let deadline = waits_for_others.then(|| Box::pin(tokio::time::sleep(timeout)));
                     let (broker, connection) = (asker.broker.clone(), asker.connection.clone());
-                    answers.later(Box::pin(async move {
+                    let response = Box::pin(async move {
                         let mut deadline = deadline;
                         for (at, sync) in syncs {
                             let durable = match &mut deadline {
@@ -279,9 +313,15 @@ impl ProduceRun {
                             Ok(()) => out,
                             Err(reason) => Outgoing::broken(reason),
                         }
-                    }));
+                    });
+                    answers.later_for(pending.in_flight, response, 0);
                 }
-                _ => asker.write(correlation_id, version, own_topics, own_outcomes, throttle_ms, answers.place())?,
+                _ => {
+                    let out = answers.place();
+                    let start = out.len();
+                    asker.write(correlation_id, version, own_topics, own_outcomes, throttle_ms, out)?;
+                    answers.end(pending.in_flight, start);
+                }
             }
         }
         Ok(())
@@ -463,6 +503,10 @@ fn is_verified(ctx: &Context<'_>) -> bool {
     ctx.api_version >= ADDS_SINCE || ctx.broker.config().transactions.verification
 }
 
+fn count_error(partition: &Partition, code: i16) {
+    partition.traffic().add_error(Flow::FailedProduceRequests, code);
+}
+
 fn fail(outcome: &mut PartitionResponse, failure: Failure) {
     outcome.error_code = failure.error.code();
     let faults = failure.records.into_iter();
@@ -514,6 +558,7 @@ impl Asker<'_> {
         let flexible = ProduceResponse::header_version(version) >= 1;
         let leaders = self.leaders(version, topics, outcomes);
         let outcomes = known(version, outcomes);
+        outcomes.iter().for_each(|outcome| out.errors.add(outcome.error_code));
         out.frame(correlation_id, flexible, |tail| {
             write_answer(version, topics, &outcomes, &leaders, throttle_ms, tail);
             Ok(())

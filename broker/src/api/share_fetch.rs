@@ -21,6 +21,7 @@ use jackdaw_protocol::splice::Parts;
 use jackdaw_security::acl::Operation;
 use tokio::sync::Notify;
 use tokio::time::sleep;
+use uuid::Uuid;
 
 use super::errors::Failure;
 use super::shared::share_session::{self, Member, Results, Status};
@@ -28,6 +29,7 @@ use super::shared::throttle::{self, FetchQuota};
 use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::net::Outgoing;
+use crate::partition::traffic::Flow;
 use crate::share_leader;
 use crate::share_leader::partition::{Admission, Attachment, ShareError, Visit, Wanted};
 use crate::share_leader::session::SessionState;
@@ -355,6 +357,7 @@ impl Fetch {
                     .with_records(Some(result.records))
                     .with_acquired_records(result.acquired.into_iter().map(range).collect())
             });
+        count_traffic(&self.broker, &topics);
         let topic =
             |(id, partitions)| ShareFetchableTopicResponse::default().with_topic_id(id).with_partitions(partitions);
         let endpoint = |node: Node| {
@@ -369,6 +372,23 @@ impl Fetch {
             .with_acquisition_lock_timeout_ms(self.member.settings.config.record_lock_duration_ms)
             .with_responses(topics.into_iter().map(topic).collect())
             .with_node_endpoints(nodes.into_iter().map(endpoint).collect())
+    }
+}
+
+/// Adds the partitions of a response to the traffic of their topics.
+fn count_traffic(broker: &Broker, topics: &[(Uuid, Vec<PartitionData>)]) {
+    let registry = broker.topics.glance();
+    for (id, partitions) in topics {
+        let Some(traffic) = registry.topic_by_id(*id).map(|topic| topic.traffic()) else { continue };
+        // As in Fetch, a principal without permission does not change a topic's metrics.
+        for partition in partitions.iter().filter(|it| it.error_code != ResponseError::TopicAuthorizationFailed.code())
+        {
+            traffic.add(Flow::FetchRequests, 1);
+            traffic.add(Flow::BytesOut, partition.records.as_ref().map_or(0, |records| records.len() as u64));
+            if partition.error_code != 0 {
+                traffic.add_error(Flow::FailedFetchRequests, partition.error_code);
+            }
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 //! - `row`, `handler`: what the table of APIs is made of, and what an API implements.
 //! - `context`, `authorization`, `throttle`, `response_budget`: the state, ACL checks, quotas and size limits of a
 //!   request.
+//! - `error_codes`: the error codes of each response, for metrics.
 //! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
 //! - `group_relay`: offset requests of version 0, which clients send to any broker.
 //! - `features`: the check that a kind of groups is enabled.
@@ -15,6 +16,7 @@
 pub(super) mod admission;
 pub(super) mod authorization;
 pub(super) mod context;
+pub(super) mod error_codes;
 mod features;
 pub(crate) mod forward;
 pub(super) mod group;

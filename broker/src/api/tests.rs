@@ -16,6 +16,13 @@ fn each_api_has_one_row_in_ascending_order() {
 }
 
 #[test]
+fn each_key_finds_its_own_row_or_none() {
+    for key in i16::MIN..=i16::MAX {
+        assert_eq!(find(key).map(|row| row.name), supported().find(|row| row.key == key).map(|row| row.name));
+    }
+}
+
+#[test]
 fn each_row_names_what_the_api_asks_for() {
     let without: Vec<_> = TABLE.iter().filter(|row| row.rights.is_none()).map(|row| row.name).collect();
     assert_eq!(without, [""; 0], "what may who uses them? Add .asks(&[...])");

@@ -16,6 +16,7 @@ use crate::cleaner::CleanerStats;
 use crate::metrics::PartitionLabels;
 pub use crate::metrics::scrape::older_text;
 use crate::metrics::scrape::{Format, Scrape};
+use crate::metrics::{syncs, traffic};
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
 struct OfTopic {
@@ -47,6 +48,11 @@ pub(crate) fn render(broker: &Broker, format: Format) -> Result<String, std::fmt
     let mut scrape = Scrape::new(format);
     register(scrape.registry(), broker);
     // One line for each part: `broker.part.collect(&mut scrape);`.
+    broker.requests.collect(&mut scrape);
+    broker.worker_load.collect(broker.clock.monotonic(), &mut scrape);
+    broker.connections.collect(&mut scrape);
+    traffic::collect(&broker.topics.registry(), &mut scrape);
+    syncs::collect(&broker.topics, &mut scrape);
     scrape.finish()
 }
 

@@ -20,6 +20,7 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Write};
 
+use jackdaw_broker_core::latency::{BOUNDS_MICROS, Latencies};
 use jackdaw_broker_core::limits;
 use jackdaw_security::text::needs_escape;
 use prometheus_client::encoding::text::encode_registry;
@@ -241,6 +242,12 @@ impl Series<'_> {
         self.sample("_bucket", &labels.with("le", &"+Inf"), total);
         self.sample("_sum", labels, sum);
         self.sample("_count", labels, total);
+    }
+
+    /// Adds a series of a histogram of durations, in seconds.
+    pub(crate) fn add_latencies(&mut self, labels: &Labels, latencies: &Latencies) {
+        let seconds = |micros: u64| micros as f64 / 1e6;
+        self.add_histogram(labels, &BOUNDS_MICROS.map(seconds), &latencies.counts, seconds(latencies.sum_micros));
     }
 
     fn admit(&mut self) -> bool {

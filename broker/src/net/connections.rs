@@ -13,6 +13,8 @@ use futures_util::task::AtomicWaker;
 use jackdaw_broker_core::limits;
 use parking_lot::Mutex;
 
+use crate::metrics::scrape::{Labels, Scrape};
+
 /// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
 pub(crate) const HELD_UP: u64 = u64::MAX;
 
@@ -248,6 +250,15 @@ pub struct Registry {
 }
 
 impl Registry {
+    /// Adds the number of connections of each listener that has one.
+    pub(crate) fn collect(&self, scrape: &mut Scrape) {
+        let per_listener = self.connections.lock().per_listener.clone();
+        let mut series = scrape.gauges("kafka_server_socket_server_metrics_connection_count", "Open connections");
+        for (listener, count) in per_listener {
+            series.add(&Labels::new(&[("listener", &listener)]), count);
+        }
+    }
+
     /// Takes a connection in, within the limits. Nodes of the cluster always get in, up to a bound: a client gives way. Where
     /// both come, who finds no place may still say that it is a node: see [`Registry::introduce`].
     pub(crate) fn enter(&self, origin: Origin, comers: Comers, now_ms: u64) -> Result<(u64, Arc<Vitals>), Refused> {

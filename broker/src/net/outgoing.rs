@@ -8,6 +8,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::limits;
 
 use super::unsent;
+use crate::metrics::requests::ErrorCounts;
 
 /// An idle connection keeps at most this much of its answer buffer.
 const KEPT_BYTES: usize = 1024;
@@ -21,6 +22,8 @@ pub struct Outgoing {
     broken: Option<String>,
     /// For so many milliseconds its client is not to be read.
     pause_ms: i32,
+    /// The error codes of the latest response, until its request ends.
+    pub(crate) errors: ErrorCounts,
 }
 
 impl Outgoing {

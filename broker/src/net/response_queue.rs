@@ -1,9 +1,11 @@
-//! Keeps the responses of a connection in request order.
+//! Keeps the responses of a connection in request order, and ends each request when its response is ready.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use crate::metrics::requests::{ErrorCounts, InFlight, RequestMetrics};
 use crate::net::outgoing::Outgoing;
 
 /// An answer that comes later.
@@ -11,15 +13,15 @@ pub type LaterAnswer = Pin<Box<dyn Future<Output = Outgoing> + Send>>;
 
 enum Slot {
     Ready(Outgoing),
-    /// With the bytes of the request that it holds.
-    Later(LaterAnswer, usize),
+    /// With the bytes of the request that it holds, and the request that ends with it.
+    Later(LaterAnswer, usize, Option<InFlight>),
 }
 
 impl Slot {
     fn bytes(&self) -> usize {
         match self {
             Slot::Ready(out) => out.len(),
-            Slot::Later(_, held) => *held,
+            Slot::Later(_, held, _) => *held,
         }
     }
 }
@@ -33,9 +35,30 @@ pub struct Answers {
     settled: usize,
     /// The last slot is that of an exclusive request.
     is_exclusive: bool,
+    metrics: Option<Arc<RequestMetrics>>,
 }
 
 impl Answers {
+    /// A queue whose requests end in `metrics`.
+    pub(crate) fn counted_in(metrics: Arc<RequestMetrics>) -> Answers {
+        Answers { metrics: Some(metrics), ..Answers::default() }
+    }
+
+    /// Ends a request whose response was just written to [`Answers::place`], which had `start` bytes before.
+    #[inline]
+    pub(crate) fn end(&mut self, request: Option<InFlight>, start: usize) {
+        let out = match self.slots.back_mut() {
+            Some(Slot::Ready(out)) => out,
+            _ => &mut self.out,
+        };
+        end(self.metrics.as_deref(), request, out.len() - start, &mut out.errors);
+    }
+
+    /// Ends a request that has no response.
+    pub(crate) fn end_silent(&self, request: Option<InFlight>, mut errors: ErrorCounts) {
+        end(self.metrics.as_deref(), request, 0, &mut errors);
+    }
+
     /// Where the answer to the next request goes: directly to what is written next if nothing waits in front of it.
     pub fn place(&mut self) -> &mut Outgoing {
         if self.slots.is_empty() {
@@ -57,12 +80,17 @@ impl Answers {
 
     /// Queues an answer that comes later, and holds a request of so many bytes until then.
     pub fn later_to(&mut self, answer: LaterAnswer, request_bytes: usize) {
-        self.push(Slot::Later(answer, request_bytes));
+        self.later_for(None, answer, request_bytes);
+    }
+
+    /// [`Answers::later_to`] for a request that ends when its response is ready.
+    pub(crate) fn later_for(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
+        self.push(Slot::Later(answer, request_bytes, request));
     }
 
     /// Queues the response to a request whose future may change state: see [`Answers::blocks_requests`].
-    pub(crate) fn later_exclusive(&mut self, answer: LaterAnswer, request_bytes: usize) {
-        self.later_to(answer, request_bytes);
+    pub(crate) fn later_exclusive(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
+        self.later_for(request, answer, request_bytes);
         self.is_exclusive = true;
     }
 
@@ -113,10 +141,10 @@ impl Answers {
         while self.out.len() < enough {
             let Some(slot) = self.slots.front_mut() else { return Ok(true) };
             let bytes = slot.bytes();
-            let mut ready = match slot {
-                Slot::Ready(out) => std::mem::take(out),
-                Slot::Later(future, _) => match future.as_mut().poll(cx) {
-                    Poll::Ready(out) => out,
+            let (mut ready, request) = match slot {
+                Slot::Ready(out) => (std::mem::take(out), None),
+                Slot::Later(future, _, request) => match future.as_mut().poll(cx) {
+                    Poll::Ready(out) => (out, *request),
                     Poll::Pending => return Ok(true),
                 },
             };
@@ -126,9 +154,18 @@ impl Answers {
                 (self.slots, self.settled) = (VecDeque::new(), 0);
                 return Err(reason);
             }
+            end(self.metrics.as_deref(), request, ready.len(), &mut ready.errors);
             self.out.append(ready);
         }
         Ok(self.slots.is_empty())
+    }
+}
+
+/// Where every request ends. Callers without a connection have neither metrics nor a request.
+#[inline]
+fn end(metrics: Option<&RequestMetrics>, request: Option<InFlight>, bytes: usize, errors: &mut ErrorCounts) {
+    if let (Some(metrics), Some(request)) = (metrics, request) {
+        metrics.end(request, bytes, errors);
     }
 }
 

@@ -239,7 +239,7 @@ impl Partition {
                 self.ask_for_sync();
                 return Ok(());
             }
-            match off_worker(|| location.log.flush()) {
+            match off_worker(|| location.flusher.timed(|| location.log.flush())) {
                 Ok(flushed) => self.synced(Ok(flushed)),
                 // To another directory, where all of it is on the disk.
                 Err(StorageError::Moved { .. }) => {}

@@ -17,6 +17,7 @@ use super::cold_reads::{ColdReads, Load};
 use super::fetch_wait::Progress;
 use super::leader::SessionActivity;
 use super::read::{Cache, Limit, Offsets, PartitionRead, ReadFailure, ReadFor};
+use super::traffic::Flow;
 use super::{FetchWaiter, Partition, Reader, Watch};
 
 /// Compares shared values by address. It keeps the address from being reused, but does not keep the value alive.
@@ -316,6 +317,8 @@ impl FetchSet {
     /// Records that a round is sent to the client. For an incremental response, it removes the partitions that have nothing new.
     pub(crate) fn report(&mut self, round: &mut Round, is_incremental: bool) {
         self.lacks_history = false;
+        let is_follower = self.client.as_ref().is_some_and(|client| client.follower.is_some());
+        let bytes_out = if is_follower { Flow::ReplicationBytesOut } else { Flow::BytesOut };
         round.visits.retain(|visit| {
             let read = visit.result.as_ref().ok();
             let summary = ReadSummary {
@@ -327,6 +330,10 @@ impl FetchSet {
             };
             let (_, member) = self.partitions.entry_mut(visit.slot);
             member.last_stable_offset = read.map_or(-1, |read| read.offsets.last_stable_offset);
+            if let Some(partition) = member.watch.as_ref().and_then(Watch::partition) {
+                partition.traffic().add(Flow::FetchRequests, 1);
+                partition.traffic().add(bytes_out, read.map_or(0, |read| read.records.len() as u64));
+            }
             if summary.has_records {
                 member.load = None;
                 if is_incremental {
@@ -338,7 +345,7 @@ impl FetchSet {
     }
 
     /// The partition in a slot, if it was resolved and still exists.
-    pub(super) fn partition(&self, slot: usize) -> Option<Arc<Partition>> {
+    pub(crate) fn partition(&self, slot: usize) -> Option<Arc<Partition>> {
         self.partitions.entry(slot).state.watch.as_ref().and_then(Watch::partition)
     }
 

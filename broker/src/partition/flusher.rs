@@ -11,6 +11,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Condvar, Mutex};
 
@@ -52,6 +53,10 @@ pub struct Flusher {
     queue: DiskQueue,
     asked: Mutex<Asked>,
     wake: Condvar,
+    /// How long it took to make logs durable through the journal.
+    pub(crate) journal_syncs: Histogram,
+    /// How long it took to flush logs.
+    pub(crate) log_syncs: Histogram,
 }
 
 impl Flusher {
@@ -72,6 +77,8 @@ impl Flusher {
             clock,
             asked: Mutex::default(),
             wake: Condvar::new(),
+            journal_syncs: Histogram::default(),
+            log_syncs: Histogram::default(),
         });
         let first = flusher.start_thread()?;
         flusher.asked.lock().threads.push(first);
@@ -202,7 +209,11 @@ impl Flusher {
 
     /// Takes out of `wanted`, and answers, those that need a flush.
     fn journal(&self, wanted: &mut Vec<Wanted>) -> Vec<Wanted> {
+        let stopwatch = self.clock.stopwatch();
         let Journaled { done, left } = self.dir.journal(&begin(wanted));
+        if !done.is_empty() {
+            self.journal_syncs.record(stopwatch.elapsed());
+        }
         let left = left.into_iter().map(|at| wanted[at].clone()).collect();
         let end = |(at, result): (usize, _)| {
             synced(&wanted[at], result);
@@ -213,9 +224,17 @@ impl Flusher {
     }
 
     fn flush(&self, wanted: &[Wanted]) {
-        for (at, result) in self.dir.flush_many(&begin(wanted)) {
+        for (at, result) in self.timed(|| self.dir.flush_many(&begin(wanted))) {
             synced(&wanted[at], result);
         }
+    }
+
+    /// Runs a flush of logs in this directory, and records its duration.
+    pub(super) fn timed<T>(&self, flush: impl FnOnce() -> T) -> T {
+        let stopwatch = self.clock.stopwatch();
+        let flushed = flush();
+        self.log_syncs.record(stopwatch.elapsed());
+        flushed
     }
 
     fn tend(&self) {

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use super::fetch_waiters::UNKNOWN_BYTES;
 use super::leader::{Answer, FetchRefused, Follower, Leader, Proposal, Surroundings};
 use super::location::LogLocation;
+use super::traffic::Flow;
 use super::{NotDurable, Partition, View, follower};
 
 /// Why a request is not for this replica.
@@ -536,6 +537,7 @@ impl Partition {
         // Also after an error, which may leave some batches appended. The fetcher syncs before its next request.
         self.require_sync_of_markers(batches, location.log.log_end_offset());
         let end = appended?;
+        self.traffic.add(Flow::ReplicationBytesIn, batches.iter().map(|batch| batch.bytes().len() as u64).sum());
         let readable = |batch: &Batch| if batch.header().is_control() { UNKNOWN_BYTES } else { batch.bytes().len() };
         self.fetchers.appended_uncommitted(end, batches.iter().map(readable).fold(0, usize::saturating_add));
         self.flush_as_set(&location, false)?;

@@ -13,6 +13,7 @@ use std::task::{Context as TaskContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use jackdaw_broker_core::clock::Stopwatch;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -25,6 +26,7 @@ use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::{Barred, Login};
 use crate::authorizer;
 use crate::broker::Broker;
+use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::buffers;
 use crate::net::connections::{HELD_UP, Refused, Vitals};
 use crate::net::request_budget::Share;
@@ -71,6 +73,8 @@ struct Connection {
     broker: Arc<Broker>,
     splitter: Splitter,
     input: BytesMut,
+    /// Started by the latest read, which completed every whole frame in `input`.
+    since_read: Stopwatch,
     /// Bytes that the frame now arriving needs in all; 0 between frames.
     frame_bytes: usize,
     /// The memory of a frame larger than a read buffer, while it arrives and is worked on.
@@ -79,7 +83,7 @@ struct Connection {
     held_back: bool,
     run: ProduceRun,
     /// The request after a run that waits for a disk. It is handled once that run is appended.
-    postponed: Option<Box<(&'static api::Row, Frame)>>,
+    postponed: Option<Box<(&'static api::Row, Frame, InFlight)>>,
     answers: Answers,
     /// On a listener that speaks SASL, until somebody has logged in.
     entry: Option<Entry>,
@@ -105,6 +109,8 @@ pub(crate) async fn run(
         info,
         is_known: vitals.is_known,
         vitals,
+        since_read: broker.clock.stopwatch(),
+        answers: Answers::counted_in(broker.requests.clone()),
         broker,
         splitter,
         input: BytesMut::new(),
@@ -113,7 +119,6 @@ pub(crate) async fn run(
         held_back: false,
         run: ProduceRun::default(),
         postponed: None,
-        answers: Answers::default(),
         entry,
         pause: None,
     };
@@ -218,8 +223,8 @@ impl Connection {
         self.held_back = true;
         while self.has_room() {
             if let Some(postponed) = self.postponed.take() {
-                let (row, frame) = *postponed;
-                self.handle(row, frame)?;
+                let (row, frame, request) = *postponed;
+                self.handle(row, frame, request)?;
                 continue;
             }
             match self.splitter.next(&mut self.input).map_err(|error| self.misframed(error))? {
@@ -243,6 +248,7 @@ impl Connection {
             && self.answers.bytes() < most
     }
 
+    /// Where every request begins. It ends in the response queue: see [`crate::metrics::requests`].
     fn take_frame(&mut self, bytes: Bytes) -> Result<(), Closing> {
         if self.entry.is_some() && self.info.login.as_ref().is_some_and(Login::expects_raw_token) {
             return self.take_raw_token(&bytes);
@@ -253,30 +259,32 @@ impl Connection {
             self.broker.connections.introduce(self.info.id, is_of_node)?;
             self.is_known = true;
         }
-        let Some(row) = api::find(frame.api_key) else {
+        let Some(position) = api::position(frame.api_key) else {
             return Err(Closing::Request(format!("API key {} is not supported", frame.api_key)));
         };
+        let row = &api::TABLE[position];
         if !row.scope.is_served(self.info.serving) {
             return Err(Closing::Request(format!("{} is not enabled on this listener", row.name)));
         }
         if let Some(login) = &self.info.login {
             pre_auth::check(login, row, self.broker.clock.coarse_ms())?;
         }
+        let request = self.broker.requests.begin(position, size_of::<i32>() + frame.size, self.since_read);
         if !(row.min..=row.max).contains(&frame.api_version) {
-            return self.refuse_version(row, &frame);
+            return self.refuse_version(row, &frame, request);
         }
-        self.handle(row, frame)
+        self.handle(row, frame, request)
     }
 
     /// Handles a request of a supported version.
     #[inline]
-    fn handle(&mut self, row: &'static api::Row, frame: Frame) -> Result<(), Closing> {
+    fn handle(&mut self, row: &'static api::Row, frame: Frame, request: InFlight) -> Result<(), Closing> {
         let Some(serve) = row.each() else {
-            return self.take_produce(frame);
+            return self.take_produce(frame, request);
         };
         self.finish_run()?;
         if self.run.waits_for_disk() {
-            self.postponed = Some(Box::new((row, frame)));
+            self.postponed = Some(Box::new((row, frame, request)));
             return Ok(());
         }
         let ctx = Context {
@@ -286,13 +294,18 @@ impl Connection {
             api_key: frame.api_key,
             api_version: frame.api_version,
         };
-        match serve(&ctx, frame.correlation_id, frame.body, self.answers.place()) {
-            Served::Answered => self.take_pause(),
-            Served::Silent => {}
-            Served::Later(answer) if row.is_exclusive_in(frame.api_version) => {
-                self.answers.later_exclusive(answer, frame.size)
+        let (request, out) = (Some(request), self.answers.place());
+        let start = out.len();
+        match serve(&ctx, frame.correlation_id, frame.body, out) {
+            Served::Answered => {
+                self.answers.end(request, start);
+                self.take_pause();
             }
-            Served::Later(answer) => self.answers.later_to(answer, frame.size),
+            Served::Silent => self.answers.end_silent(request, ErrorCounts::default()),
+            Served::Later(answer) if row.is_exclusive_in(frame.api_version) => {
+                self.answers.later_exclusive(request, answer, frame.size)
+            }
+            Served::Later(answer) => self.answers.later_for(request, answer, frame.size),
             Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
         }
         if pre_auth::is_of_login(row) { self.follow_login() } else { Ok(()) }
@@ -335,7 +348,7 @@ impl Connection {
     }
 
     /// ApiVersions above our range is answered with error 35 in version 0 (KIP-511); any other API has no answer for it.
-    fn refuse_version(&mut self, row: &api::Row, frame: &Frame) -> Result<(), Closing> {
+    fn refuse_version(&mut self, row: &api::Row, frame: &Frame, request: InFlight) -> Result<(), Closing> {
         if row.key != api::api_versions::KEY || frame.api_version < 0 {
             return Err(Closing::Request(format!(
                 "{} version {} is not supported: supported versions are {} to {}",
@@ -343,10 +356,14 @@ impl Connection {
             )));
         }
         self.finish_run()?;
-        api::api_versions::unsupported(frame.correlation_id, self.answers.place()).map_err(Closing::Request)
+        let out = self.answers.place();
+        let start = out.len();
+        api::api_versions::unsupported(frame.correlation_id, out).map_err(Closing::Request)?;
+        self.answers.end(Some(request), start);
+        Ok(())
     }
 
-    fn take_produce(&mut self, frame: Frame) -> Result<(), Closing> {
+    fn take_produce(&mut self, frame: Frame, request: InFlight) -> Result<(), Closing> {
         if self.run.is_full() {
             self.finish_run()?;
         }
@@ -359,7 +376,7 @@ impl Connection {
         };
         let throttle_ms = self
             .run
-            .add(&ctx, frame.correlation_id, frame.body)
+            .add_request(Some(request), &ctx, frame.correlation_id, frame.body)
             .map_err(|reason| Closing::Request(format!("Produce: {reason}")))?;
         self.pause(throttle_ms);
         Ok(())
@@ -487,6 +504,7 @@ impl Connection {
             Poll::Ready(Err(error)) => Poll::Ready(Err(error.into())),
             Poll::Ready(Ok(0)) => Poll::Ready(Err(Closing::ByPeer)),
             Poll::Ready(Ok(_)) => {
+                self.since_read = self.broker.clock.stopwatch();
                 self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
                 Poll::Ready(Ok(()))
             }

@@ -64,10 +64,13 @@ impl Hosting {
     /// Skips the log if its topic was deleted or its replica reassigned meanwhile.
     fn create_log(&self, dir: usize, id: &LogId) -> Created {
         let is_wanted = |topic: &&Arc<Topic>| topic.creating.contains(&id.index);
-        let config = self.registry.load().topic_by_id(id.topic_id).filter(is_wanted)?.config.clone();
+        let wanted = |topic: &Arc<Topic>| (topic.config.clone(), topic.traffic.clone());
+        let (config, traffic) = self.registry.load().topic_by_id(id.topic_id).filter(is_wanted).map(wanted)?;
         let (flusher, index) = (&self.dirs[dir], id.index as i32);
         let log = flusher.dir().create(&id.topic, id.topic_id, index, config.shared_log());
-        Some(log.map(|log| Partition::new(id.topic.clone(), id.topic_id, index, log, config, flusher.clone())))
+        Some(log.map(|log| {
+            Partition::with_traffic(id.topic.clone(), id.topic_id, index, log, config, flusher.clone(), traffic)
+        }))
     }
 
     /// Puts the results for one topic into the registry, with the settings and roles that are published by now.

@@ -124,6 +124,7 @@ impl Opener<'_, '_> {
                 hosted: Arc::default(),
                 creating: BTreeSet::new(),
                 failed: BTreeMap::new(),
+                traffic: Arc::default(),
             },
         };
         if topic.hosted.len() < image.partitions.len() {
@@ -185,7 +186,8 @@ impl Opener<'_, '_> {
                 log.update_config(topic.config.shared_log());
                 let is_new = log.learn_topic_id(topic.id());
                 let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
-                let open = Partition::new(topic.name().clone(), topic.id(), index as i32, log, config, flusher);
+                let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
+                let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
                 open.update_role(&hosting.view, &topic.image.partitions[index]);
                 if is_new {
                     open.sync_soon();

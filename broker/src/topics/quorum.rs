@@ -10,17 +10,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::latency::{Histogram, Latencies};
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine, News};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::record_versions::READS;
-use jackdaw_quorum::{Leadership, NoTransport, Observer, Options, ProposeError, Quorum, Transport, Voters};
+use jackdaw_quorum::{Disk, Leadership, NoTransport, Observer, Options, ProposeError, Quorum, Transport, Voters};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
 use super::error::ChangeError;
 use super::store::MetadataError;
+use super::timed_disk::Timed;
 
 /// How long a node alone may take until it leads itself: it has only its own files to read.
 const ALONE_PATIENCE: Duration = Duration::from_secs(60);
@@ -48,6 +50,8 @@ pub struct MetadataQuorum {
     threads: Mutex<Option<Threads>>,
     /// This node, on a voter.
     id: u64,
+    /// The syncs of its log, on a voter.
+    syncs: Option<Arc<Histogram>>,
 }
 
 /// The threads of the quorum, and of the controller listener.
@@ -92,12 +96,12 @@ impl MetadataQuorum {
         let (id, handle) = (options.quorum.id, threads.handle());
         let machine = MetadataMachine::new(news.clone());
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
+        let syncs = Arc::<Histogram>::default();
+        let recorded = syncs.clone();
+        let timed = move |inner: Arc<dyn Disk>| -> Arc<dyn Disk> { Arc::new(Timed { inner, syncs: recorded }) };
         handle.spawn(async move {
             let is_alone = matches!(&options.quorum.voters, Voters::Founding(voters) if voters.len() == 1);
-            let started = match options.seeds {
-                true => Quorum::start_as_seed(options.quorum, machine, options.transport).await,
-                false => Quorum::start(options.quorum, machine, options.transport).await,
-            };
+            let started = Quorum::start_wrapped(options.quorum, machine, options.transport, options.seeds, timed).await;
             // The members of a log are reported a moment after startup.
             let is_pending = |quorum: &Quorum<_>| {
                 (is_alone || !quorum.is_empty()) && quorum.members().is_empty() && quorum.failure().is_none()
@@ -115,6 +119,7 @@ impl MetadataQuorum {
             handle,
             threads: Mutex::new(Some(threads)),
             id,
+            syncs: Some(syncs),
             is_importing: AtomicBool::default(),
         })
     }
@@ -130,6 +135,7 @@ impl MetadataQuorum {
             handle,
             threads: Mutex::new(Some(threads)),
             id: 0,
+            syncs: None,
             is_importing: AtomicBool::default(),
         }
     }
@@ -137,6 +143,11 @@ impl MetadataQuorum {
     /// The threads that it runs on.
     pub fn handle(&self) -> &Handle {
         &self.handle
+    }
+
+    /// How long the syncs of the metadata log took; `None` on an observer, which has no log.
+    pub(crate) fn syncs(&self) -> Option<Latencies> {
+        self.syncs.as_deref().map(Histogram::read)
     }
 
     pub(super) fn news(&self) -> &Arc<News> {

@@ -12,6 +12,7 @@ use jackdaw_security::acl::Index;
 use uuid::Uuid;
 
 use crate::partition::Partition;
+use crate::partition::traffic::{Traffic, TrafficTotals};
 
 /// One topic as hosted here.
 #[derive(Clone)]
@@ -28,6 +29,8 @@ pub struct Topic {
     pub(super) creating: BTreeSet<usize>,
     /// The partitions whose logs could not be created, with the reasons. They stay here during a retry.
     pub(super) failed: BTreeMap<usize, Arc<str>>,
+    /// Shared with its partitions.
+    pub(super) traffic: Arc<Traffic>,
 }
 
 /// Why a partition cannot be had.
@@ -53,6 +56,11 @@ impl Topic {
     /// Topic id.
     pub fn id(&self) -> Uuid {
         self.image.id
+    }
+
+    /// Its counters on this broker.
+    pub(crate) fn traffic(&self) -> &Traffic {
+        &self.traffic
     }
 
     /// The partition of that index.
@@ -106,6 +114,8 @@ pub struct Registry {
     by_id: GenericHashMap<Uuid, Arc<Topic>, BuildHasherDefault<IdHasher>, DefaultSharedPtr>,
     /// Topics with partitions whose logs could not be created.
     unmade: OrdSet<Uuid>,
+    /// Keeps the totals from decreasing when a topic is deleted.
+    traffic_of_deleted: TrafficTotals,
 }
 
 impl Registry {
@@ -134,6 +144,13 @@ impl Registry {
         self.unmade.iter().copied()
     }
 
+    /// The traffic of all topics since startup, including deleted ones. It visits every topic.
+    pub(crate) fn traffic(&self) -> TrafficTotals {
+        let mut totals = self.traffic_of_deleted;
+        self.topics().for_each(|topic| totals += topic.traffic.read());
+        totals
+    }
+
     pub(super) fn put(&mut self, topic: Topic) {
         let topic = Arc::new(topic);
         if topic.failed.is_empty() {
@@ -148,6 +165,7 @@ impl Registry {
     pub(super) fn remove(&mut self, id: Uuid) -> Option<Arc<Topic>> {
         let topic = self.by_id.remove(&id)?;
         self.unmade.remove(&id);
+        self.traffic_of_deleted += topic.traffic.read();
         // The name may already be another topic's: deleted and made again in one go.
         if self.by_name.get(topic.name()).is_some_and(|named| named.id() == id) {
             self.by_name.remove(topic.name());

@@ -13,9 +13,11 @@ use uuid::Uuid;
 use crate::api::shared::leader_hints::LeaderHints;
 use crate::api::{ConnectionInfo, errors};
 use crate::broker::Broker;
+use crate::metrics::requests::ErrorCounts;
 use crate::net::Outgoing;
 use crate::partition::fetch_set::{FetchSet, Visit};
 use crate::partition::read::{Offsets, PartitionRead, ReadFailure};
+use crate::partition::traffic::Flow;
 
 /// Below it a disk error is reported as NOT_LEADER_OR_FOLLOWER, which those clients retry.
 const STORAGE_ERROR_SINCE: i16 = 6;
@@ -25,17 +27,19 @@ pub(super) struct Response {
     pub(super) parts: Vec<Bytes>,
     len: usize,
     throttle_time_ms: i32,
+    errors: ErrorCounts,
 }
 
 impl Response {
-    fn new(writer: ResponseWriter, head: ResponseHead, nodes: &[Node]) -> Response {
+    fn new(writer: ResponseWriter, head: ResponseHead, nodes: &[Node], mut errors: ErrorCounts) -> Response {
+        errors.add(head.error_code);
         let (parts, len) = writer.finish(nodes);
-        Response { parts, len, throttle_time_ms: head.throttle_time_ms }
+        Response { parts, len, throttle_time_ms: head.throttle_time_ms, errors }
     }
 
     /// A response without partitions.
     pub(super) fn empty(version: i16, head: ResponseHead) -> Response {
-        Response::new(ResponseWriter::new(version, head, 0, 0), head, &[])
+        Response::new(ResponseWriter::new(version, head, 0, 0), head, &[], ErrorCounts::default())
     }
 
     pub(super) fn session_error(version: i16, error: SessionError) -> Response {
@@ -49,6 +53,7 @@ impl Response {
 
     pub(super) fn write(self, correlation_id: i32, version: i16, out: &mut Outgoing) {
         out.frame_of_parts(correlation_id, version >= FLEXIBLE_SINCE, self.parts, self.len);
+        out.errors = self.errors;
         out.pause(self.throttle_time_ms);
     }
 }
@@ -81,7 +86,7 @@ impl Encoder<'_> {
         let topics: Vec<&[usize]> = slots.chunk_by(|a, b| wanted(*a).topic == wanted(*b).topic).collect();
         let mut writer = ResponseWriter::new(self.version, head, topics.len(), slots.len());
         // The visits are in the order of the slots.
-        let (mut visits, mut hints) = (visits.into_iter(), None);
+        let (mut visits, mut hints, mut errors) = (visits.into_iter(), None, ErrorCounts::default());
         for slots in topics {
             let (name, id) = match &wanted(slots[0]).topic {
                 TopicKey::Name(name) => (&**name, Uuid::nil()),
@@ -98,6 +103,10 @@ impl Encoder<'_> {
                     Ok(read) => writer.partition(&head_of(index, read.offsets), body_of(read)),
                     Err(failure) => {
                         let head = self.failed(index, &failure);
+                        errors.add(head.error_code);
+                        if let Some(partition) = set.partition(slot) {
+                            partition.traffic().add_error(Flow::FailedFetchRequests, head.error_code);
+                        }
                         let mut body = PartitionBody::default();
                         if self.version >= LEADER_HINTS_SINCE && needs_leader(head.error_code) {
                             let hints = hints.get_or_insert_with(|| LeaderHints::new(self.broker, self.connection));
@@ -108,7 +117,7 @@ impl Encoder<'_> {
                 }
             }
         }
-        Response::new(writer, head, &hints.map_or_else(Vec::new, LeaderHints::nodes))
+        Response::new(writer, head, &hints.map_or_else(Vec::new, LeaderHints::nodes), errors)
     }
 
     fn failed(&self, index: i32, failure: &ReadFailure) -> PartitionHead {

@@ -15,6 +15,7 @@ use super::listing::{CLUSTER_OPERATIONS_IN, Listed, Listing};
 use crate::api::Context;
 use crate::api::shared::topology::{self, Brokers, OPERATIONS_NOT_ASKED};
 use crate::cluster::metadata_cache::Variant;
+use crate::metrics::requests::ErrorCounts;
 use crate::net::Outgoing;
 use crate::topics::Topic;
 
@@ -89,6 +90,7 @@ pub(super) struct Pieces {
     /// Each with the client's authorized operations, which are not cached.
     topics: Vec<(Arc<[u8]>, i32)>,
     topic_bytes: usize,
+    errors: ErrorCounts,
 }
 
 impl Pieces {
@@ -108,10 +110,13 @@ impl Pieces {
             topic.encode(&mut Appender(&mut buffer), version).map_err(|error| not_encoded(version, error))?;
             Ok(buffer[..].into())
         };
-        let mut topics = Vec::with_capacity(listing.topics.len());
+        let (mut topics, mut errors) = (Vec::with_capacity(listing.topics.len()), ErrorCounts::default());
         for listed in &listing.topics {
             topics.push(match listed {
-                Listed::Failed(topic) => (encode(topic)?, OPERATIONS_NOT_ASKED),
+                Listed::Failed(topic) => {
+                    errors.add(topic.error_code);
+                    (encode(topic)?, OPERATIONS_NOT_ASKED)
+                }
                 Listed::Found { topic, operations } => match cached.get(topic).filter(|_| uses_cache) {
                     Some(bytes) => (bytes.clone(), *operations),
                     None => {
@@ -125,7 +130,7 @@ impl Pieces {
             });
         }
         let topic_bytes = topics.iter().map(|(bytes, _)| bytes.len()).sum();
-        Ok(Pieces { version, without_topics: without_topics(&brokers, listing, ctx), topics, topic_bytes })
+        Ok(Pieces { version, without_topics: without_topics(&brokers, listing, ctx), topics, topic_bytes, errors })
     }
 
     /// The size of the response's body.
@@ -167,6 +172,7 @@ impl Pieces {
             body.extend_from_slice(tail);
             Ok::<(), String>(())
         })?;
+        out.errors = self.errors;
         out.pause(throttle_ms);
         Ok(())
     }

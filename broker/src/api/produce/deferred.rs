@@ -74,7 +74,7 @@ impl ProduceRun {
             // The response may wait for long, and does not need them.
             run.batches.clear();
             drop(appending);
-            let mut answers = Answers::default();
+            let mut answers = Answers::counted_in(broker.requests.clone());
             let answered = run.answer(&Asker { broker: &broker, connection: &connection }, &mut answers);
             drop(run);
             match answered {

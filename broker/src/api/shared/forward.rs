@@ -15,6 +15,7 @@ use jackdaw_protocol::messages::{
 };
 
 use super::admission::admit;
+use super::error_codes::ErrorCodes;
 use super::handler::{serve, write};
 use super::throttle;
 use crate::api::errors::Failure;
@@ -119,13 +120,14 @@ async fn pass_on<H: Forwarded>(broker: Arc<Broker>, envelope: EnvelopeRequest, r
     let refused = match call_controller(&broker, &envelope, within).await {
         Ok(answer) => match (answer.response_data, ResponseError::try_from_code(answer.error_code)) {
             (Some(data), None) => {
-                if broker.quotas.is_on()
-                    && let Some(response) = read_answer::<H>(to.version, &data)
-                {
-                    return to.answer_alone::<H>(response);
+                let mut out = Outgoing::default();
+                match read_answer::<H>(to.version, &data) {
+                    Some(response) if broker.quotas.is_on() => return to.answer_alone::<H>(response),
+                    Some(response) => response.each_error_code(|code| out.errors.add(code)),
+                    None => {}
                 }
                 let flexible = <H::Response as HeaderVersion>::header_version(to.version) >= 1;
-                let (len, mut out) = (data.len(), Outgoing::default());
+                let len = data.len();
                 out.frame_of_parts(to.correlation_id, flexible, [data], len);
                 return out;
             }

@@ -9,6 +9,7 @@ use jackdaw_protocol::splice::Appender;
 
 use super::admission::admit;
 use super::context::Context;
+use super::error_codes::ErrorCodes;
 use super::throttle::{self, Throttled};
 use crate::net::Outgoing;
 use crate::topics::Caller;
@@ -37,7 +38,7 @@ impl<R> Reply<R> {
 }
 
 /// An API: its versions and what it does.
-pub trait Handler: Request<Response: Send + Throttled> + Send + 'static {
+pub trait Handler: Request<Response: Send + Throttled + ErrorCodes> + Send + 'static {
     /// Lowest version served.
     const MIN: i16 = <Self as jackdaw_protocol::messages::Message>::VERSIONS.min;
     /// Highest version served.
@@ -113,7 +114,7 @@ fn respond<H: Handler>(request: H, ctx: &Context<'_>, correlation_id: i32, out: 
     }
 }
 
-/// Writes an answer that tells its client to wait for at least so long, and has the connection not be read meanwhile.
+/// Writes a response with a throttle time of at least `throttle_ms`, during which the connection is not read.
 pub(crate) fn write<H: Handler>(
     mut response: H::Response,
     throttle_ms: i32,
@@ -122,6 +123,7 @@ pub(crate) fn write<H: Handler>(
     out: &mut Outgoing,
 ) -> Result<(), String> {
     let throttle_ms = response.throttle(throttle_ms);
+    response.each_error_code(|code| out.errors.add(code));
     <H as Handler>::encode(response, correlation_id, version, out)?;
     out.pause(throttle_ms);
     Ok(())
