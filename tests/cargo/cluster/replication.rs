@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jackdaw_test_support::messages::ApiVersionsRequest;
+use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
 
 use crate::{Producer, expected, numbered, texts};
@@ -143,4 +144,23 @@ fn clients_that_hold_all_places_of_the_listener_that_brokers_share_with_them_kee
         cluster.start_node(follower);
         cluster.wait_isr("crowded", 0, &[1, 2, 3]);
     }
+}
+
+#[test]
+fn replication_is_counted_apart_from_clients_and_forwarded_errors_where_the_client_gets_them() {
+    let cluster = ClusterOptions::nodes(3).set(LISTENER.0, LISTENER.1).start();
+    cluster.create_topic("counted", 1, 3, &[("min.insync.replicas", "3")]);
+    let batch = numbered(0, 10);
+    cluster.produce("counted", 0, &batch);
+    let (leader, bytes) = (cluster.leader("counted", 0), batch.bytes().len());
+    for id in cluster.ids() {
+        let scrape = Scrape::of(&cluster.said(id));
+        let counts = ["bytesin", "bytesout", "replicationbytesin", "replicationbytesout"];
+        let expected = if id == leader { [bytes, 0, 0, 2 * bytes] } else { [0, 0, bytes, 0] };
+        assert_eq!(counts.map(|metric| scrape.of_topic(metric, "counted")), expected, "node {id}");
+    }
+    let forwarder = crate::another(&cluster, cluster.controller());
+    cluster.client(forwarder).call(7, &requests::create_request("counted", 0, &[]).with_validate_only(true));
+    let scrape = Scrape::of(&cluster.said(forwarder));
+    assert!(scrape.0.contains("jackdaw_request_errors_total{api=\"CreateTopics\","), "{}", scrape.0);
 }

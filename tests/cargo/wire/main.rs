@@ -20,6 +20,7 @@ mod newest_versions;
 mod nothing_there;
 mod old_versions;
 mod produce;
+mod request_metrics;
 mod share_fetch;
 mod share_groups;
 mod streams_groups;

@@ -10,6 +10,7 @@ use jackdaw_test_support::batch::{self, Batch};
 use jackdaw_test_support::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use jackdaw_test_support::messages::share_fetch_request::ForgottenTopic;
 use jackdaw_test_support::messages::{AlterClientQuotasRequest, ShareAcknowledgeRequest, ShareFetchRequest};
+use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::share_consumer::{self, ACCEPT, RELEASE, ShareConsumer, WAIT_MS, acquired};
 use jackdaw_test_support::wire::Quiet;
 use jackdaw_test_support::{Broker, Client, Options, requests, transactions};
@@ -98,6 +99,16 @@ fn members_get_whole_batches_and_released_records_again() {
     let offsets: Vec<_> = batch::read(data.records.unwrap()).iter().map(|record| record.offset).collect();
     assert_eq!(offsets, Vec::from_iter(3..103));
     assert_eq!(a.acknowledge_and_fetch(0, 2, &[ACCEPT, RELEASE, ACCEPT]), [(1, 1, 2)]);
+}
+
+#[test]
+fn share_fetches_count_in_the_traffic_of_their_topic() {
+    let mut queue = Queue::on(Arc::new(options().set(LISTENER.0, LISTENER.1).start()), 0, &[]);
+    queue.produce(3);
+    let bytes = queue.consumer().poll(WAIT_MS).records.unwrap().len();
+    let scrape = Scrape::of(&queue.broker.said());
+    let counts = ["bytesin", "bytesout", "totalfetchrequests"].map(|metric| scrape.of_topic(metric, &queue.name));
+    assert_eq!(counts, [bytes, bytes, 1]);
 }
 
 #[test]

@@ -34,6 +34,7 @@ pub mod log_dirs;
 pub mod message_set;
 pub mod producer;
 pub mod requests;
+pub mod scrape;
 pub mod share_consumer;
 pub mod share_group;
 pub mod shared;
