@@ -30,6 +30,9 @@ use jackdaw_protocol::messages::{
     ReadShareGroupStateSummaryRequest, ShareGroupDescribeRequest, ShareGroupHeartbeatRequest,
     WriteShareGroupStateRequest,
 };
+use jackdaw_protocol::messages::{
+    DescribeClientsRequest, DescribeNodeRequest, GetTelemetrySubscriptionsRequest, PushTelemetryRequest,
+};
 use jackdaw_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use jackdaw_security::acl::Operation::*;
 use jackdaw_security::acl::ResourceType::*;
@@ -74,11 +77,13 @@ mod delete_share_group_state;
 mod delete_topics;
 mod describe_acls;
 mod describe_client_quotas;
+mod describe_clients;
 mod describe_cluster;
 mod describe_configs;
 mod describe_delegation_token;
 mod describe_groups;
 mod describe_log_dirs;
+mod describe_node;
 mod describe_producers;
 mod describe_quorum;
 mod describe_share_group_offsets;
@@ -91,6 +96,7 @@ mod envelope;
 mod expire_delegation_token;
 mod fetch;
 mod find_coordinator;
+mod get_telemetry_subscriptions;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
@@ -108,6 +114,7 @@ mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 pub mod produce;
+mod push_telemetry;
 mod quorum;
 mod read_share_group_state;
 mod read_share_group_state_summary;
@@ -274,6 +281,8 @@ pub static TABLE: &[Row] = &[
     row::<ConsumerGroupDescribeRequest>("ConsumerGroupDescribe")
         .of_feature(&GROUP_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
+    row::<GetTelemetrySubscriptionsRequest>("GetTelemetrySubscriptions").asks(&[]),
+    row::<PushTelemetryRequest>("PushTelemetry").asks(&[]),
     row::<ListConfigResourcesRequest>("ListConfigResources").asks(&[(DescribeConfigs, Cluster)]),
     row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").asks(&[(Describe, Topic)]),
     row::<ShareGroupHeartbeatRequest>("ShareGroupHeartbeat")
@@ -322,6 +331,14 @@ pub static TABLE: &[Row] = &[
         .exclusive()
         .asks(&[(Delete, Group), (Read, Topic)]),
     forwarded_row::<UnregisterControllerRequest>("UnregisterController").asks(&[(Alter, Cluster)]),
+    row::<DescribeClientsRequest>("DescribeClients").served_on(Scope::Everywhere).asks(&[
+        (Describe, Cluster),
+        (Describe, Topic),
+        (Describe, Group),
+    ]),
+    row::<DescribeNodeRequest>("DescribeNode")
+        .served_on(Scope::Everywhere)
+        .asks(&[(Describe, Cluster), (Describe, Topic)]),
     QUORUM,
 ];
 

@@ -16,6 +16,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::authentication::Authentication;
 use crate::authorizer::Authorizer;
 use crate::cleaner::Cleaner;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
 use crate::cluster::liveness_runtime::LivenessRuntime;
@@ -86,6 +87,7 @@ pub struct Broker {
     pub(crate) worker_load: WorkerLoad,
     pub(crate) share_states: Arc<ShareStates>,
     pub(crate) share_calls: ShareCalls,
+    pub(crate) clients: Arc<Clients>,
     pub(crate) cold_reads: ColdReads,
     pub(crate) retained_fetches: RetainedSets,
     pub(crate) config: Arc<ArcSwap<Config>>,

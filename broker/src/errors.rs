@@ -17,6 +17,7 @@ use jackdaw_quorum::MembershipError;
 use jackdaw_security::acl::ResourceType;
 use jackdaw_storage::{AppendError, DeleteRecordsError, ReadError, StorageError};
 
+use crate::clients::telemetry::instances::TelemetryError;
 use crate::coordinator::NotAdded;
 use crate::partition::leader::FetchRefused;
 use crate::partition::read::ReadFailure;
@@ -452,6 +453,18 @@ pub fn not_added(error: &NotAdded) -> ResponseError {
         NotAdded::Refused(error) => transaction(error).error,
         NotAdded::NoPartition(error) => *error,
         NotAdded::NotAttempted => ResponseError::OperationNotAttempted,
+    }
+}
+
+/// The error of a rejected telemetry request.
+pub(crate) fn telemetry(error: TelemetryError) -> ResponseError {
+    match error {
+        TelemetryError::InvalidInstance => ResponseError::InvalidRequest,
+        TelemetryError::TooEarly => ResponseError::ThrottlingQuotaExceeded,
+        TelemetryError::UnknownSubscription => ResponseError::UnknownSubscriptionId,
+        TelemetryError::UnsupportedCompression => ResponseError::UnsupportedCompressionType,
+        TelemetryError::TooLarge => ResponseError::TelemetryTooLarge,
+        TelemetryError::Malformed => ResponseError::InvalidRecord,
     }
 }
 

@@ -7,7 +7,7 @@
 //! Imports go one way: each layer may use those before it, and none after it.
 //!
 //! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata
-//! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], [`cluster`],
+//! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], `clients`, [`cluster`],
 //!    [`coordinator`], [`metrics`], `share_leader`
 //! 3. [`broker`]: the state that all parts share
 //! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `share_state`, `tasks`, `http`; [`errors`] has the wire
@@ -23,6 +23,7 @@ pub mod authentication;
 pub mod authorizer;
 pub mod broker;
 pub mod cleaner;
+mod clients;
 pub mod cluster;
 mod compat;
 mod control_plane;

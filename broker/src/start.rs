@@ -21,6 +21,7 @@ use crate::authentication::{Authentication, MetadataState, confirm};
 use crate::authorizer::Authorizer;
 use crate::broker::{Broker, Running, Serving};
 use crate::cleaner::Cleaner;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
 use crate::cluster::liveness_runtime::LivenessRuntime;
@@ -45,7 +46,7 @@ use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
 use crate::share_leader::ShareLeader;
 use crate::tasks::{
-    credential_upkeep, housekeeping, key_refresh, leader_balance, producer_expiry, retention, sketches,
+    credential_upkeep, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention, sketches,
     state_change_log,
 };
 use crate::topics::Topics;
@@ -232,6 +233,7 @@ impl Broker {
             quotas: Arc::new(Quotas::new(&config.load())),
             request_budget: RequestBudget::new(budget),
             ask_here: local_dispatch::answer,
+            clients: Arc::new(Clients::new(&config.load(), clock.clone())),
             cold_reads: ColdReads::new(&flushers),
             retained_fetches: RetainedSets::default(),
             share_leader: ShareLeader::default(),
@@ -358,6 +360,7 @@ impl Running {
         }));
         tasks.push(tokio::spawn(retention::run(broker.clone())));
         tasks.push(tokio::spawn(sketches::run(broker.clone())));
+        tasks.push(tokio::spawn(hot_keys::run(broker.clone())));
         tasks.push(tokio::spawn(producer_expiry::run(broker.clone())));
         tasks.push(tokio::spawn(crate::tasks::cleaner::run(broker.cleaner.clone())));
         tasks.push(tokio::spawn(replication::run(broker.clone())));

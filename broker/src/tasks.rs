@@ -4,12 +4,14 @@
 //!   expiration.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
 //! - `share_partition`: loads and stores one share partition, and writes its dead letters.
+//! - `hot_keys`: reads the keys of sampled batches, for misuse detection.
 //! - `leader_balance`: automatic leader elections.
 //! - `state_change_log`: log lines for controller elections and fencing.
 //! - `credential_upkeep`, `key_refresh`: SCRAM users, delegation tokens and OAUTHBEARER keys.
 
 pub(crate) mod cleaner;
 pub(crate) mod credential_upkeep;
+pub(crate) mod hot_keys;
 pub(crate) mod housekeeping;
 pub(crate) mod key_refresh;
 pub(crate) mod leader_balance;

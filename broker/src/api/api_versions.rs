@@ -3,12 +3,15 @@
 //! The answer's header is always v0. Version 3 adds the client's software name and version and the features; version 4
 //! may name supported features whose lowest level is 0. In version 5 a client may name the cluster and node that it
 //! expects, and gets `REBOOTSTRAP_REQUIRED` if its metadata has led it to another (KIP-1242).
+//!
+//! The telemetry APIs are listed only with `metrics.listener`, and our monitoring APIs only to our own tools.
 
 use jackdaw_broker_core::metadata::features;
-use jackdaw_protocol::extensions::QUORUM_KEY;
+use jackdaw_protocol::extensions::{MONITORING_KEYS, OWN_SOFTWARE_NAME, QUORUM_KEY};
 use jackdaw_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use jackdaw_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, Request, ResponseError, StrBytes,
+    ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, GetTelemetrySubscriptionsRequest, PushTelemetryRequest,
+    Request, ResponseError, StrBytes,
 };
 
 use super::{Context, Handler, Reply, Serving, TABLE, supported};
@@ -34,7 +37,12 @@ impl Handler for ApiVersionsRequest {
             return Reply::Now(ApiVersionsResponse::default().with_error_code(error.code()));
         }
         let mut response = ApiVersionsResponse::default().with_api_keys(Vec::with_capacity(TABLE.len()));
-        response.api_keys.extend(served(ctx.connection.serving));
+        let (has_telemetry, is_own_tool) =
+            (ctx.broker.clients.telemetry.is_enabled, self.client_software_name.as_str() == OWN_SOFTWARE_NAME);
+        response.api_keys.extend(served(ctx.connection.serving).filter(|api| match api.api_key {
+            GetTelemetrySubscriptionsRequest::KEY | PushTelemetryRequest::KEY => has_telemetry,
+            key => is_own_tool || !MONITORING_KEYS.contains(&key),
+        }));
         if ctx.api_version >= FEATURES_SINCE {
             if let Some(vitals) = ctx.broker.connections.vitals(ctx.connection.id) {
                 vitals

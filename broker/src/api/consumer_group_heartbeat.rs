@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use super::errors::{self, Failure};
 use super::shared::group::{ensure_open, error_fields, reply};
+use super::shared::misuse;
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
 
@@ -24,6 +25,9 @@ impl Handler for ConsumerGroupHeartbeatRequest {
         }
         match authorize(&self, ctx).and_then(|()| run(&self, ctx).map_err(|error| errors::group(&error))) {
             Ok(outcome) => {
+                if self.member_epoch == JOIN_EPOCH && self.instance_id.is_none() {
+                    misuse::joined(ctx.broker, &self.group_id);
+                }
                 let member_id = self.member_id;
                 reply(outcome, move |result| response(member_id, result))
             }

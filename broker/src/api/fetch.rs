@@ -23,6 +23,7 @@ use jackdaw_protocol::messages::{Decodable, FetchRequest, FetchResponse, Respons
 use jackdaw_protocol::produce::Topic;
 use jackdaw_security::acl::{Operation, ResourceType};
 
+use super::shared::misuse;
 use super::shared::throttle::FetchQuota;
 use super::{ConnectionInfo, Context, Handler, Reply, Served, errors};
 use crate::broker::Broker;
@@ -118,6 +119,8 @@ struct Fetch {
     /// Its number among the requests of the set.
     number: u64,
     bounds: Bounds,
+    /// `max_bytes` of the request, before any limit of the broker.
+    requested_bytes: i32,
     max_wait: Duration,
     quota: Option<FetchQuota>,
 }
@@ -162,6 +165,7 @@ impl Fetch {
             set: shared,
             number,
             bounds: Bounds { min_bytes: min_bytes.min(fits).max(1), max_bytes, each_gets_a_batch: false },
+            requested_bytes: request.max_bytes,
             max_wait: Duration::from_millis(max_wait_ms),
             quota,
         })
@@ -219,6 +223,9 @@ impl Fetch {
         if throttle_time_ms > 0 {
             // The client waits and repeats its request, so the partitions stay pending.
             return Response::empty(self.version, head);
+        }
+        if bytes > 0 && self.client.follower.is_none() {
+            misuse::fetched(&self.broker, set, &round, self.requested_bytes);
         }
         let is_incremental = matches!(self.session, Session::Resumed(_));
         set.report(&mut round, is_incremental);

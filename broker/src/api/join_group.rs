@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::errors;
 use super::shared::group::{ensure_open, owned, owned_bytes, owned_or_none, reply, wire, wire_or_null};
+use super::shared::misuse;
 use super::{Context, Handler, Reply};
 
 const REBALANCE_TIMEOUT_SINCE: i16 = 1;
@@ -45,6 +46,9 @@ impl Handler for JoinGroupRequest {
             can_skip_assignment: version >= SKIP_ASSIGNMENT_SINCE,
         };
         let outcome = ctx.broker.groups.join(&owned(&self.group_id), join);
+        if self.member_id.is_empty() && self.group_instance_id.is_none() {
+            misuse::joined(ctx.broker, &self.group_id);
+        }
         reply(outcome, move |answer| match answer {
             Ok(joined) => response(joined, version),
             Err(refusal) => refused(errors::group(&refusal.error).error, &refusal.member_id, version),

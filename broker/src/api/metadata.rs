@@ -24,6 +24,7 @@ use super::shared::admission::admit;
 use super::shared::{handler, throttle};
 use super::{ConnectionInfo, Context, Handler, Reply, Served};
 use crate::broker::Broker;
+use crate::clients::monitor::{self, Monitor};
 use crate::net::{Outgoing, unsent_below, unsent_bytes};
 use crate::topics::Caller;
 use listing::Listing;
@@ -81,6 +82,9 @@ fn try_serve(
         return Err(NO_MEMORY.to_owned());
     }
     let is_for_all = listing::named(&request, version).is_none();
+    if is_for_all {
+        monitor::with(Monitor::listed_topics);
+    }
     if is_for_all && may_wait && ctx.broker.topics.glance().image.partition_count() > INLINE_PARTITIONS {
         // Even authorizing this many topics takes too long.
         return Ok(Deferred::new(request, correlation_id, ctx).serve(Step::List));

@@ -16,7 +16,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Release};
 use super::shared::group::{ensure_open, owned, owned_or_none, reply};
-use super::shared::group_relay;
+use super::shared::{group_relay, misuse};
 use super::{Context, Handler, Reply};
 use crate::topics::FindError;
 
@@ -40,6 +40,7 @@ impl Handler for OffsetCommitRequest {
         if let Err(error) = opened {
             return Reply::Now(with_verdicts(response, &places, &vec![Err(error); places.len()], version));
         }
+        misuse::committed(ctx.broker, &self.group_id, &offsets);
         let commit = Commit {
             group: owned(&self.group_id),
             committer: Committer {

@@ -29,6 +29,7 @@ use super::shared::leader_hints::LeaderHints;
 use super::shared::throttle;
 use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
+use crate::clients::monitor;
 use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::Outgoing;
 use crate::net::response_queue::Answers;
@@ -190,6 +191,7 @@ impl ProduceRun {
                             let (item, version) = (self.items.len(), ctx.api_version);
                             self.transactions.push(InTransaction { item, transactional_id: id.clone(), version });
                         }
+                        monitor::with(|monitor| monitor.produced(&partition, &batch, outcomes == 1));
                         self.bytes += batch.bytes().len();
                         self.batches.push(batch);
                         self.items.push(Item { partition, outcome: self.outcomes.len() });

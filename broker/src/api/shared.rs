@@ -9,6 +9,7 @@
 //! - `features`: the check that a kind of groups is enabled.
 //! - `share_state`, `share_offsets`: code common to the APIs of the share coordinator, and to those of a share group's offsets.
 //! - `share_session`: sessions and acknowledgements of ShareFetch and ShareAcknowledge.
+//! - `misuse`, `telemetry`: what handlers pass to misuse detection and to client telemetry.
 //! - `admission`: bounds the requests that wait to change the metadata.
 //! - `topology`, `leader_hints`: brokers, partitions and leaders in responses.
 //! - `group`, `txn`, `token`: code common to the group, transaction and delegation token APIs.
@@ -24,11 +25,13 @@ pub(super) mod group_relay;
 pub(super) mod handler;
 pub(super) mod leader_hints;
 pub(crate) mod local_dispatch;
+pub(super) mod misuse;
 pub(super) mod response_budget;
 pub(super) mod row;
 pub(super) mod share_offsets;
 pub(super) mod share_session;
 pub(super) mod share_state;
+pub(super) mod telemetry;
 pub(super) mod throttle;
 pub(super) mod token;
 pub(super) mod topology;

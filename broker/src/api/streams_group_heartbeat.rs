@@ -22,6 +22,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
 use super::shared::group::{ensure_open, owned, owned_or_none, reply, wire};
+use super::shared::misuse;
 use super::{Context, Handler, Reply};
 
 /// Larger requests are rejected before they are converted and validated on a request worker.
@@ -38,6 +39,9 @@ impl Handler for StreamsGroupHeartbeatRequest {
         let (group, member_id) = (self.group_id.as_str(), wire(&self.member_id));
         let outcome =
             ctx.broker.groups.member_step(group, |shard, step| shard.streams_heartbeat(group, heartbeat, step));
+        if self.member_epoch == 0 {
+            misuse::joined(ctx.broker, group);
+        }
         let (broker, connection, client_id) = (ctx.broker.clone(), ctx.connection.clone(), ctx.client_id.cloned());
         let (api_key, api_version) = (ctx.api_key, ctx.api_version);
         reply(outcome, move |result| {

@@ -25,6 +25,12 @@ use crate::peer::{Peer, PeerConfig};
 /// What the client ids of brokers begin with; their `node.id` follows.
 pub const BROKER_PREFIX: &str = "broker-";
 
+/// Whether a client id has the form that nodes use. Any client can send such an id.
+pub(crate) fn is_node_client_id(client_id: &str) -> bool {
+    let parts = client_id.split_once('-');
+    parts.is_some_and(|(role, id)| matches!(role, "broker" | "controller" | "node") && id.parse::<i32>().is_ok())
+}
+
 /// The kind of endpoint that controllers have, in DescribeCluster.
 pub const CONTROLLER_ENDPOINTS: i8 = 2;
 

@@ -51,6 +51,7 @@ pub(crate) fn render(broker: &Broker, format: Format) -> Result<String, std::fmt
     broker.requests.collect(&mut scrape);
     broker.worker_load.collect(broker.clock.monotonic(), &mut scrape);
     broker.connections.collect(&mut scrape);
+    broker.clients.collect(&mut scrape);
     traffic::collect(&broker.topics.registry(), &mut scrape);
     syncs::collect(&broker.topics, &mut scrape);
     scrape.finish()

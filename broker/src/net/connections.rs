@@ -13,6 +13,7 @@ use futures_util::task::AtomicWaker;
 use jackdaw_broker_core::limits;
 use parking_lot::Mutex;
 
+use crate::clients::activity::Activity;
 use crate::metrics::scrape::{Labels, Scrape};
 
 /// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
@@ -54,6 +55,7 @@ pub(crate) struct Vitals {
     /// Its first request need not be looked at to see whose it is.
     pub(crate) is_known: bool,
     pub(crate) software: OnceLock<Software>,
+    pub(crate) activity: Activity,
     closing: AtomicBool,
     reason: Mutex<Option<&'static str>>,
     pub(crate) waker: AtomicWaker,
@@ -282,6 +284,7 @@ impl Registry {
             active_ms: AtomicU64::new(now_ms),
             is_of_node: AtomicBool::new(comers == Comers::Nodes),
             is_known: comers != Comers::Both,
+            activity: Activity::new(now_ms),
             ..Vitals::default()
         });
         if reached.is_empty() {
@@ -316,6 +319,11 @@ impl Registry {
     /// The state that an open connection shares with other tasks.
     pub(crate) fn vitals(&self, id: u64) -> Option<Arc<Vitals>> {
         self.connections.lock().by_id.get(&id).map(|known| known.vitals.clone())
+    }
+
+    /// All open connections, with their ids.
+    pub(crate) fn all(&self) -> Vec<(u64, Arc<Vitals>)> {
+        self.connections.lock().by_id.iter().map(|(id, known)| (*id, known.vitals.clone())).collect()
     }
 
     /// Closes a connection, if it is still open.

@@ -49,6 +49,14 @@ pub struct NoTls {
     pub error: TlsError,
 }
 
+/// The certificate of a listener.
+pub(crate) struct Certificate {
+    pub(crate) listener: Arc<str>,
+    pub(crate) subject: String,
+    /// When it expires, in seconds since 1970.
+    pub(crate) expires_s: u64,
+}
+
 /// All of it.
 pub struct Tls {
     /// By listener name: those that this node opens, and those that it connects to.
@@ -209,13 +217,21 @@ impl Tls {
         }
     }
 
-    /// What is to be said now and then: certificates that end soon, and who is refused all the same.
+    /// The certificate that each listener presents.
+    pub(crate) fn certificates(&self) -> Vec<Certificate> {
+        let certificate = |(listener, endpoint): (&Arc<str>, &Arc<Endpoint>)| {
+            let server = endpoint.server()?;
+            Some(Certificate { listener: listener.clone(), subject: server.subject(), expires_s: server.validity()?.1 })
+        };
+        self.endpoints.iter().filter_map(certificate).collect()
+    }
+
+    /// Warns of certificates that expire soon, and lets failed handshakes be logged again.
     fn remind(&self, now_s: u64) {
         self.complaints.0.lock().clear();
-        for (listener, endpoint) in &self.endpoints {
-            let Some(server) = endpoint.server() else { continue };
-            if let Some((_, until)) = server.validity().filter(|(_, until)| *until < now_s + ENDS_SOON.as_secs()) {
-                let (subject, hours) = (server.subject(), until.saturating_sub(now_s) / 3600);
+        for Certificate { listener, subject, expires_s } in self.certificates() {
+            if expires_s < now_s + ENDS_SOON.as_secs() {
+                let hours = expires_s.saturating_sub(now_s) / 3600;
                 tracing::warn!(%listener, subject, hours, "the TLS certificate expires soon or has expired: replace its file");
             }
         }

@@ -19,6 +19,7 @@ use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
+use super::identity::identify;
 use super::pre_auth;
 use super::pre_auth::Entry;
 use crate::api::produce::ProduceRun;
@@ -99,6 +100,7 @@ pub(crate) async fn run(
     broker: Arc<Broker>,
     deadline: Instant,
 ) {
+    identify(&vitals.activity, &info, &broker, None);
     let entry = info.login.as_ref().map(|_| Entry::until(deadline));
     let splitter = Splitter::new(match &entry {
         Some(_) => broker.config().sasl.max_receive_size,
@@ -254,6 +256,11 @@ impl Connection {
             return self.take_raw_token(&bytes);
         }
         let frame = frame::parse_header(bytes, api::is_flexible)?;
+        let activity = &self.vitals.activity;
+        activity.received(size_of::<i32>() + frame.size, self.broker.clock.coarse_ms());
+        if !activity.is_identified() {
+            identify(activity, &self.info, &self.broker, frame.client_id.as_deref());
+        }
         if !self.is_known {
             let is_of_node = frame.client_id.as_ref().is_some_and(|name| self.broker.is_name_of_node(name));
             self.broker.connections.introduce(self.info.id, is_of_node)?;
@@ -330,6 +337,7 @@ impl Connection {
         }
         if self.entry.is_some() && login.has_been_open() {
             self.entry = None;
+            identify(&self.vitals.activity, &self.info, &self.broker, None);
             if let Some(mechanism) = login.mechanism().filter(|_| self.broker.authorizer.is_some()) {
                 let info = &self.info;
                 authorizer::log_authenticated(info.principal(), info.peer.ip(), &info.listener, mechanism.name());
@@ -459,6 +467,7 @@ impl Connection {
                 Poll::Ready(Ok(0)) => return Err(Closing::ByPeer),
                 Poll::Ready(Ok(written)) => {
                     out.advance(written);
+                    self.vitals.activity.sent(written);
                     self.vitals.active_ms.store(now, Ordering::Relaxed);
                     self.vitals.stalled_since_ms.store(0, Ordering::Relaxed);
                 }

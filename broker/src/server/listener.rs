@@ -14,6 +14,7 @@ use super::connection;
 use crate::api::{Authenticated, ConnectionInfo};
 use crate::authorizer;
 use crate::broker::{Broker, Serving};
+use crate::clients::monitor::{self, Monitor};
 use crate::net::bind::{Bound, plain};
 use crate::net::connections::{Comers, Most, Origin, Refused};
 use crate::net::is_at;
@@ -117,7 +118,8 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             }
             // Nobody has said before whose the connection is.
             let _ = principal.map(|principal| info.authenticated.set(Authenticated { principal, by_token: false }));
-            connection::run(stream, info, vitals, broker.clone(), deadline).await;
+            let monitor = Box::new(Monitor::new(id, vitals.clone(), broker.clients.clone()).into());
+            monitor::scope(monitor, connection::run(stream, info, vitals, broker.clone(), deadline)).await;
         }
         broker.retained_fetches.take(id);
         broker.share_leader.connection_closed(id);

@@ -37,6 +37,21 @@ impl ProcessUsage {
             ..parse(&read("/proc/self/stat"), &read("/proc/self/io"), clock_ticks_per_second(), page_size() as u64)
         }
     }
+
+    /// The memory of the machine in bytes, or the limit of the process's cgroup (version 2) if that is lower.
+    #[must_use]
+    pub fn memory_limit() -> Option<u64> {
+        let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
+        let cgroups = read("/proc/self/cgroup");
+        let cgroup = cgroups.lines().find_map(|line| line.strip_prefix("0::")).unwrap_or_default();
+        parse_memory_limit(&read("/proc/meminfo"), &read(&format!("/sys/fs/cgroup{cgroup}/memory.max")))
+    }
+}
+
+fn parse_memory_limit(meminfo: &str, cgroup_max: &str) -> Option<u64> {
+    let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"));
+    let machine = total.and_then(|kib| kib.trim().parse::<u64>().ok()).map(|kib| kib * 1024);
+    machine.into_iter().chain(cgroup_max.trim().parse().ok()).min()
 }
 
 fn parse(stat: &str, io: &str, ticks_per_second: u64, page_bytes: u64) -> ProcessUsage {

@@ -8,7 +8,18 @@ use crate::tree::sources;
 /// The top-level modules of `broker/src`, layer by layer. `broker/src/lib.rs` describes them.
 const LAYERS: &[&[&str]] = &[
     &["partition", "topics"],
-    &["authentication", "authorizer", "cleaner", "cluster", "coordinator", "metrics", "net", "peer", "share_leader"],
+    &[
+        "authentication",
+        "authorizer",
+        "cleaner",
+        "clients",
+        "cluster",
+        "coordinator",
+        "metrics",
+        "net",
+        "peer",
+        "share_leader",
+    ],
     &["broker"],
     &["control_plane", "errors", "http", "replication", "share_state", "tasks", "transactions"],
     &["api"],

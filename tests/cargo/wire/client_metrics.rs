@@ -1,5 +1,5 @@
-//! Subscriptions to client metrics (KIP-714), as Apache Kafka 4.3 answers where no reporter takes them: they are kept, and no client
-//! is asked for metrics.
+//! Subscriptions to client metrics (KIP-714) without `metrics.listener`. As in Apache Kafka 4.3 without a reporter, they are
+//! stored, and no metrics are requested.
 
 use jackdaw_test_support::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_test_support::messages::{ApiVersionsRequest, DescribeConfigsRequest, ListConfigResourcesRequest};

@@ -4,6 +4,7 @@
 
 mod api_versions;
 mod client_metrics;
+mod client_telemetry;
 mod compression;
 mod config_bounds;
 mod connection;
@@ -16,6 +17,8 @@ mod list_offsets;
 mod log_dirs;
 mod message_sets;
 mod metadata;
+mod misuse;
+mod monitoring_apis;
 mod newest_versions;
 mod nothing_there;
 mod old_versions;

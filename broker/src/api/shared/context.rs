@@ -81,6 +81,19 @@ impl Context<'_> {
         self.broker.connections.vitals(self.connection.id)?.software.get().cloned()
     }
 
+    /// Runs `work` for a monitoring request on a blocking thread, once the future is polled. `None` if it panics.
+    pub(crate) fn offload<T, F>(&self, work: F) -> impl Future<Output = Option<T>> + Send + use<T, F>
+    where
+        T: Send + 'static,
+        F: FnOnce(&Context<'_>) -> T + Send + 'static,
+    {
+        let (broker, connection, clients) = (self.broker.clone(), self.connection.clone(), self.broker.clients.clone());
+        let (api_key, api_version) = (self.api_key, self.api_version);
+        let run =
+            move || work(&Context { broker: &broker, connection: &connection, client_id: None, api_key, api_version });
+        async move { clients.offload(run).await }
+    }
+
     /// The client's host as group members report it: `/127.0.0.1`, as Kafka prints it.
     pub fn client_host(&self) -> String {
         format!("/{}", self.connection.peer.ip())

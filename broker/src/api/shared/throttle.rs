@@ -13,6 +13,7 @@ use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 use crate::api::errors::Failure;
 use crate::api::{ConnectionInfo, Context, Serving};
 use crate::broker::Broker;
+use crate::cluster::channel::is_node_client_id;
 
 /// Bytes of a request's header beside the client id.
 const HEADER_BYTES: usize = 10;
@@ -120,10 +121,7 @@ fn is_forwarded(connection: &ConnectionInfo) -> bool {
 fn is_own_request_of_node(ctx: &Context<'_>) -> bool {
     let connection = ctx.connection;
     // Not looked up in the metadata: the node may not be registered yet.
-    let has_node_id = || {
-        let name = ctx.client_id().split_once('-');
-        name.is_some_and(|(role, id)| matches!(role, "broker" | "controller" | "node") && id.parse::<i32>().is_ok())
-    };
+    let has_node_id = || is_node_client_id(ctx.client_id());
     connection.is_this_node()
         || connection.serving == Serving::Controller
             && !is_forwarded(connection)

@@ -57,6 +57,11 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
     if key == UnregisterControllerRequest::KEY {
         return body(version, UnregisterControllerRequest::default().with_controller_id(77));
     }
+    match key {
+        DescribeClientsRequest::KEY => return body(version, DescribeClientsRequest::default()),
+        DescribeNodeRequest::KEY => return body(version, DescribeNodeRequest::default()),
+        _ => {}
+    }
     let key = ApiKey::try_from(key).ok()?;
     let areas =
         [data, groups, transactions, topics, settings, replicas, share_sessions, share_coordinators, access, nodes];
@@ -393,6 +398,11 @@ fn access(key: ApiKey, version: i16, it: Thing) -> Option<Bytes> {
 
 fn nodes(key: ApiKey, version: i16, _: Thing) -> Option<Bytes> {
     match key {
+        // With a reserved id: any other would get a different response each time.
+        ApiKey::GetTelemetrySubscriptions => {
+            body(version, GetTelemetrySubscriptionsRequest::default().with_client_instance_id(Uuid::from_u128(1)))
+        }
+        ApiKey::PushTelemetry => body(version, PushTelemetryRequest::default()),
         ApiKey::DescribeQuorum => {
             let partition = describe_quorum_request::PartitionData::default();
             let topic = describe_quorum_request::TopicData::default().with_partitions(vec![partition]);

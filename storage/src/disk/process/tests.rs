@@ -14,3 +14,11 @@ fn fields_are_counted_from_the_end_of_the_program_name() {
 fn missing_files_give_unknown_values() {
     assert_eq!(parse("", "", 100, 4096), ProcessUsage::default());
 }
+
+#[test]
+fn the_memory_limit_is_the_lower_of_the_machine_and_the_cgroup() {
+    let meminfo = "MemTotal:        2048 kB\nMemFree:  1 kB\n";
+    assert_eq!(parse_memory_limit(meminfo, "max\n"), Some(2 << 20));
+    assert_eq!(parse_memory_limit(meminfo, "4096\n"), Some(4096));
+    assert_eq!(parse_memory_limit("", ""), None);
+}

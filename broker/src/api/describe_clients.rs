@@ -1,0 +1,97 @@
+//! DescribeClients, 0: the connections of this node and its findings of misuse. The API is specific to Jackdaw.
+//!
+//! The response is built on a blocking thread. A finding names its topic or group only if the principal may describe it.
+
+use std::sync::Arc;
+
+use jackdaw_protocol::messages::describe_clients_response::{ClientConnection, Measure, MisuseFinding};
+use jackdaw_protocol::messages::{DescribeClientsRequest, DescribeClientsResponse, ResponseError, StrBytes};
+use jackdaw_security::acl::{Operation, ResourceType};
+
+use super::shared::group::wire;
+use super::shared::response_budget::ResponseLimit;
+use super::{Context, Handler, Reply};
+use crate::clients::activity::Summary;
+use crate::clients::findings::Finding;
+use crate::net::Software;
+
+/// The most connections in a response.
+const MAX_CONNECTIONS: usize = 10_000;
+
+impl Handler for DescribeClientsRequest {
+    fn handle(self, ctx: &Context<'_>) -> Reply<DescribeClientsResponse> {
+        let failed = |error: ResponseError| DescribeClientsResponse::default().with_error_code(error.code());
+        if let Err(denied) = ctx.check_cluster(Operation::Describe) {
+            return Reply::Now(failed(denied.error));
+        }
+        let max_connections = usize::try_from(self.max_connections).unwrap_or(0).min(MAX_CONNECTIONS);
+        let response = ctx.offload(move |ctx| describe(ctx, max_connections));
+        Reply::later(async move { response.await.unwrap_or_else(|| failed(ResponseError::UnknownServerError)) })
+    }
+}
+
+fn describe(ctx: &Context<'_>, max_connections: usize) -> DescribeClientsResponse {
+    let (broker, mut limit) = (ctx.broker, ResponseLimit::new(ctx));
+    let response = DescribeClientsResponse::default().with_node_id(broker.node_id());
+    let findings = match limit.collect(broker.clients.findings().iter().map(|found| finding(found, ctx))) {
+        Ok(findings) => findings,
+        Err(too_large) => {
+            let message = StrBytes::from_string(too_large.message());
+            return response.with_error_code(too_large.error().code()).with_error_message(Some(message));
+        }
+    };
+    let (open, now_ms) = (broker.connections.all(), broker.clients.now_ms());
+    let mut summaries: Vec<_> = open
+        .iter()
+        .filter_map(|(id, vitals)| Some((*id, vitals.activity.summary(now_ms)?, vitals.software.get())))
+        .collect();
+    summaries.sort_unstable_by(|a, b| b.1.rate.requests.total_cmp(&a.1.rate.requests).then(a.0.cmp(&b.0)));
+    let busiest = summaries.iter().take(max_connections);
+    let connections: Vec<_> =
+        busiest.map_while(|(id, summary, software)| limit.admit(|| connection(*id, summary, *software)).ok()).collect();
+    let omitted = i32::try_from(open.len() - connections.len()).unwrap_or(i32::MAX);
+    response.with_connections(connections).with_omitted_connections(omitted).with_findings(findings)
+}
+
+fn connection(id: u64, summary: &Summary, software: Option<&Software>) -> ClientConnection {
+    let Summary { identity, age_ms, total, rate } = summary;
+    ClientConnection::default()
+        .with_connection_id(id.cast_signed())
+        .with_principal(wire(&identity.principal))
+        .with_client_id(wire(&identity.client_id))
+        .with_host(StrBytes::from_string(identity.address.ip().to_string()))
+        .with_port(identity.address.port())
+        .with_listener(wire(&identity.listener))
+        .with_software_name(software.map(|software| wire(&software.name)))
+        .with_software_version(software.map(|software| wire(&software.version)))
+        .with_is_node(identity.is_node)
+        .with_age_ms(age_ms.cast_signed())
+        .with_requests(total.requests.cast_signed())
+        .with_bytes_in(total.bytes_in.cast_signed())
+        .with_bytes_out(total.bytes_out.cast_signed())
+        .with_requests_per_second(rate.requests)
+        .with_bytes_in_per_second(rate.bytes_in)
+        .with_bytes_out_per_second(rate.bytes_out)
+}
+
+fn finding(finding: &Finding, ctx: &Context<'_>) -> MisuseFinding {
+    let Finding { client, observation, first_seen_ms, last_seen_ms } = finding;
+    let visible = |resource_type, name: Option<&Arc<str>>| {
+        name.filter(|name| ctx.would_be_allowed(Operation::Describe, resource_type, name)).map(|name| wire(name))
+    };
+    let measure = |(name, value): &(&'static str, u64)| {
+        Measure::default().with_name(StrBytes::from_static_str(name)).with_value(value.cast_signed())
+    };
+    let started_ms = ctx.broker.clock.now_ms() - ctx.broker.clients.now_ms().cast_signed();
+    MisuseFinding::default()
+        .with_kind(StrBytes::from_static_str(observation.kind.name()))
+        .with_client_id(wire(&client.client_id))
+        .with_principal(wire(&client.principal))
+        .with_host(StrBytes::from_string(client.address.ip().to_string()))
+        .with_topic(visible(ResourceType::Topic, observation.topic.as_ref()))
+        .with_group(visible(ResourceType::Group, observation.group.as_ref()))
+        .with_evidence(wire(&observation.evidence))
+        .with_measures(observation.measures.iter().map(measure).collect())
+        .with_first_seen_ms(started_ms + first_seen_ms.cast_signed())
+        .with_last_seen_ms(started_ms + last_seen_ms.cast_signed())
+}

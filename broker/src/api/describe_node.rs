@@ -1,0 +1,115 @@
+//! DescribeNode, 0: the process, traffic and request counters of this node. The API is specific to Jackdaw.
+//!
+//! The response is built on a blocking thread. Topics that the principal may not describe are left out, but count in
+//! the node's totals.
+
+use std::cmp::Reverse;
+
+use jackdaw_broker_core::latency::BOUNDS_MICROS;
+use jackdaw_protocol::messages::describe_node_response::{
+    ApiStatistics, ErrorCount, ListenerCertificate, TopicTraffic,
+};
+use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
+use jackdaw_security::acl::{Operation, ResourceType};
+use jackdaw_storage::ProcessUsage;
+
+use super::shared::group::wire;
+use super::shared::response_budget::ResponseLimit;
+use super::{Context, Handler, Reply};
+use crate::metrics::requests::ApiTotals;
+use crate::partition::traffic::{Flow, TrafficTotals};
+use crate::topics::{Registry, Topic};
+
+/// The most topics in a response.
+const MAX_TOPICS: usize = 100_000;
+
+impl Handler for DescribeNodeRequest {
+    fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {
+        let failed = |error: ResponseError| DescribeNodeResponse::default().with_error_code(error.code());
+        if let Err(denied) = ctx.check_cluster(Operation::Describe) {
+            return Reply::Now(failed(denied.error));
+        }
+        let max_topics = usize::try_from(self.max_topics).unwrap_or(0).min(MAX_TOPICS);
+        let response = ctx.offload(move |ctx| describe(ctx, max_topics));
+        Reply::later(async move { response.await.unwrap_or_else(|| failed(ResponseError::UnknownServerError)) })
+    }
+}
+
+fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
+    let (broker, usage) = (ctx.broker, ProcessUsage::read());
+    let (registry, config) = (broker.topics.registry(), broker.config());
+    let (uptime_ms, total) = (broker.clients.now_ms(), registry.traffic());
+    let (topics, omitted_topics) = topics(&registry, max_topics, ctx);
+    let known = |value: Option<u64>| value.map_or(-1, |value| i64::try_from(value).unwrap_or(i64::MAX));
+    let certificates = broker.tls.certificates().into_iter().map(|certificate| {
+        ListenerCertificate::default()
+            .with_listener(wire(&certificate.listener))
+            .with_subject(wire(&certificate.subject))
+            .with_expires_ms(known(certificate.expires_s.checked_mul(1_000)))
+    });
+    DescribeNodeResponse::default()
+        .with_node_id(config.node_id)
+        .with_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+        .with_uptime_ms(uptime_ms.cast_signed())
+        .with_is_broker(config.process_roles.broker)
+        .with_is_controller(config.process_roles.controller)
+        .with_open_descriptors(known(usage.open_descriptors))
+        .with_max_descriptors(known(usage.max_descriptors))
+        .with_resident_memory_bytes(known(usage.resident_bytes))
+        .with_total_memory_bytes(known(ProcessUsage::memory_limit()))
+        .with_cpu_time_ms(known(usage.cpu_ms))
+        .with_cpu_count(std::thread::available_parallelism().map_or(-1, |count| clamp(count.get())))
+        .with_certificates(certificates.collect())
+        .with_connections(clamp(broker.connections.count()))
+        .with_max_connections(clamp(config.max_connections))
+        .with_bytes_in(total[Flow::BytesIn].cast_signed())
+        .with_bytes_out(total[Flow::BytesOut].cast_signed())
+        .with_messages_in(total[Flow::MessagesIn].cast_signed())
+        .with_topics(topics)
+        .with_omitted_topics(clamp(omitted_topics))
+        .with_latency_bounds_us(BOUNDS_MICROS.map(u64::cast_signed).to_vec())
+        .with_apis(broker.requests.read().iter().map(api).collect())
+}
+
+fn clamp(count: usize) -> i32 {
+    i32::try_from(count).unwrap_or(i32::MAX)
+}
+
+/// The topics with the most bytes, and the number of other topics with traffic.
+fn topics(registry: &Registry, max_topics: usize, ctx: &Context<'_>) -> (Vec<TopicTraffic>, usize) {
+    let bytes = |totals: &TrafficTotals| totals[Flow::BytesIn] + totals[Flow::BytesOut];
+    let mut active: Vec<_> = registry
+        .topics()
+        .map(|topic| (topic, topic.traffic().read()))
+        .filter(|(topic, totals)| {
+            bytes(totals) > 0 && ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, topic.name())
+        })
+        .collect();
+    active.sort_unstable_by_key(|&(topic, totals)| (Reverse(bytes(&totals)), topic.name()));
+    let mut limit = ResponseLimit::new(ctx);
+    let busiest = active.iter().take(max_topics);
+    let listed: Vec<_> = busiest.map_while(|(topic, totals)| limit.admit(|| traffic(topic, totals)).ok()).collect();
+    let omitted = active.len() - listed.len();
+    (listed, omitted)
+}
+
+fn traffic(topic: &Topic, totals: &TrafficTotals) -> TopicTraffic {
+    TopicTraffic::default()
+        .with_name(TopicName(wire(topic.name())))
+        .with_bytes_in(totals[Flow::BytesIn].cast_signed())
+        .with_bytes_out(totals[Flow::BytesOut].cast_signed())
+        .with_messages_in(totals[Flow::MessagesIn].cast_signed())
+}
+
+fn api(totals: &ApiTotals) -> ApiStatistics {
+    let errors = totals.errors.iter();
+    let errors =
+        errors.map(|(code, count)| ErrorCount::default().with_error_code(*code).with_count(count.cast_signed()));
+    ApiStatistics::default()
+        .with_api_key(totals.key)
+        .with_name(StrBytes::from_static_str(totals.name))
+        .with_requests(totals.requests.cast_signed())
+        .with_errors(errors.collect())
+        .with_latency_sum_us(totals.latencies.sum_micros.cast_signed())
+        .with_latency_buckets(totals.latencies.counts.map(u64::cast_signed).to_vec())
+}
