@@ -76,6 +76,7 @@ scenario_installers() { # NAME
   case $1 in
     cross-read) installers clients "${old_clients[@]}" java-4.3.1 ;;
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
+    client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
     *)
       echo 'tests/clients/java/tool 4.3.1 install'
