@@ -6,7 +6,8 @@
 //!
 //! Reading order: [`args`] (units and shared options), [`relay`] (the way through TLS and logins), [`wire`] (control connection), [`frames`] (templates of the hot
 //! requests), [`load`] (the event loop), [`produce`], [`consume`], [`share`], [`latency`], [`connect`], [`start`], then [`limit`] and
-//! [`sendfile`]: small programs that do only the unavoidable part of a broker's work.
+//! [`sendfile`]: small programs that do only the unavoidable part of a broker's work. Results take this way: [`phase`] (progress and
+//! samples), [`timeline`], [`reporter`], and then [`report`] (table and JSON) or [`html`].
 
 mod args;
 mod batch;
@@ -14,17 +15,23 @@ mod connect;
 mod consume;
 mod error;
 mod frames;
+mod html;
 mod latency;
 mod limit;
 mod load;
+mod phase;
 mod process;
 mod produce;
 mod relay;
 mod report;
+mod reporter;
 mod sendfile;
 mod share;
 mod start;
+mod timeline;
 mod wire;
+
+use std::path::PathBuf;
 
 pub(crate) use error::BenchError;
 
@@ -33,6 +40,9 @@ pub(crate) use error::BenchError;
 pub(crate) struct BenchArgs {
     #[command(subcommand)]
     command: BenchCommand,
+    /// Also write the report to FILE as one HTML page, with throughput and latency over time; not for `start`.
+    #[arg(long, value_name = "FILE", global = true)]
+    html: Option<PathBuf>,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -56,12 +66,14 @@ enum BenchCommand {
 
 /// Runs one benchmark to its end and prints its report.
 pub(crate) fn run(args: &BenchArgs) -> Result<(), BenchError> {
+    let html = args.html.as_deref();
     match &args.command {
-        BenchCommand::Produce(args) => produce::run(args),
-        BenchCommand::Consume(args) => consume::run(args),
-        BenchCommand::Share(args) => share::run(args),
-        BenchCommand::Latency(args) => latency::run(args),
-        BenchCommand::Connect(args) => connect::run(args),
+        BenchCommand::Produce(args) => produce::run(args, html),
+        BenchCommand::Consume(args) => consume::run(args, html),
+        BenchCommand::Share(args) => share::run(args, html),
+        BenchCommand::Latency(args) => latency::run(args, html),
+        BenchCommand::Connect(args) => connect::run(args, html),
+        BenchCommand::Start(_) | BenchCommand::Limit(_) if html.is_some() => Err(BenchError::NoTimeline),
         BenchCommand::Start(args) => start::run(args),
         BenchCommand::Limit(args) => limit::run(args),
     }

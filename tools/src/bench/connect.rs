@@ -1,6 +1,6 @@
 //! `jackdaw bench connect`: new connections by schedule, each with a full handshake, a login if one is set, and one question.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +14,10 @@ use tokio::time::Instant;
 use tokio_rustls::rustls::client::Resumption;
 
 use super::args::Observe;
+use super::phase::{Plan, Recorder};
 use super::process::{Watch, own_cpu_seconds};
+use super::reporter::Reporter;
+use super::timeline::Sample;
 use super::wire::{self, CLIENT_ID};
 use super::{BenchError, report};
 use crate::client::{self, Entrance};
@@ -51,7 +54,8 @@ struct Visit {
     question: Bytes,
 }
 
-pub(super) fn run(args: &ConnectArgs) -> Result<(), BenchError> {
+pub(super) fn run(args: &ConnectArgs, html: Option<&Path>) -> Result<(), BenchError> {
+    let reporter = Reporter::new(&args.bootstrap_server, &args.observe, html)?;
     let entrance = args.command_config.as_deref().map(client::read_entrance).transpose();
     let mut entrance = entrance.map_err(BenchError::Arguments)?.unwrap_or_default();
     if let Some(tls) = &mut entrance.tls {
@@ -65,8 +69,9 @@ pub(super) fn run(args: &ConnectArgs) -> Result<(), BenchError> {
     let visit = Arc::new(Visit { broker: args.bootstrap_server.clone(), entrance, question });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let watch = Watch::start(args.observe.broker_pid)?;
+    let phase = reporter.measure(Plan { name: "connect", unit: "connections", total: args.count.into() });
     let (own, started) = (own_cpu_seconds(), Instant::now());
-    let latency = runtime.block_on(by_schedule(args, &visit))?;
+    let latency = runtime.block_on(by_schedule(args, &visit, phase.recorder()))?;
     let seconds = started.elapsed().as_secs_f64();
     let mut report = json!({
         "command": "connect",
@@ -80,11 +85,16 @@ pub(super) fn run(args: &ConnectArgs) -> Result<(), BenchError> {
     if let Some(watch) = watch {
         report["broker"] = watch.stop()?.to_json(latency.len(), 0, 0);
     }
-    report::finish(&report, args.observe.json.as_deref())
+    drop(phase);
+    reporter.finish(&report)
 }
 
-/// Makes all connections; for each, the time from when it was due to its answer.
-async fn by_schedule(args: &ConnectArgs, visit: &Arc<Visit>) -> Result<Histogram<u64>, BenchError> {
+/// Opens all connections, and returns the time of each from when it was due to its response.
+async fn by_schedule(
+    args: &ConnectArgs,
+    visit: &Arc<Visit>,
+    mut recorder: Recorder,
+) -> Result<Histogram<u64>, BenchError> {
     let (mut latency, mut open, started) = (report::histogram(), JoinSet::new(), Instant::now());
     let mut begun = 0;
     loop {
@@ -96,6 +106,7 @@ async fn by_schedule(args: &ConnectArgs, visit: &Arc<Visit>) -> Result<Histogram
         let Some(ended) = open.join_next().await else { return Ok(latency) };
         let took = ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
         latency.saturating_record(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
+        recorder.record(Instant::now().into_std(), Sample { latency: Some(took), count: 1, bytes: 0 });
     }
 }
 

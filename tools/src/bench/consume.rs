@@ -1,6 +1,7 @@
 //! `jackdaw bench consume`: raw Fetch requests over a filled log; the answers are checked batch by batch.
 
 use std::collections::VecDeque;
+use std::path::Path;
 
 use jackdaw_protocol::messages::{FetchRequest, ProduceRequest};
 use jackdaw_protocol::records::{Header, verify_stored};
@@ -11,8 +12,9 @@ use super::args::{BatchShape, Drive, Observe, Target, bytes};
 use super::batch;
 use super::frames::{FetchTemplate, Outgoing, Template, fetched};
 use super::load::{self, Traffic};
+use super::phase::Plan;
 use super::produce::{Load, ProduceTraffic, drive_json, report_of};
-use super::report;
+use super::reporter::Reporter;
 use super::wire::{Client, Topic, refuse};
 
 #[derive(Debug, clap::Args)]
@@ -49,7 +51,8 @@ enum Verify {
     Nothing,
 }
 
-pub(super) fn run(args: &ConsumeArgs) -> Result<(), BenchError> {
+pub(super) fn run(args: &ConsumeArgs, html: Option<&Path>) -> Result<(), BenchError> {
+    let reporter = Reporter::new(&args.target.bootstrap_server, &args.observe, html)?;
     args.drive.check()?;
     let verify = match args.verify.as_str() {
         "crc" => Verify::Crc,
@@ -72,9 +75,11 @@ pub(super) fn run(args: &ConsumeArgs) -> Result<(), BenchError> {
         (topic, version)
     };
     let reading = Reading { topic: &topic, max_bytes, version, verify, bare: args.target.bare };
-    let outcome = load::run(address, &args.drive, requests, args.observe.broker_pid, |thread, connections| {
-        FetchTraffic::new(&reading, thread, connections, args.drive.depth)
-    });
+    let plan = Plan { name: "consume", unit: "requests", total: requests };
+    let outcome =
+        load::run(address, &args.drive, plan, Some(&reporter), args.observe.broker_pid, |thread, connections| {
+            FetchTraffic::new(&reading, thread, connections, args.drive.depth)
+        });
     if let Some(client) = control.as_mut().filter(|_| !args.target.keeps()) {
         topic.remove(client)?;
     }
@@ -88,7 +93,7 @@ pub(super) fn run(args: &ConsumeArgs) -> Result<(), BenchError> {
         "load": drive_json(&args.drive),
     });
     let report = report_of("consume", settings, &outcome?, 0);
-    report::finish(&report, args.observe.json.as_deref())
+    reporter.finish(&report)
 }
 
 /// Produces the data that is read afterwards, and returns the number of records. `batches` computes the number of
@@ -106,7 +111,8 @@ pub(super) fn fill(
     let load = Load { topic, batch: &batch, acks: 1, version };
     let drive = Drive { connections: 1, depth: 4, threads: 1, rate: None, warmup: 0 };
     let requests = batches(batch.len() as u64, records).max(topic.partitions.unsigned_abs().into());
-    load::run(target.address()?, &drive, requests, None, |thread, connections| {
+    let plan = Plan { name: "fill", unit: "requests", total: requests };
+    load::run(target.address()?, &drive, plan, None, None, |thread, connections| {
         ProduceTraffic::new(&load, thread, connections)
     })?;
     Ok(requests * records)

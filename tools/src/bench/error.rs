@@ -36,6 +36,13 @@ pub(crate) enum BenchError {
     Process { pid: u32, source: io::Error },
     #[error("'{path}': {source}")]
     File { path: String, source: io::Error },
+    #[error("cannot write the report to '{path}': {source}; name a file in a writable directory")]
+    Report { path: String, source: io::Error },
+    #[error(
+        "this benchmark records nothing over time: --html works with produce, consume, share, latency and connect; \
+         use --json instead"
+    )]
+    NoTimeline,
     #[error("{0}")]
     Arguments(String),
     #[error("the broker did not respond within {seconds} s of startup; its command was: {command}")]

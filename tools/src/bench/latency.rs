@@ -5,6 +5,7 @@
 
 use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -17,8 +18,11 @@ use super::BenchError;
 use super::args::{BatchShape, Observe, Target};
 use super::batch;
 use super::frames::{FetchTemplate, Outgoing, Template, fetched, produce_error_at};
+use super::phase::{Phase, Plan, Recorder};
 use super::process::Watch;
 use super::report;
+use super::reporter::Reporter;
+use super::timeline::Sample;
 use super::wire::{Client, Topic, connect, read_frame, refuse};
 
 #[derive(Debug, clap::Args)]
@@ -139,7 +143,8 @@ impl Consumer {
     }
 }
 
-pub(super) fn run(args: &LatencyArgs) -> Result<(), BenchError> {
+pub(super) fn run(args: &LatencyArgs, html: Option<&Path>) -> Result<(), BenchError> {
+    let reporter = Reporter::new(&args.target.bootstrap_server, &args.observe, html)?;
     let address = args.target.address()?;
     let mut control = None;
     let topic = if args.target.bare {
@@ -147,11 +152,11 @@ pub(super) fn run(args: &LatencyArgs) -> Result<(), BenchError> {
     } else {
         Topic::create(control.insert(Client::connect(address)?), &args.target, "latency")?
     };
-    let report = measure(args, address, control.as_mut(), &topic);
+    let report = measure(args, address, control.as_mut(), &topic, &reporter);
     if let Some(client) = control.as_mut().filter(|_| !args.target.keeps()) {
         topic.remove(client)?;
     }
-    report::finish(&report?, args.observe.json.as_deref())
+    reporter.finish(&report?)
 }
 
 fn measure(
@@ -159,6 +164,7 @@ fn measure(
     address: SocketAddr,
     control: Option<&mut Client>,
     topic: &Topic,
+    reporter: &Reporter<'_>,
 ) -> Result<Value, BenchError> {
     let (batch, records) = batch::build(&args.batch)?;
     let acks = if args.acks == "1" { 1 } else { -1 };
@@ -181,9 +187,11 @@ fn measure(
             "replication_factor": topic.replication_factor,
         },
     });
-    round_trips(&mut producer, args, args.warmup)?;
+    let warmup = Plan { name: "warm-up", unit: "requests", total: args.warmup };
+    let measure = |name| reporter.measure(Plan { name, total: args.records, ..warmup });
+    round_trips(&mut producer, args, args.warmup, &Phase::unmeasured(warmup))?;
     let watch = Watch::start(args.observe.broker_pid)?;
-    let trips = round_trips(&mut producer, args, args.records)?;
+    let trips = round_trips(&mut producer, args, args.records, &measure("round trip"))?;
     if let Some(watch) = watch {
         report["broker"] = watch.stop()?.to_json(args.records, args.records * records, 0);
     }
@@ -197,9 +205,9 @@ fn measure(
             version,
             offset: sent,
         };
-        end_to_end(&mut producer, &mut consumer, args, args.warmup)?;
+        end_to_end(&mut producer, &mut consumer, args, args.warmup, &Phase::unmeasured(warmup))?;
         let watch = Watch::start(args.observe.broker_pid)?;
-        let ways = end_to_end(&mut producer, &mut consumer, args, args.records)?;
+        let ways = end_to_end(&mut producer, &mut consumer, args, args.records, &measure("end to end"))?;
         if let Some(watch) = watch {
             report["end_to_end_broker"] = watch.stop()?.to_json(args.records, args.records * records, 0);
         }
@@ -214,17 +222,24 @@ fn pause(args: &LatencyArgs) {
     }
 }
 
-fn record(histogram: &mut Histogram<u64>, since: Instant) {
-    histogram.saturating_record(u64::try_from(since.elapsed().as_nanos()).unwrap_or(u64::MAX));
+fn record(histogram: &mut Histogram<u64>, recorder: &mut Recorder, since: Instant) {
+    let latency = since.elapsed();
+    histogram.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX));
+    recorder.record(since + latency, Sample { latency: Some(latency), count: 1, bytes: 0 });
 }
 
 /// From the send of a record to its acknowledgement.
-fn round_trips(producer: &mut Producer, args: &LatencyArgs, count: u64) -> Result<Histogram<u64>, BenchError> {
-    let mut histogram = report::histogram();
+fn round_trips(
+    producer: &mut Producer,
+    args: &LatencyArgs,
+    count: u64,
+    phase: &Phase,
+) -> Result<Histogram<u64>, BenchError> {
+    let (mut histogram, mut recorder) = (report::histogram(), phase.recorder());
     for _ in 0..count {
         let sent = producer.send()?;
         producer.receive()?;
-        record(&mut histogram, sent);
+        record(&mut histogram, &mut recorder, sent);
         pause(args);
     }
     Ok(histogram)
@@ -236,8 +251,9 @@ fn end_to_end(
     consumer: &mut Consumer,
     args: &LatencyArgs,
     count: u64,
+    phase: &Phase,
 ) -> Result<Histogram<u64>, BenchError> {
-    let mut histogram = report::histogram();
+    let (mut histogram, mut recorder) = (report::histogram(), phase.recorder());
     for _ in 0..count {
         consumer.ask()?;
         pause(args);
@@ -245,7 +261,7 @@ fn end_to_end(
         while !consumer.receive()? {
             consumer.ask()?;
         }
-        record(&mut histogram, sent);
+        record(&mut histogram, &mut recorder, sent);
         producer.receive()?;
     }
     Ok(histogram)

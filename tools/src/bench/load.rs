@@ -6,21 +6,22 @@
 use std::collections::VecDeque;
 use std::io::{ErrorKind, IoSlice, Read, Write};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Barrier, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
 
 use super::BenchError;
 use super::args::Drive;
 use super::frames::Outgoing;
+use super::phase::{Phase, Plan, Recorder};
 use super::process::{Cost, Watch, own_cpu_seconds};
 use super::report;
+use super::reporter::Reporter;
+use super::timeline::Sample;
 use super::wire;
 
 /// Frames up to this size may be read together with what follows them; larger ones are read to their end exactly.
@@ -58,11 +59,13 @@ pub(super) struct Measured {
     pub(super) generator_cpu_seconds: f64,
 }
 
-/// Sends `requests` requests, after the warm-up, over `drive.connections` connections to `address`.
+/// Sends the requests of `plan`, after the warm-up, over `drive.connections` connections to `address`. A run that only
+/// fills a topic has no `reporter`.
 pub(super) fn run<T: Traffic>(
     address: SocketAddr,
     drive: &Drive,
-    requests: u64,
+    plan: Plan,
+    reporter: Option<&Reporter<'_>>,
     broker_pid: Option<u32>,
     mut traffic: impl FnMut(usize, usize) -> Result<T, BenchError>,
 ) -> Result<Measured, BenchError> {
@@ -72,22 +75,14 @@ pub(super) fn run<T: Traffic>(
         let connections = share(drive.connections);
         workers.push(Worker::new(address, connections, drive, traffic(thread, connections)?)?);
     }
-    let bar = progress(requests);
-    let done = AtomicU64::new(0);
-    phase(&mut workers, drive.warmup, None, &done)?;
+    let warmup = Phase::unmeasured(Plan { name: "warm-up", total: drive.warmup, ..plan });
+    run_phase(&mut workers, drive.warmup, None, &warmup)?;
+    drop(warmup);
     let watch = Watch::start(broker_pid)?;
     let own = own_cpu_seconds();
+    let phase = reporter.map_or_else(|| Phase::unmeasured(plan), |reporter| reporter.measure(plan));
     let started = Instant::now();
-    done.store(0, Ordering::Relaxed);
-    let tallies = thread::scope(|scope| {
-        let running = scope.spawn(|| phase(&mut workers, requests, drive.rate, &done));
-        while !running.is_finished() {
-            bar.set_position(done.load(Ordering::Relaxed));
-            thread::park_timeout(Duration::from_millis(if bar.is_hidden() { 5 } else { 50 }));
-        }
-        running.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })?;
-    bar.finish_and_clear();
+    let tallies = run_phase(&mut workers, plan.total, drive.rate, &phase)?;
     let ended = tallies.iter().map(|tally| tally.ended).max().unwrap_or(started);
     let broker = watch.map(Watch::stop).transpose()?;
     let mut latency = report::histogram();
@@ -106,11 +101,11 @@ pub(super) fn run<T: Traffic>(
 }
 
 /// All workers do their share of `requests`, beginning together.
-fn phase<T: Traffic>(
+fn run_phase<T: Traffic>(
     workers: &mut [Worker<T>],
     requests: u64,
     rate: Option<f64>,
-    done: &AtomicU64,
+    phase: &Phase,
 ) -> Result<Vec<Tally>, BenchError> {
     let count = workers.len() as u64;
     let barrier = Barrier::new(workers.len());
@@ -120,11 +115,11 @@ fn phase<T: Traffic>(
             .zip(workers.iter_mut())
             .map(|(at, worker)| {
                 let share = requests * (at + 1) / count - requests * at / count;
-                let (barrier, failed) = (&barrier, &failed);
+                let (barrier, failed, recorder) = (&barrier, &failed, phase.recorder());
                 scope.spawn(move || {
                     barrier.wait();
-                    let mut tally = Tally::new(share, rate.map(|rate| rate / count as f64));
-                    if let Err(error) = worker.drive(&mut tally, done) {
+                    let mut tally = Tally::new(share, rate.map(|rate| rate / count as f64), recorder);
+                    if let Err(error) = worker.drive(&mut tally) {
                         failed.lock().unwrap_or_else(|poison| poison.into_inner()).get_or_insert(error);
                     }
                     tally
@@ -142,14 +137,6 @@ fn phase<T: Traffic>(
     }
 }
 
-fn progress(requests: u64) -> ProgressBar {
-    let bar = ProgressBar::with_draw_target(Some(requests), ProgressDrawTarget::stderr());
-    if let Ok(style) = ProgressStyle::with_template("{wide_bar} {human_pos}/{human_len} {per_sec} {eta}") {
-        bar.set_style(style);
-    }
-    bar
-}
-
 /// The work of one worker in one phase: what is still to do, and what was done.
 struct Tally {
     to_issue: u64,
@@ -159,10 +146,11 @@ struct Tally {
     requests: u64,
     bytes: u64,
     ended: Instant,
+    recorder: Recorder,
 }
 
 impl Tally {
-    fn new(requests: u64, rate: Option<f64>) -> Self {
+    fn new(requests: u64, rate: Option<f64>, recorder: Recorder) -> Self {
         let now = Instant::now();
         Self {
             to_issue: requests,
@@ -172,16 +160,18 @@ impl Tally {
             requests: 0,
             bytes: 0,
             ended: now,
+            recorder,
         }
     }
 
     fn complete(&mut self, due: Instant, now: Instant, bytes: u64) {
-        let nanos = u64::try_from(now.saturating_duration_since(due).as_nanos()).unwrap_or(u64::MAX);
-        self.latency.saturating_record(nanos);
-        self.count(bytes);
+        let latency = now.saturating_duration_since(due);
+        self.latency.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX));
+        self.count(now, Some(latency), bytes);
     }
 
-    fn count(&mut self, bytes: u64) {
+    fn count(&mut self, now: Instant, latency: Option<Duration>, bytes: u64) {
+        self.recorder.record(now, Sample { latency, count: 1, bytes });
         self.requests += 1;
         self.bytes += bytes;
         self.to_complete = self.to_complete.saturating_sub(1);
@@ -243,7 +233,7 @@ impl<T: Traffic> Worker<T> {
     }
 
     /// Issues and completes all of the tally's requests.
-    fn drive(&mut self, tally: &mut Tally, done: &AtomicU64) -> Result<(), BenchError> {
+    fn drive(&mut self, tally: &mut Tally) -> Result<(), BenchError> {
         let mut events = Events::with_capacity(256);
         if tally.schedule.is_none() {
             for at in 0..self.connections.len() {
@@ -256,11 +246,9 @@ impl<T: Traffic> Worker<T> {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 result => result?,
             }
-            let before = tally.requests;
             for event in &events {
                 self.serve(event.token().0, tally)?;
             }
-            done.fetch_add(tally.requests - before, Ordering::Relaxed);
             if timeout == Some(Duration::ZERO) && events.is_empty() {
                 // Timers are coarser than the schedule, so the last stretch is polled; others may run meanwhile.
                 thread::yield_now();
@@ -320,7 +308,7 @@ impl<T: Traffic> Worker<T> {
                     None => connection.in_flight.push_back((id, due)),
                     Some(bytes) => {
                         issued += 1;
-                        tally.count(bytes);
+                        tally.count(now, None, bytes);
                     }
                 }
             }
@@ -363,7 +351,7 @@ impl<T: Traffic> Worker<T> {
 
     /// Waits until every connection has answered one request more, and so served all before it.
     fn await_fences(&mut self, events: &mut Events) -> Result<(), BenchError> {
-        let mut tally = Tally::new(self.connections.len() as u64, None);
+        let mut tally = Tally::new(self.connections.len() as u64, None, Recorder::default());
         tally.to_issue = 0;
         for at in 0..self.connections.len() {
             let connection = &mut self.connections[at];

@@ -1,5 +1,7 @@
 //! `jackdaw bench produce`: the same batch again and again, to every partition in turn.
 
+use std::path::Path;
+
 use bytes::Bytes;
 use serde_json::{Value, json};
 
@@ -10,7 +12,9 @@ use super::args::{BatchShape, Drive, Observe, Target, bytes};
 use super::batch;
 use super::frames::{Outgoing, Template, produce_error_at};
 use super::load::{self, Measured, Traffic};
+use super::phase::Plan;
 use super::report;
+use super::reporter::Reporter;
 use super::wire::{Client, Topic, refuse};
 
 #[derive(Debug, clap::Args)]
@@ -68,7 +72,8 @@ pub(super) fn drive_json(drive: &Drive) -> Value {
     })
 }
 
-pub(super) fn run(args: &ProduceArgs) -> Result<(), BenchError> {
+pub(super) fn run(args: &ProduceArgs, html: Option<&Path>) -> Result<(), BenchError> {
+    let reporter = Reporter::new(&args.target.bootstrap_server, &args.observe, html)?;
     args.drive.check()?;
     let acks: i16 = match args.acks.as_str() {
         "0" => 0,
@@ -87,9 +92,11 @@ pub(super) fn run(args: &ProduceArgs) -> Result<(), BenchError> {
         (Topic::create(client, &args.target, "produce")?, version)
     };
     let load = Load { topic: &topic, batch: &batch, acks, version };
-    let outcome = load::run(address, &args.drive, requests, args.observe.broker_pid, |thread, connections| {
-        ProduceTraffic::new(&load, thread, connections)
-    });
+    let plan = Plan { name: "produce", unit: "requests", total: requests };
+    let outcome =
+        load::run(address, &args.drive, plan, Some(&reporter), args.observe.broker_pid, |thread, connections| {
+            ProduceTraffic::new(&load, thread, connections)
+        });
     if let Some(client) = control.as_mut().filter(|_| !args.target.keeps()) {
         topic.remove(client)?;
     }
@@ -105,7 +112,7 @@ pub(super) fn run(args: &ProduceArgs) -> Result<(), BenchError> {
         "load": drive_json(&args.drive),
     });
     let report = report_of("produce", settings, &outcome?, records);
-    report::finish(&report, args.observe.json.as_deref())
+    reporter.finish(&report)
 }
 
 /// The common part of the reports of `produce` and `consume`.

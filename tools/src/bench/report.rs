@@ -1,4 +1,4 @@
-//! A run's figures: a table for people, JSON for programs.
+//! A run's results: a table for people, JSON for programs.
 
 use std::io::Write;
 use std::path::Path;
@@ -34,8 +34,8 @@ pub(super) fn latency(histogram: &Histogram<u64>) -> Value {
 pub(super) fn finish(report: &Value, json_file: Option<&Path>) -> Result<(), BenchError> {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
-    if let Value::Object(object) = report {
-        rows(&mut table, "", object);
+    for (name, value) in rows(report) {
+        table.add_row([name, value]);
     }
     if let Some(column) = table.column_mut(1) {
         column.set_cell_alignment(CellAlignment::Right);
@@ -50,28 +50,34 @@ pub(super) fn finish(report: &Value, json_file: Option<&Path>) -> Result<(), Ben
     Ok(())
 }
 
-fn rows(table: &mut Table, prefix: &str, object: &Map<String, Value>) {
+/// The name and the formatted value of each field, with nested objects flattened.
+pub(super) fn rows(report: &Value) -> Vec<(String, String)> {
+    let mut rows = Vec::new();
+    if let Value::Object(object) = report {
+        add_rows(&mut rows, "", object);
+    }
+    rows
+}
+
+fn add_rows(rows: &mut Vec<(String, String)>, prefix: &str, object: &Map<String, Value>) {
     for (key, value) in object {
         let name =
             if prefix.is_empty() { key.replace('_', " ") } else { format!("{prefix} {}", key.replace('_', " ")) };
         match value {
-            Value::Object(inner) => rows(table, &name, inner),
+            Value::Object(inner) => add_rows(rows, &name, inner),
             Value::Null => {}
             Value::Number(number) => {
                 let text = number.as_i64().map_or_else(|| fraction(number.as_f64().unwrap_or(0.0)), grouped);
-                table.add_row([name, text]);
+                rows.push((name, text));
             }
-            Value::String(text) => {
-                table.add_row([name, text.clone()]);
-            }
-            other => {
-                table.add_row([name, other.to_string()]);
-            }
+            Value::String(text) => rows.push((name, text.clone())),
+            other => rows.push((name, other.to_string())),
         }
     }
 }
 
-fn fraction(value: f64) -> String {
+/// A number with fewer decimals the larger it is.
+pub(super) fn fraction(value: f64) -> String {
     match value.abs() {
         large if large >= 1_000.0 => grouped(value.round() as i64),
         middle if middle >= 10.0 => format!("{value:.1}"),

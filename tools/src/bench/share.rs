@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,10 @@ use tokio::task::JoinSet;
 
 use super::args::{BatchShape, Observe, Target};
 use super::load::Measured;
+use super::phase::{Phase, Plan, Recorder};
 use super::process::{Watch, own_cpu_seconds};
+use super::reporter::Reporter;
+use super::timeline::Sample;
 use super::{BenchError, consume, produce, report, wire};
 use crate::client::share::{AcknowledgeType, Delivery, Outcome, ShareConsumer, ShareOptions};
 use crate::client::{self, Client, ClientError, EARLIEST, LATEST, READ_UNCOMMITTED, RESOURCE_GROUP, group_id};
@@ -53,7 +57,8 @@ pub(crate) struct ShareArgs {
     threads: u16,
 }
 
-pub(super) fn run(args: &ShareArgs) -> Result<(), BenchError> {
+pub(super) fn run(args: &ShareArgs, html: Option<&Path>) -> Result<(), BenchError> {
+    let reporter = Reporter::new(&args.target.bootstrap_server, &args.observe, html)?;
     let mut control = wire::Client::connect(args.target.address()?)?;
     control.api_versions()?.choose::<ShareGroupDescribeRequest>(None).map_err(|_| {
         BenchError::Arguments(format!("{} does not support share groups", args.target.bootstrap_server))
@@ -67,15 +72,20 @@ pub(super) fn run(args: &ShareArgs) -> Result<(), BenchError> {
         }),
         None => Ok(0),
     };
-    let report = produced.and_then(|produced| runtime.block_on(run_group(args, &topic, produced)));
+    let report = produced.and_then(|produced| runtime.block_on(run_group(args, &topic, produced, &reporter)));
     if !args.target.keeps() {
         topic.remove(&mut control)?;
     }
-    report::finish(&report?, args.observe.json.as_deref())
+    reporter.finish(&report?)
 }
 
 /// Configures a new group, measures it, and deletes it.
-async fn run_group(args: &ShareArgs, topic: &wire::Topic, produced: u64) -> Result<Value, BenchError> {
+async fn run_group(
+    args: &ShareArgs,
+    topic: &wire::Topic,
+    produced: u64,
+    reporter: &Reporter<'_>,
+) -> Result<Value, BenchError> {
     let entrance = args.target.command_config.as_deref().map(client::read_entrance).transpose();
     let entrance = entrance.map_err(BenchError::Arguments)?.unwrap_or_default();
     let client = Arc::new(Client::connect_by(std::slice::from_ref(&args.target.bootstrap_server), entrance).await?);
@@ -91,7 +101,7 @@ async fn run_group(args: &ShareArgs, topic: &wire::Topic, produced: u64) -> Resu
     let start = |_| ShareConsumer::start(&client, &group, metadata.clone(), options);
     let mut consumers: Vec<ShareConsumer> = (0..args.consumers).map(start).collect();
     let measured = match wait_until_stable(&client, &group, &consumers).await {
-        Ok(()) => measure(args, &mut consumers, &progress).await,
+        Ok(()) => measure(args, &mut consumers, &progress, reporter).await,
         Err(error) => Err(error),
     };
     let closed = consumers.into_iter().map(ShareConsumer::close).collect::<JoinSet<_>>().join_all().await;
@@ -161,11 +171,12 @@ struct Tally {
     /// First deliveries only.
     records: u64,
     redelivered: u64,
+    recorder: Recorder,
 }
 
 impl Tally {
-    fn new() -> Tally {
-        Tally { latency: report::histogram(), bytes: 0, records: 0, redelivered: 0 }
+    fn new(recorder: Recorder) -> Tally {
+        Tally { latency: report::histogram(), bytes: 0, records: 0, redelivered: 0, recorder }
     }
 }
 
@@ -198,7 +209,17 @@ impl Progress {
             partitions.insert(partition, (start..=end - 1, vec![0; count.div_ceil(64) as usize]));
             remaining += count;
         }
-        Ok(Progress { partitions, remaining, advanced_at: Instant::now(), tally: Tally::new() })
+        Ok(Progress { partitions, remaining, advanced_at: Instant::now(), tally: Tally::new(Recorder::default()) })
+    }
+
+    /// Counts the deliveries of a poll that began at `started`.
+    fn add_poll(&mut self, deliveries: &[Delivery], started: Instant) {
+        let (latency, records, bytes) = (started.elapsed(), self.tally.records, self.tally.bytes);
+        deliveries.iter().for_each(|delivery| self.add(delivery));
+        let tally = &mut self.tally;
+        tally.latency.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX));
+        let sample = Sample { latency: Some(latency), count: tally.records - records, bytes: tally.bytes - bytes };
+        tally.recorder.record(started + latency, sample);
     }
 
     fn add(&mut self, delivery: &Delivery) {
@@ -239,16 +260,21 @@ async fn measure(
     args: &ShareArgs,
     consumers: &mut Vec<ShareConsumer>,
     progress: &Arc<Mutex<Progress>>,
+    reporter: &Reporter<'_>,
 ) -> Result<(Measured, Tally), BenchError> {
     let after_warmup = lock(progress).remaining.saturating_sub(args.warmup);
+    let warmup = Phase::unmeasured(Plan { name: "warm-up", unit: "records", total: args.warmup });
+    lock(progress).tally = Tally::new(warmup.recorder());
     let mut tasks = spawn(consumers, progress, after_warmup);
     collect(&mut tasks, consumers, usize::MAX).await?;
+    drop(warmup);
     if lock(progress).remaining == 0 {
         return Err(BenchError::Arguments("the topic has no records left to measure after the warm-up".to_owned()));
     }
-    lock(progress).tally = Tally::new();
 
     let watch = Watch::start(args.observe.broker_pid)?;
+    let phase = reporter.measure(Plan { name: "share", unit: "records", total: lock(progress).remaining });
+    lock(progress).tally = Tally::new(phase.recorder());
     let (started, own) = (Instant::now(), own_cpu_seconds());
     let mut tasks = spawn(consumers, progress, 0);
     // The first member ends when the last records have been acknowledged. The others wait for their empty fetches.
@@ -257,7 +283,7 @@ async fn measure(
     let broker = watch.map(Watch::stop).transpose()?;
     first?;
     collect(&mut tasks, consumers, usize::MAX).await?;
-    let tally = std::mem::replace(&mut lock(progress).tally, Tally::new());
+    let tally = std::mem::replace(&mut lock(progress).tally, Tally::new(Recorder::default()));
     let (latency, requests) = (tally.latency.clone(), tally.latency.len());
     Ok((Measured { latency, requests, bytes: tally.bytes, elapsed, broker, generator_cpu_seconds }, tally))
 }
@@ -299,12 +325,11 @@ async fn accept_until(
         check(polled.outcomes)?;
         let mut progress = lock(progress);
         if !polled.deliveries.is_empty() {
-            progress.tally.latency.saturating_record(u64::try_from(started.elapsed().as_nanos()).unwrap_or(u64::MAX));
+            progress.add_poll(&polled.deliveries, started);
         } else if progress.advanced_at.elapsed() > STALL_TIMEOUT {
             return Err(stalled(consumer.failure().map(|failure| failure.error), "no new record"));
         }
         for delivery in &polled.deliveries {
-            progress.add(delivery);
             for range in &delivery.acquired {
                 consumer.acknowledge(delivery, range.offsets.clone(), AcknowledgeType::Accept);
             }
