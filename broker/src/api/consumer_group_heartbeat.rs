@@ -14,6 +14,7 @@ use super::shared::group::{ensure_open, error_fields, reply};
 use super::shared::misuse;
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
+use crate::net::Software;
 
 const CLIENT_MEMBER_ID_SINCE: i16 = 1;
 const UNCHANGED_TIMEOUT: i32 = -1;
@@ -68,6 +69,7 @@ fn run(
         regex: request.subscribed_topic_regex.as_deref(),
         assignor: request.server_assignor.as_deref(),
         owned,
+        interval_is_timeout: ctx.client_software().is_some_and(|software| is_librdkafka(&software)),
     };
     let group = request.group_id.as_str();
     heartbeat.validate(group, &ctx.broker.config().consumer_groups)?;
@@ -77,6 +79,12 @@ fn run(
         Box::new(move |topic| viewer.sees_topic(topic))
     };
     Ok(ctx.broker.groups.member_step(group, |shard, step| shard.consumer_heartbeat(group, &heartbeat, &filter, step)))
+}
+
+/// librdkafka times a ConsumerGroupHeartbeat out after one interval, even if it is queued after a slow commit, and then fails
+/// that commit too. Its ShareGroupHeartbeat has the usual timeout. Most bindings replace the software name with their own.
+fn is_librdkafka(Software { name, version }: &Software) -> bool {
+    name.starts_with("confluent-kafka") || name.contains("rdkafka") || version.contains("rdkafka")
 }
 
 fn response(member_id: StrBytes, result: Result<HeartbeatResponse, GroupError>) -> ConsumerGroupHeartbeatResponse {

@@ -7,7 +7,7 @@ use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestP
 use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use jackdaw_test_support::messages::*;
 use jackdaw_test_support::requests::{self, text, topic};
-use jackdaw_test_support::{Client, PATIENCE};
+use jackdaw_test_support::{Client, PATIENCE, shared};
 
 use crate::{unique, with_group};
 
@@ -75,6 +75,24 @@ fn two_members_share_a_topic_and_the_admin_apis_show_them() {
     }
     assert_eq!(client.call(2, &delete).results[0].error_code, 0);
     assert_eq!(client.call(1, &beat(&group, "b", 3)).error_code, 69, "GROUP_ID_NOT_FOUND");
+}
+
+#[test]
+fn librdkafka_and_its_bindings_get_the_configured_heartbeat_interval() {
+    for (software, version, is_configured) in [
+        ("librdkafka", "2.16.0", true),
+        ("confluent-kafka-go", "2.16.0", true),
+        ("node-rdkafka", "3.6.0", true),
+        ("karafka", "v2.5.0-librdkafka-v2.16.0", true),
+        ("apache-kafka-java", "4.3.1", false),
+    ] {
+        // A connection keeps the software of its first ApiVersions request.
+        let ((_, group), mut client) = (with_group("interval"), shared::client());
+        let versions = ApiVersionsRequest::default().with_client_software_name(text(software));
+        assert_eq!(client.call(3, &versions.with_client_software_version(text(version))).error_code, 0);
+        let response = client.call(1, &join(&group, "a", "missing"));
+        assert_eq!((response.error_code, response.heartbeat_interval_ms == 5000), (0, is_configured), "{software}");
+    }
 }
 
 #[test]

@@ -76,7 +76,7 @@ impl Context<'_> {
 
     /// The client's library, if it has sent ApiVersions 3 or later on this connection.
     ///
-    /// This takes the lock of the connection registry, so it is for rare requests, such as a member's first heartbeat.
+    /// This takes the lock of the connection registry, so it is not for Produce or Fetch.
     pub fn client_software(&self) -> Option<Software> {
         self.broker.connections.vitals(self.connection.id)?.software.get().cloned()
     }

@@ -30,9 +30,14 @@ impl ConsumerGroup {
         let is_waiting =
             self.epochs.is_assigning() || current.state != State::Stable || !self.regexes.is_known(&member.spec.regex);
         let sends_assignment = is_reassigned || request.is_full() || request.member_epoch != current.epoch.current;
+        let heartbeat_interval_ms = if request.interval_is_timeout {
+            cx.settings().heartbeat_interval_ms
+        } else {
+            cx.heartbeat_interval_ms(&self.epochs, is_waiting)
+        };
         Ok(HeartbeatResponse {
             member_epoch: current.epoch.current,
-            heartbeat_interval_ms: cx.heartbeat_interval_ms(&self.epochs, is_waiting),
+            heartbeat_interval_ms,
             assignment: sends_assignment.then(|| to_assignment(&current.assigned)),
         })
     }

@@ -49,6 +49,8 @@ pub struct Heartbeat<'a> {
     pub assignor: Option<&'a str>,
     /// The topic ids and indexes of the partitions that the member owns.
     pub owned: Option<Vec<(Uuid, i32)>>,
+    /// The client uses the heartbeat interval as a request timeout, so it gets the configured interval and no shorter one.
+    pub interval_is_timeout: bool,
 }
 
 impl Heartbeat<'_> {

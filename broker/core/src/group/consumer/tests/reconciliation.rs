@@ -162,3 +162,15 @@ fn heartbeat_intervals_are_short_for_waiting_members_and_for_small_populations()
     world.set_group_config(GROUP, "consumer.heartbeat.interval.ms", "6000");
     assert_eq!(interval(&mut world, beat("a", 4)), 6000);
 }
+
+#[test]
+fn a_client_that_uses_the_interval_as_a_timeout_always_gets_the_configured_one() {
+    let (mut world, _) = with_topic(2);
+    let interval = |world: &mut World, request: Heartbeat| {
+        try_send(world, Heartbeat { interval_is_timeout: true, ..request }).unwrap().heartbeat_interval_ms
+    };
+    assert_eq!(interval(&mut world, join("a", &["t"])), 5000);
+    assert_eq!(interval(&mut world, join("b", &["t"])), 5000, "it waits for a partition");
+    world.set_group_config(GROUP, "consumer.heartbeat.interval.ms", "6000");
+    assert_eq!(interval(&mut world, beat("b", 3)), 6000);
+}
