@@ -12,8 +12,10 @@ use super::partition::Owner;
 pub const INITIAL_EPOCH: i32 = 0;
 /// The epoch that closes a session.
 pub const FINAL_EPOCH: i32 = -1;
-/// The partitions of all sessions together.
+/// The partitions of all sessions together, not counting the reserved ones.
 pub const MAX_PARTITIONS: usize = 500_000;
+/// Each session can have this many partitions regardless of the others, so large sessions cannot lock out ordinary members.
+const RESERVED_PARTITIONS: usize = 100;
 
 /// Identifies a session.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -49,6 +51,7 @@ pub enum SessionError {
 struct Entry<S> {
     next_epoch: i32,
     connection: u64,
+    /// Those above [`RESERVED_PARTITIONS`].
     partitions: usize,
     state: S,
 }
@@ -120,6 +123,7 @@ impl<S: Clone> Sessions<S> {
     /// Records how many partitions a session is going to have, if they fit.
     pub fn resize(&mut self, key: &SessionKey, partitions: usize) -> Result<(), SessionError> {
         let entry = self.entries.get_mut(key).ok_or(SessionError::NotFound)?;
+        let partitions = partitions.saturating_sub(RESERVED_PARTITIONS);
         let total = self.partitions - entry.partitions + partitions;
         if total > MAX_PARTITIONS {
             return Err(SessionError::TooManyPartitions);

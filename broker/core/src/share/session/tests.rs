@@ -47,9 +47,18 @@ fn a_full_cache_evicts_no_session() {
     assert_ne!(a, b);
     assert_eq!(open(&mut sessions, "c", 3), Err(SessionError::TooManySessions(2)));
     assert_eq!(open(&mut sessions, "a", 1), Ok(a));
-    sessions.resize(&key("a"), MAX_PARTITIONS).unwrap();
-    assert_eq!(sessions.resize(&key("b"), 1), Err(SessionError::TooManyPartitions));
     sessions.connection_closed(1);
-    assert_eq!(sessions.resize(&key("b"), 1), Ok(()));
     assert!(open(&mut sessions, "c", 3).is_ok());
+}
+
+#[test]
+fn large_sessions_leave_the_reserved_partitions_of_the_others() {
+    let mut sessions = Sessions::default();
+    open(&mut sessions, "a", 1).unwrap();
+    open(&mut sessions, "b", 2).unwrap();
+    sessions.resize(&key("a"), MAX_PARTITIONS + RESERVED_PARTITIONS).unwrap();
+    assert_eq!(sessions.resize(&key("b"), RESERVED_PARTITIONS), Ok(()));
+    assert_eq!(sessions.resize(&key("b"), RESERVED_PARTITIONS + 1), Err(SessionError::TooManyPartitions));
+    sessions.connection_closed(1);
+    assert_eq!(sessions.resize(&key("b"), RESERVED_PARTITIONS + 1), Ok(()));
 }
