@@ -1,11 +1,13 @@
 //! The client of the share coordinators, for the leaders of partitions and for the group coordinator.
 //!
 //! A command goes directly to this broker's coordinator, or to another broker (`remote`). It is retried through failovers.
-//! `jobs` initializes, alters and deletes the state of a group, and `lag` reads its start offsets.
+//! `jobs` initializes, alters and deletes the state of a group, `lag` reads its start offsets, and `truncation` rewinds
+//! state after an unclean leader election.
 
 pub(crate) mod jobs;
 pub(crate) mod lag;
 mod remote;
+pub(crate) mod truncation;
 
 use std::sync::Arc;
 use std::time::Duration;

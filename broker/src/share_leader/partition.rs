@@ -128,7 +128,7 @@ enum Phase {
 }
 
 /// The group's offsets may have been altered while an abandoned session kept this state loaded. So a new session has it
-/// compared with the stored state, and nothing is acquired until then.
+/// compared with the stored state, and acquires nothing until then. The other sessions continue.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Verification {
     Done,
@@ -182,7 +182,7 @@ impl Active {
 
     /// The next offset and the log's bound, if there is something to acquire.
     fn acquirable(&self) -> Option<(i64, i64)> {
-        if self.is_loading_records || self.verification != Verification::Done {
+        if self.is_loading_records {
             return None;
         }
         let (offset, log) = (self.state.next_offset(&self.limits)?, self.partition.log());
@@ -251,11 +251,12 @@ impl LedPartition {
         LedPartition { key, leader_epoch, changed: Notify::new(), inner }
     }
 
-    pub(super) fn attach(self: &Arc<Self>, inbox: &Inbox) -> Attachment {
+    pub(super) fn attach(self: &Arc<Self>, inbox: &Arc<Inbox>) -> Attachment {
         let mut inner = self.inner.lock();
         inner.sessions += 1;
         if let Some(active) = inner.active() {
             active.verification = Verification::Due;
+            inner.turns.hold(inbox);
             self.changed.notify_one();
         }
         Attachment { led: self.clone(), owner: inbox.owner }
@@ -330,6 +331,7 @@ impl LedPartition {
         let must_wait = !wanted.may_overtake && inner.turns.belongs_to_another(inbox.owner);
         let (visit, joins) = match &mut inner.phase {
             Phase::Closed(reason) => return Visit::Closed(reason.clone()),
+            Phase::Active(_) if inner.turns.is_held(inbox.owner) => (Visit::Queued, false),
             Phase::Active(active) if !must_wait => self.acquire(active, inbox.owner, wanted, admit),
             Phase::Active(_) | Phase::Loading => (Visit::Queued, true),
         };
@@ -529,11 +531,12 @@ impl LedPartition {
     }
 
     pub(crate) fn end_verification(&self) {
-        self.change(|active| {
-            if active.verification == Verification::InFlight {
-                active.verification = Verification::Done;
-            }
-        });
+        let mut inner = self.inner.lock();
+        if let Some(active) = inner.active().filter(|active| active.verification == Verification::InFlight) {
+            active.verification = Verification::Done;
+            inner.turns.admit_held();
+            inner.offer();
+        }
     }
 
     pub(crate) fn dead_letters_written(&self, written: &[Undeliverable]) {

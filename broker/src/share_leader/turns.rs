@@ -57,6 +57,8 @@ impl Inbox {
 pub(super) struct Turns {
     queue: VecDeque<Arc<Inbox>>,
     turn: Option<Owner>,
+    /// New sessions. They join the queue when the share partition's state is verified.
+    held: Vec<Arc<Inbox>>,
 }
 
 impl Turns {
@@ -75,7 +77,20 @@ impl Turns {
         }
     }
 
+    pub(super) fn hold(&mut self, inbox: &Arc<Inbox>) {
+        self.held.push(inbox.clone());
+    }
+
+    pub(super) fn is_held(&self, owner: Owner) -> bool {
+        self.held.iter().any(|held| held.owner == owner)
+    }
+
+    pub(super) fn admit_held(&mut self) {
+        self.queue.extend(self.held.drain(..));
+    }
+
     pub(super) fn leave(&mut self, owner: Owner) {
+        self.held.retain(|held| held.owner != owner);
         self.queue.retain(|queued| queued.owner != owner);
         self.end_turn(owner);
     }
@@ -95,6 +110,7 @@ impl Turns {
     }
 
     pub(super) fn notify_all(&mut self, partition: PartitionId) {
+        self.admit_held();
         for inbox in self.queue.drain(..) {
             inbox.notify(partition);
         }

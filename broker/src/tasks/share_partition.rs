@@ -75,7 +75,9 @@ impl Task {
 
     /// Returns the state epoch.
     async fn load(&self) -> Result<i32, StateError> {
-        let mut stored = share_state::read(&self.broker, &self.led.key, self.led.leader_epoch).await?;
+        let (key, leader_epoch) = (&self.led.key, self.led.leader_epoch);
+        share_state::truncation::discard_lost_offsets(&self.broker, key, &self.partition, leader_epoch).await?;
+        let mut stored = share_state::read(&self.broker, key, leader_epoch).await?;
         let settings = self.settings();
         if stored.start_offset < 0 {
             stored.start_offset = self.reset_offset(settings.config.auto_offset_reset).await?;

@@ -1,13 +1,100 @@
-//! A share partition through the failover of its leader.
+//! A share partition through failures of its leader and its share coordinator.
 
-use jackdaw_test_support::messages::CreateTopicsRequest;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
-use jackdaw_test_support::share_consumer::{self, ACCEPT, REJECT, RELEASE, ShareConsumer};
-use jackdaw_test_support::{ClusterOptions, requests};
+use jackdaw_test_support::messages::elect_leaders_request::TopicPartitions;
+use jackdaw_test_support::messages::{CreateTopicsRequest, ElectLeadersRequest};
+use jackdaw_test_support::share_consumer::{self, ACCEPT, REJECT, RELEASE, Range, ShareConsumer};
+use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
 use crate::{another, numbered, texts};
 
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+const UNCLEAN_ELECTION: i8 = 1;
+
+fn wait_for_records(cluster: &Cluster, consumer: &mut ShareConsumer) -> Vec<Range> {
+    let ranges =
+        cluster.wait_for("records", |_| Some(consumer.poll(1000).acquired_records).filter(|it| !it.is_empty()));
+    ranges.iter().map(|it| (it.first_offset, it.last_offset, it.delivery_count)).collect()
+}
+
+/// Three nodes: the only share coordinator, and the leader and the follower of `jobs`. The `groups` start at offset 0.
+fn with_separate_coordinator(groups: &[&str]) -> (Cluster, [i32; 3]) {
+    let cluster = ClusterOptions::nodes(3)
+        .set("share.coordinator.state.topic.num.partitions", 1)
+        .set("share.coordinator.state.topic.replication.factor", 1)
+        .set("share.coordinator.state.topic.min.isr", 1)
+        .start();
+    let initialize = |group: &str, topic: &str| {
+        cluster.wait_for("share state", |cluster| {
+            let succeeds = |id: &i32| share_consumer::try_initialize(&mut cluster.client(*id), group, topic, 1, 0);
+            cluster.ids().into_iter().find(succeeds)
+        })
+    };
+    cluster.create_topic("probe", 1, 3, &[]);
+    let coordinator = initialize("g", "probe");
+    let replicas: Vec<i32> = cluster.ids().into_iter().filter(|id| *id != coordinator).collect();
+    let mut create: CreateTopicsRequest = requests::create_request("jobs", -1, &[("min.insync.replicas", "1")]);
+    create.topics[0].replication_factor = -1;
+    let broker_ids = replicas.iter().map(|id| (*id).into()).collect();
+    create.topics[0].assignments = vec![CreatableReplicaAssignment::default().with_broker_ids(broker_ids)];
+    cluster.wait_for("the topic", |cluster| {
+        matches!(cluster.ask_any(7, &create)?.topics[0].error_code, 0 | 36).then_some(())
+    });
+    cluster.wait_leader("jobs", 0, |id| id == replicas[0]);
+    for group in groups {
+        initialize(group, "jobs");
+    }
+    (cluster, [coordinator, replicas[0], replicas[1]])
+}
+
+#[test]
+fn a_new_session_does_not_pause_the_others_while_the_share_coordinator_is_unreachable() {
+    let (cluster, [coordinator, leader, _]) = with_separate_coordinator(&["g"]);
+    let [mut old, mut new] = [(); 2].map(|()| ShareConsumer::new(cluster.client(leader), "g", "jobs"));
+    (0..3).for_each(|offset| assert_eq!(cluster.produce("jobs", 0, &numbered(0, 1)), offset));
+    assert_eq!(old.fetch(1), [(0, 0, 1)]);
+
+    cluster.pause(coordinator);
+    assert!(new.poll(0).acquired_records.is_empty());
+    // Shorter than the 10 s after which the call to the coordinator fails.
+    let request = old.request(1, 5000);
+    assert_eq!(share_consumer::acquired(&old.client.call(1, &request)), [(1, 1, 1)]);
+    cluster.resume(coordinator);
+    assert_eq!(wait_for_records(&cluster, &mut new), [(2, 2, 1)]);
+}
+
+#[test]
+fn records_that_reuse_offsets_after_an_unclean_election_are_delivered() {
+    // The first leader stops, so the groups fetch in a later leader epoch than 0.
+    let (mut cluster, [coordinator, follower, leader]) = with_separate_coordinator(&["finished", "gap"]);
+    cluster.produce("jobs", 0, &numbered(0, 3));
+    cluster.stop(follower);
+    cluster.wait_isr("jobs", 0, &[leader]);
+    cluster.produce("jobs", 0, &numbered(3, 3));
+    for (group, first) in [("finished", 0), ("gap", 1)] {
+        let mut consumer = ShareConsumer::new(cluster.client(leader), group, "jobs");
+        assert_eq!(wait_for_records(&cluster, &mut consumer), [(0, 5, 1)]);
+        assert_eq!(consumer.acknowledge(first, 5, &[ACCEPT]), 0);
+    }
+    cluster.kill(leader);
+    cluster.start_node(follower);
+    let partition = TopicPartitions::default().with_topic(requests::topic("jobs")).with_partitions(vec![0]);
+    let elect = ElectLeadersRequest::default().with_election_type(UNCLEAN_ELECTION).with_timeout_ms(5000);
+    let elect = elect.with_topic_partitions(Some(vec![partition]));
+    cluster.wait_for("an unclean election", |cluster| {
+        cluster.ask(coordinator, 2, &elect)?;
+        cluster.high_watermark(follower, "jobs", 0)
+    });
+    // The log is longer than before when the groups return.
+    assert_eq!(cluster.produce("jobs", 0, &numbered(6, 4)), 3);
+
+    let delivered = |group: &str| -> Vec<i64> {
+        let ranges = wait_for_records(&cluster, &mut ShareConsumer::new(cluster.client(follower), group, "jobs"));
+        ranges.into_iter().flat_map(|(first, last, _)| first..=last).collect()
+    };
+    assert_eq!(delivered("finished"), [3, 4, 5, 6]);
+    assert_eq!(delivered("gap"), [0, 3, 4, 5, 6]);
+}
 
 #[test]
 fn the_next_leader_delivers_unfinished_records_and_writes_pending_dead_letters() {
@@ -30,10 +117,7 @@ fn the_next_leader_delivers_unfinished_records_and_writes_pending_dead_letters()
     let next = cluster.wait_leader("jobs", 0, |id| id != leader);
 
     let mut consumer = ShareConsumer::new(cluster.client(next), "g", "jobs");
-    let ranges =
-        cluster.wait_for("records", |_| Some(consumer.poll(1000).acquired_records).filter(|it| !it.is_empty()));
-    let ranges: Vec<_> = ranges.iter().map(|it| (it.first_offset, it.last_offset, it.delivery_count)).collect();
-    assert_eq!(ranges, [(2, 2, 2), (5, 5, 1)]);
+    assert_eq!(wait_for_records(&cluster, &mut consumer), [(2, 2, 2), (5, 5, 1)]);
 
     // The dead-letter topic appears only now, on the other surviving broker.
     let third = cluster.ids().into_iter().find(|id| ![leader, next].contains(id)).unwrap();
