@@ -14,6 +14,7 @@ use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::classic::{Join, Leaving, Sync as SyncRequest};
+use jackdaw_broker_core::group::effects::JobKind;
 use jackdaw_broker_core::group::shard::{Commit, CommitApi, DescribedGroup, ListedGroup, Shard, Successors};
 use jackdaw_broker_core::group::{Answer, GroupError, GroupId, GroupType, JoinRefused, Joined, Step, Synced, Token};
 use jackdaw_broker_core::metadata::image::Image;
@@ -45,7 +46,7 @@ impl Groups {
         let budget = Budget::new("group.state.max.bytes", config.load().memory.group_bytes);
         let full = Full::new("a new group", clock.clone(), budget);
         Groups {
-            shards: Arc::new(Shards::new(config.clone(), clock, Outside::new(full, config))),
+            shards: Arc::new(Shards::new(config, clock, Outside::new(full))),
             next_token: AtomicU64::new(1),
             following: Mutex::default(),
         }
@@ -266,7 +267,11 @@ impl Groups {
     /// The timer task: fires the timers of all groups and expires offsets, until it is dropped.
     pub async fn run_timers(self: Arc<Self>) {
         let groups = self.clone();
-        tokio::join!(self.shards.run(move || groups.load()), self.clone().run_jobs());
+        tokio::join!(
+            self.shards.run(move || groups.load()),
+            self.run_jobs(JobKind::Assignment),
+            self.run_jobs(JobKind::Regex)
+        );
     }
 
     /// Removes expired offsets and groups that have nothing left.

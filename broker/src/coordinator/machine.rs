@@ -45,7 +45,7 @@ pub(crate) trait Machine: Default + Send + 'static {
     fn expire(&mut self, after: Option<Arc<str>>, most: usize, step: &mut Self::Step<'_>) -> Option<Arc<str>>;
 
     /// The settings in force for a partition.
-    fn config(config: &Config, partition: &Partition, outside: &Self::Outside) -> Self::Config;
+    fn config(config: &Arc<Config>, partition: &Partition, outside: &Self::Outside) -> Self::Config;
     /// How often [`Machine::expire`] is due, in milliseconds.
     fn expire_every_ms(config: &Config) -> u64;
     /// How long a response waits for the replicas, in milliseconds.
@@ -57,7 +57,9 @@ pub(crate) trait Machine: Default + Send + 'static {
     /// What a step may use, over these effects.
     fn step<'a>(now_ms: i64, config: &'a Self::Config, effects: &'a mut Self::Effects) -> Self::Step<'a>;
 
-    /// The records that a step asks for, as batches; none if it writes nothing.
+    /// Whether a step has records to append. Most heartbeats and reads have none.
+    fn has_records(effects: &Self::Effects) -> bool;
+    /// The records of a step, as batches.
     fn batches(
         effects: &Self::Effects,
         now_ms: i64,
@@ -67,7 +69,7 @@ pub(crate) trait Machine: Default + Send + 'static {
     /// Those records are in the log, and end at this offset; everything below `acknowledged` is committed.
     fn written(&mut self, effects: &Self::Effects, end_offset: i64, acknowledged: i64);
     /// The timers to set, or, without a time, to cancel: from now, in milliseconds.
-    fn timers(effects: &mut Self::Effects) -> Vec<(Self::Timer, Option<u64>)>;
+    fn timers(effects: &mut Self::Effects) -> impl Iterator<Item = (Self::Timer, Option<u64>)>;
     /// Does what is left of the effects.
     fn release(&self, effects: Self::Effects, place: Place<'_, Self>);
     /// Whose timer it is.

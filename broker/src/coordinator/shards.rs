@@ -253,7 +253,9 @@ impl<M: Machine> Shards<M> {
         let config = M::config(&self.config.load(), &cell.partition, &self.outside);
         let mut effects = M::Effects::default();
         let result = verb(&mut inner.machine, &mut M::step(self.clock.now_ms(), &config, &mut effects));
-        self.write(cell, inner, &effects)?;
+        if M::has_records(&effects) {
+            self.write(cell, inner, &effects)?;
+        }
         let now_ms = self.now_ms();
         for (timer, after_ms) in M::timers(&mut effects) {
             match after_ms {
@@ -271,7 +273,6 @@ impl<M: Machine> Shards<M> {
         let now_ms = self.clock.now_ms();
         let max_bytes = batches::max_bytes(&cell.partition);
         let batches = match M::batches(effects, now_ms, M::codec(&self.config.load()), max_bytes) {
-            Ok(batches) if batches.is_empty() => return Ok(()),
             Ok(batches) => batches,
             Err(error) => return Err(cell.fail(inner, &error)),
         };

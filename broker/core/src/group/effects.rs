@@ -28,7 +28,17 @@ pub struct Effects {
 /// A computation that is too long for a step. Its result goes to `Shard::job_done`.
 pub struct Job {
     group: GroupId,
+    kind: JobKind,
     work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>,
+}
+
+/// What a [`Job`] computes. Each kind has its own queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobKind {
+    /// The target assignment of a large group.
+    Assignment,
+    /// The topics that match a group's regular expressions. Clients choose the expressions, and so how long this takes.
+    Regex,
 }
 
 /// What a [`Job`] has computed.
@@ -38,8 +48,13 @@ pub struct JobResult {
 }
 
 impl Job {
-    pub(super) fn new<T: Any + Send>(group: GroupId, work: impl FnOnce() -> T + Send + 'static) -> Job {
-        Job { group, work: Box::new(move || Box::new(work())) }
+    pub(super) fn new<T: Any + Send>(group: GroupId, kind: JobKind, work: impl FnOnce() -> T + Send + 'static) -> Job {
+        Job { group, kind, work: Box::new(move || Box::new(work())) }
+    }
+
+    /// What it computes.
+    pub fn kind(&self) -> JobKind {
+        self.kind
     }
 
     /// Does the work on this thread.

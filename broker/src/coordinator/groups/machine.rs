@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicUsize;
 
 use arc_swap::ArcSwap;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::group::effects::Job;
+use jackdaw_broker_core::group::effects::{Job, JobKind};
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::group::shard::Shard;
 use jackdaw_broker_core::group::{
@@ -32,19 +32,31 @@ const FIRST_JOIN_MS: u64 = 25;
 /// What the shards of all partitions share.
 pub(crate) struct Outside {
     pub(super) full: Full,
-    config: Arc<ArcSwap<Config>>,
     /// It is replaced before the shards are notified of changed topics.
     pub(super) image: ArcSwap<Image>,
     members: Arc<AtomicUsize>,
-    /// Offloaded work. A group has at most one job of each sort in flight.
+    assignments: JobQueue,
+    regexes: JobQueue,
+}
+
+/// The offloaded work of one kind. A group has at most one job of each kind in flight.
+#[derive(Default)]
+pub(super) struct JobQueue {
     pub(super) jobs: Mutex<VecDeque<(Arc<Cell<Shard>>, Job)>>,
-    pub(super) job_added: Notify,
+    pub(super) added: Notify,
 }
 
 impl Outside {
-    pub(super) fn new(full: Full, config: Arc<ArcSwap<Config>>) -> Outside {
-        let (image, members, jobs) = Default::default();
-        Outside { full, config, image, members, jobs, job_added: Notify::new() }
+    pub(super) fn new(full: Full) -> Outside {
+        let (image, members, assignments, regexes) = Default::default();
+        Outside { full, image, members, assignments, regexes }
+    }
+
+    pub(super) fn queue(&self, kind: JobKind) -> &JobQueue {
+        match kind {
+            JobKind::Assignment => &self.assignments,
+            JobKind::Regex => &self.regexes,
+        }
     }
 }
 
@@ -131,7 +143,7 @@ impl Machine for Shard {
         Shard::expire(self, after, most, step)
     }
 
-    fn config(config: &Config, partition: &Partition, outside: &Outside) -> GroupConfig {
+    fn config(config: &Arc<Config>, partition: &Partition, outside: &Outside) -> GroupConfig {
         GroupConfig {
             initial_rebalance_delay_ms: (config.group_initial_rebalance_delay_ms.max(0) as u64).max(FIRST_JOIN_MS),
             min_session_timeout_ms: config.group_min_session_timeout_ms,
@@ -141,7 +153,7 @@ impl Machine for Shard {
             offsets_retention_ms: i64::from(config.offsets_retention_minutes) * 60_000,
             max_record_bytes: batches::max_bytes(partition).saturating_sub(batches::BATCH_OVERHEAD),
             environment: Environment {
-                broker: outside.config.load_full(),
+                broker: config.clone(),
                 image: outside.image.load_full(),
                 members: outside.members.clone(),
                 has_min_isr: partition.has_min_isr(),
@@ -161,6 +173,10 @@ impl Machine for Shard {
         Step { now_ms, config, effects }
     }
 
+    fn has_records(effects: &Effects) -> bool {
+        !effects.records.is_empty()
+    }
+
     fn batches(effects: &Effects, now_ms: i64, codec: Codec, max_bytes: usize) -> Result<Vec<Batch>, BatchError> {
         let records = effects.records.iter().map(|record| (record.key(), record.value()));
         batches::pack(records, now_ms, &BatchBuilder::new(codec), max_bytes)
@@ -176,14 +192,15 @@ impl Machine for Shard {
         self.all_written(end_offset, acknowledged);
     }
 
-    fn timers(effects: &mut Effects) -> Vec<(TimerKey, Option<u64>)> {
-        effects.timers.drain(..).map(|change| (change.key, change.after_ms)).collect()
+    fn timers(effects: &mut Effects) -> impl Iterator<Item = (TimerKey, Option<u64>)> {
+        effects.timers.drain(..).map(|change| (change.key, change.after_ms))
     }
 
     fn release(&self, effects: Effects, place: Place<'_, Shard>) {
         for job in effects.jobs {
-            place.outside.jobs.lock().push_back((place.cell.clone(), job));
-            place.outside.job_added.notify_one();
+            let queue = place.outside.queue(job.kind());
+            queue.jobs.lock().push_back((place.cell.clone(), job));
+            queue.added.notify_one();
         }
         for (token, answer) in effects.replies {
             let until = match &answer {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::group::effects::JobKind;
 use jackdaw_broker_core::group::shard::Shard;
 use jackdaw_broker_core::group::{GroupError, Step};
 
@@ -48,12 +49,13 @@ impl Groups {
         read(&inner.machine)
     }
 
-    /// Runs offloaded jobs one at a time, so that large groups use at most one core, and applies their results.
-    pub(super) async fn run_jobs(self: Arc<Self>) {
+    /// Runs the jobs of one kind one at a time, so that they use at most one core, and applies their results.
+    pub(super) async fn run_jobs(self: &Arc<Self>, kind: JobKind) {
+        let queue = self.shards.outside.queue(kind);
         loop {
-            let next = self.shards.outside.jobs.lock().pop_front();
+            let next = queue.jobs.lock().pop_front();
             let Some((cell, job)) = next else {
-                self.shards.outside.job_added.notified().await;
+                queue.added.notified().await;
                 continue;
             };
             let groups = self.clone();
@@ -67,3 +69,6 @@ impl Groups {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -80,7 +80,7 @@ impl Machine for Shard {
         self.renew_snapshots(most, step).then(Arc::default)
     }
 
-    fn config(config: &Config, partition: &Partition, outside: &Outside) -> StateConfig {
+    fn config(config: &Arc<Config>, partition: &Partition, outside: &Outside) -> StateConfig {
         StateConfig {
             updates_per_snapshot: config.share_coordinator.updates_per_snapshot,
             max_record_bytes: batches::max_bytes(partition).saturating_sub(batches::BATCH_OVERHEAD),
@@ -104,6 +104,10 @@ impl Machine for Shard {
         Step { now_ms, config, records }
     }
 
+    fn has_records(records: &Vec<Record>) -> bool {
+        !records.is_empty()
+    }
+
     fn batches(records: &Vec<Record>, now_ms: i64, codec: Codec, max_bytes: usize) -> Result<Vec<Batch>, BatchError> {
         batches::pack(records.iter().map(Record::encode), now_ms, &BatchBuilder::new(codec), max_bytes)
     }
@@ -112,8 +116,8 @@ impl Machine for Shard {
         Shard::written(self, records, end_offset);
     }
 
-    fn timers(_: &mut Vec<Record>) -> Vec<(Infallible, Option<u64>)> {
-        Vec::new()
+    fn timers(_: &mut Vec<Record>) -> impl Iterator<Item = (Infallible, Option<u64>)> {
+        std::iter::empty()
     }
 
     fn release(&self, _: Vec<Record>, _: Place<'_, Shard>) {}

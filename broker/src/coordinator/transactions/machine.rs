@@ -92,7 +92,7 @@ impl Machine for Shard {
         Shard::expire(self, after, most, step)
     }
 
-    fn config(config: &Config, partition: &Partition, outside: &Outside) -> TxnConfig {
+    fn config(config: &Arc<Config>, partition: &Partition, outside: &Outside) -> TxnConfig {
         TxnConfig {
             max_timeout_ms: config.transactions.max_timeout_ms,
             id_expiration_ms: config.transactions.id_expiration_ms,
@@ -114,6 +114,10 @@ impl Machine for Shard {
         Step { now_ms, config, effects }
     }
 
+    fn has_records(effects: &Effects) -> bool {
+        !effects.records.is_empty()
+    }
+
     fn batches(effects: &Effects, now_ms: i64, codec: Codec, max_bytes: usize) -> Result<Vec<Batch>, BatchError> {
         let records = effects.records.iter().map(|record| (record.key(), record.value()));
         batches::pack(records, now_ms, &BatchBuilder::new(codec), max_bytes)
@@ -125,8 +129,8 @@ impl Machine for Shard {
         }
     }
 
-    fn timers(effects: &mut Effects) -> Vec<(TransactionalId, Option<u64>)> {
-        effects.timers.drain(..).map(|change| (change.key, change.after_ms)).collect()
+    fn timers(effects: &mut Effects) -> impl Iterator<Item = (TransactionalId, Option<u64>)> {
+        effects.timers.drain(..).map(|change| (change.key, change.after_ms))
     }
 
     fn release(&self, effects: Effects, place: Place<'_, Shard>) {

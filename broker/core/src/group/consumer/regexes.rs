@@ -2,25 +2,24 @@
 //!
 //! They are resolved outside the lock, with the permissions of the member whose heartbeat starts the resolution.
 
+mod resolution;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::messages::TopicFilter;
 use super::{ConsumerGroup, values};
 use crate::group::GroupError;
+use crate::group::effects::JobKind;
 use crate::group::modern::{Change, Context, Epochs, Part, Topics};
-use crate::group::regex::TopicRegex;
-use crate::metadata::image::Image;
+use resolution::Resolution;
 
 /// Each this many matches of an expression against a name add a millisecond to the time between two resolutions.
 const MATCHES_PER_MS: usize = 50;
 /// The longest such time, which is Kafka's.
 const MAX_PAUSE_MS: usize = 10_000;
 
-/// The most matches of all expressions of a group together, which bounds the memory of a resolution.
-const MAX_MATCHES: usize = 1 << 20;
-
-/// The most distinct expressions of a group, which bounds how long a resolution delays the jobs of other groups.
+/// The most distinct expressions of a group, which bounds the time of a resolution.
 pub(super) const MAX_PATTERNS: usize = 100;
 
 /// Sorted topic names.
@@ -123,27 +122,20 @@ impl Regexes {
     }
 }
 
-/// The visible topics that match each pattern. Patterns after the first [`MAX_MATCHES`] matches stay unresolved.
-/// `total` is the number of matches of the group's other expressions.
-fn resolve(
-    patterns: Vec<Arc<str>>,
-    mut total: usize,
-    image: &Image,
-    is_visible: &TopicFilter,
-) -> Vec<(Arc<str>, Names)> {
-    let resolve_one = |pattern: Arc<str>| {
-        // An imported expression may use syntax that this broker rejects. It matches nothing.
-        let regex = TopicRegex::new(&pattern).ok();
-        let matches = |name: &&Arc<str>| regex.as_ref().is_some_and(|regex| regex.matches(name)) && is_visible(name);
-        let names: Names = image.topics().map(|topic| &topic.name).filter(matches).cloned().collect();
-        (pattern, names)
-    };
-    let results = patterns.into_iter().map(resolve_one).take_while(|(_, names)| {
-        let fits = total < MAX_MATCHES;
-        total += names.len();
-        fits
-    });
-    results.collect()
+/// Runs the next slice of a resolution. Each slice joins the end of the broker's queue, so groups take turns.
+fn offload(resolution: Resolution, cx: &mut Context) {
+    cx.offload(
+        JobKind::Regex,
+        move || resolution.advance(),
+        |group: &mut ConsumerGroup, mut resolution: Resolution, cx| {
+            resolution.pending.retain(|pattern| group.regexes.by_pattern.contains_key(pattern));
+            if resolution.is_finished() {
+                group.put_resolved(resolution.image.version, resolution.results, cx);
+            } else {
+                offload(resolution, cx);
+            }
+        },
+    );
 }
 
 impl ConsumerGroup {
@@ -168,10 +160,7 @@ impl ConsumerGroup {
                 kept = patterns.iter().map(|pattern| regexes.topics_of(pattern).len()).sum();
                 patterns.retain(|pattern| !regexes.is_known(pattern));
             }
-            cx.offload(
-                move || (image.version, resolve(patterns, kept, &image, &filter)),
-                |group: &mut ConsumerGroup, (version, results), cx| group.put_resolved(version, results, cx),
-            );
+            offload(Resolution::new(patterns, kept, image, filter), cx);
         }
         let entry = regexes.by_pattern.get(&self.members.find(id)?.1.spec.regex);
         match entry.filter(|entry| entry.topics.is_none()).and_then(|entry| entry.too_large.as_ref()) {

@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use super::{ConsumerGroup, values};
 use crate::group::assignors::{self, Assignment, Assignor};
+use crate::group::effects::JobKind;
 use crate::group::modern::{Context, encode_target};
 use crate::group::{GroupError, MemberId};
 
@@ -73,6 +74,7 @@ impl ConsumerGroup {
         }
         self.is_computing = true;
         cx.offload(
+            JobKind::Assignment,
             move || input.assign(),
             move |group: &mut ConsumerGroup, targets, cx| {
                 group.is_computing = false;

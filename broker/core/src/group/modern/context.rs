@@ -9,7 +9,7 @@ use super::stored::Stored;
 use crate::budget::{Account, Usage};
 use crate::config::Config;
 use crate::config::alter::Settings as Overrides;
-use crate::group::effects::Job;
+use crate::group::effects::{Job, JobKind};
 use crate::group::records::{GroupType, ModernRecord, Part, Record};
 use crate::group::{GroupError, GroupId, MemberId, Step, TimerChange, TimerKey, TimerKind, footprint, limits};
 use crate::metadata::image::Image;
@@ -224,11 +224,12 @@ impl<'a> Context<'a> {
     /// Runs `work` outside the shard's lock, and `done` in a later step, unless the group was deleted or reloaded since.
     pub(crate) fn offload<G: Any, R: Send + 'static>(
         &mut self,
+        kind: JobKind,
         work: impl FnOnce() -> R + Send + 'static,
         done: impl FnOnce(&mut G, R, &mut Context) + Send + 'static,
     ) {
         let identity = Arc::downgrade(&self.stored.identity);
-        self.step.effects.jobs.push(Job::new(self.id.clone(), move || {
+        self.step.effects.jobs.push(Job::new(self.id.clone(), kind, move || {
             let result = work();
             let done: Done = Box::new(move |group, cx| {
                 if let Some(group) = group.downcast_mut() {

@@ -85,3 +85,19 @@ fn the_distinct_expressions_of_a_group_are_limited() {
     send(&mut world, join_matching("m1", "new"));
     assert_eq!(describe(&world).members.len(), MAX_PATTERNS + 1);
 }
+
+#[test]
+fn a_long_resolution_runs_in_slices_and_finds_every_topic() {
+    let mut world = World::new();
+    let topics: Vec<_> = (0..100).map(|index| (world.create_topic(&format!("{index:0200}"), 1), 0)).collect();
+    send(&mut world, join_matching("a", "[0-9]+"));
+    let mut slices = 0;
+    while let Some(job) = world.jobs.pop() {
+        let result = job.run();
+        world.step(|shard, step| shard.job_done(result, step));
+        slices += 1;
+    }
+    assert!(slices >= 5, "{slices}");
+    world.advance(1000);
+    assert_eq!(send(&mut world, beat("a", 2)).1.unwrap().len(), topics.len());
+}
