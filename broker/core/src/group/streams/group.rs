@@ -1,6 +1,6 @@
 //! The state of one Streams group, and the steps that change it.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::assignor::{self, Candidate};
@@ -11,7 +11,8 @@ use super::tasks::{Role, Task, Tasks};
 use super::topology::Topology;
 use crate::config::group::StreamsGroupConfig;
 use crate::group::classic::{Committer, StateName};
-use crate::group::commit::{Commit, CommitOffset};
+use crate::group::commit::Commit;
+use crate::group::effects::JobKind;
 use crate::group::modern::{
     self, Change, CommitApi, Context, Epochs, GroupType, Members, Part, Protocol, Topics, decode,
 };
@@ -33,14 +34,14 @@ impl modern::Member for Member {
     }
 }
 
-/// The partitions that one member with an endpoint serves, by topic.
+/// The partitions that the members with one endpoint serve, by topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndpointPartitions {
-    /// The member's endpoint.
+    /// The members' endpoint.
     pub endpoint: Endpoint,
-    /// The inputs of its active tasks.
+    /// The inputs of their active tasks.
     pub active: Vec<(Arc<str>, Vec<i32>)>,
-    /// The inputs of its standby tasks.
+    /// The inputs of their standby tasks.
     pub standby: Vec<(Arc<str>, Vec<i32>)>,
 }
 
@@ -75,7 +76,7 @@ impl StreamsGroup {
         let Some(topology) = &self.topology else { return };
         self.topics.add(topology.topics());
         for subtopology in &topology.subtopologies {
-            for topic in subtopology.inputs() {
+            for topic in subtopology.inputs().collect::<BTreeSet<_>>() {
                 self.readers.entry(topic.clone()).or_default().push(subtopology.id.clone());
             }
         }
@@ -144,7 +145,7 @@ impl StreamsGroup {
             return self.store_target(epoch, work(), cx);
         }
         self.is_computing = true;
-        cx.offload(work, move |group: &mut StreamsGroup, assigned, cx| {
+        cx.offload(JobKind::Assignment, work, move |group: &mut StreamsGroup, assigned, cx| {
             group.is_computing = false;
             if let Err(error) = group.store_target(epoch, assigned, cx) {
                 tracing::warn!(group = ?cx.group(), %error, "cannot store the target assignment of a Streams group");
@@ -229,16 +230,23 @@ impl StreamsGroup {
         self.endpoints = None;
     }
 
-    /// Where interactive queries find each partition.
+    /// Where interactive queries find each partition. The threads of an instance share one entry, because the Java client up to
+    /// 4.3 keeps only the last entry of an endpoint (KAFKA-20782).
     pub(super) fn endpoints(&mut self) -> Arc<[EndpointPartitions]> {
-        let of_member = |member: &Member| {
-            Some(EndpointPartitions {
-                endpoint: member.profile.endpoint.clone()?,
-                active: self.layout.partitions(&member.current.assigned.active),
-                standby: self.layout.partitions(&member.current.assigned.standby),
-            })
+        let all = || {
+            let mut by_endpoint = BTreeMap::<_, (&Endpoint, Vec<&Tasks>)>::new();
+            for (_, Member { profile, current }) in self.members.iter() {
+                let Some(endpoint) = &profile.endpoint else { continue };
+                let entry = by_endpoint.entry((&endpoint.host, endpoint.port)).or_insert((endpoint, Vec::new()));
+                entry.1.push(&current.assigned);
+            }
+            let entries = by_endpoint.into_values().map(|(endpoint, members)| EndpointPartitions {
+                endpoint: endpoint.clone(),
+                active: self.layout.partitions(members.iter().flat_map(|tasks| &tasks.active)),
+                standby: self.layout.partitions(members.iter().flat_map(|tasks| &tasks.standby)),
+            });
+            entries.collect()
         };
-        let all = || self.members.iter().filter_map(|(_, member)| of_member(member)).collect();
         self.endpoints.get_or_insert_with(all).clone()
     }
 }
@@ -369,14 +377,17 @@ impl Protocol for StreamsGroup {
             return Err(GroupError::UnsupportedVersion(message.into()));
         }
         // An older epoch may commit the tasks that the member has had since then (KIP-1251).
-        let is_owned = |offset: &CommitOffset| {
-            self.readers.get(&offset.topic).into_iter().flatten().any(|subtopology| {
-                let task = Task { subtopology: subtopology.clone(), partition: offset.partition };
+        let is_owned = |(topic, partition): (&Arc<str>, i32)| {
+            self.readers.get(topic).into_iter().flatten().any(|subtopology| {
+                let task = Task { subtopology: subtopology.clone(), partition };
                 current.since.get(&task).is_some_and(|since| since <= epoch)
             })
         };
+        // A check can cost as much as the topology is long, and a request can repeat a partition.
+        let distinct =
+            || commit.offsets.iter().map(|offset| (&offset.topic, offset.partition)).collect::<BTreeSet<_>>();
         let own = current.epoch.current;
-        let is_valid = *epoch == own || *epoch < own && commit.offsets.iter().all(is_owned);
+        let is_valid = *epoch == own || *epoch < own && distinct().into_iter().all(is_owned);
         if is_valid { Ok(()) } else { Err(GroupError::StaleMemberEpoch) }
     }
 

@@ -184,7 +184,7 @@ impl StreamsGroup {
     /// The first topology becomes the group's. A member with an older one may join, and gets a status.
     fn adopt(&mut self, topology: Topology, cx: &mut Context) -> Result<(), GroupError> {
         if let Some(own) = &self.topology {
-            if topology.epoch < own.epoch || topology == *own {
+            if topology.epoch < own.epoch || topology.matches(own) {
                 return Ok(());
             }
             return Err(invalid(

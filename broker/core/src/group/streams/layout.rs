@@ -156,18 +156,20 @@ impl Layout {
         tasks.collect()
     }
 
-    /// The partitions that these tasks consume, by topic.
-    pub(super) fn partitions(&self, tasks: &BTreeSet<Task>) -> Vec<(Arc<str>, Vec<i32>)> {
-        let mut topics = Vec::new();
+    /// The partitions that these tasks consume, sorted, with one entry for each topic.
+    pub(super) fn partitions<'a>(&self, tasks: impl IntoIterator<Item = &'a Task>) -> Vec<(Arc<str>, Vec<i32>)> {
+        let mut topics = BTreeMap::<_, BTreeSet<i32>>::new();
+        // The tasks of several members need not be sorted as a whole.
+        let tasks: BTreeSet<&Task> = tasks.into_iter().collect();
         for (id, partitions) in tasks::by_subtopology(tasks) {
             for (topic, count) in self.ranges.get(id).into_iter().flat_map(|range| &range.inputs) {
                 let existing = &partitions[..partitions.partition_point(|partition| partition < count)];
                 if !existing.is_empty() {
-                    topics.push((topic.clone(), existing.to_vec()));
+                    topics.entry(topic).or_default().extend(existing);
                 }
             }
         }
-        topics
+        topics.into_iter().map(|(topic, partitions)| (topic.clone(), partitions.into_iter().collect())).collect()
     }
 }
 

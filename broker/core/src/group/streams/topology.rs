@@ -102,6 +102,35 @@ impl Topology {
         })
     }
 
+    /// Whether both are the same, except for the order of subtopologies, copartition groups and their indexes, which are sets.
+    pub(super) fn matches(&self, other: &Topology) -> bool {
+        self == other || self.clone().sorted() == other.clone().sorted()
+    }
+
+    fn sorted(mut self) -> Topology {
+        self.subtopologies.sort_by(|a, b| a.id.cmp(&b.id));
+        for groups in self.subtopologies.iter_mut().map(|subtopology| &mut subtopology.copartition_groups) {
+            for group in groups.iter_mut() {
+                group.source_topics.sort_unstable();
+                group.repartition_source_topics.sort_unstable();
+            }
+            groups.sort_by_cached_key(|group| (group.source_topics.clone(), group.repartition_source_topics.clone()));
+        }
+        self
+    }
+
+    /// The subtopologies in the order of a Java `HashMap` by id, in which Kafka keeps them.
+    fn in_kafka_order(&self) -> Vec<&Subtopology> {
+        let buckets = (self.subtopologies.len() * 4).div_ceil(3).next_power_of_two().max(16);
+        let mut ordered: Vec<_> = self.subtopologies.iter().collect();
+        ordered.sort_by_cached_key(|subtopology| {
+            let hash =
+                subtopology.id.encode_utf16().fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+            (hash ^ (hash >> 16)) as usize % buckets
+        });
+        ordered
+    }
+
     /// Checks everything that does not depend on the cluster's topics.
     ///
     /// # Errors
@@ -130,12 +159,13 @@ impl Topology {
     /// the largest that is known among the inputs of its first writer.
     ///
     /// Kafka scans all subtopologies in rounds until nothing is unknown. This visits them in the same order, but each
-    /// only once, so that a long chain is cheap.
+    /// only once, so that a long chain is cheap. Another order could give other counts than those of imported topics.
     pub(super) fn repartition_counts(&self, source: impl Fn(&str) -> i32) -> Result<BTreeMap<Arc<str>, i32>, String> {
+        let subtopologies = self.in_kafka_order();
         let mut counts = BTreeMap::new();
         let mut readers: HashMap<&str, Vec<usize>> = HashMap::new();
         let mut due = BTreeSet::new();
-        for (at, subtopology) in self.subtopologies.iter().enumerate() {
+        for (at, subtopology) in subtopologies.iter().enumerate() {
             for topic in &subtopology.repartition_source_topics {
                 readers.entry(&topic.name).or_default().push(at);
                 if topic.partitions != 0 {
@@ -143,7 +173,7 @@ impl Topology {
                 }
             }
         }
-        for (at, subtopology) in self.subtopologies.iter().enumerate() {
+        for (at, subtopology) in subtopologies.iter().enumerate() {
             if !subtopology.source_topics.is_empty() || subtopology.inputs().any(|topic| counts.contains_key(topic)) {
                 due.insert((0, at));
             }
@@ -153,7 +183,7 @@ impl Topology {
             if std::mem::replace(&mut visited[at], true) {
                 continue;
             }
-            let subtopology = &self.subtopologies[at];
+            let subtopology = subtopologies[at];
             let known = subtopology.repartition_source_topics.iter().filter_map(|topic| counts.get(&topic.name));
             let count = known.copied().chain(subtopology.source_topics.iter().map(|topic| source(topic))).max();
             for sink in &subtopology.repartition_sink_topics {

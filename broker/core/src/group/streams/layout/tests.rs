@@ -84,8 +84,27 @@ fn an_internal_topic_with_another_partition_count_is_reported() {
 #[test]
 fn a_task_consumes_only_the_partitions_that_exist() {
     let layout = layout(&topology(vec![subtopology("0", &["a", "b"], &[], &[], &[])]), &[("a", 1), ("b", 3)]);
-    let tasks = tasks::of_subtopology("0".into(), [0, 2]).collect();
+    let tasks: Vec<Task> = tasks::of_subtopology("0".into(), [0, 2]).collect();
     assert_eq!(layout.partitions(&tasks), [("a".into(), vec![0]), ("b".into(), vec![0, 2])]);
+}
+
+#[test]
+fn a_topic_that_several_subtopologies_consume_is_listed_once() {
+    let readers = ["0", "1"].map(|id| subtopology(id, &["a"], &[], &[], &[]));
+    let layout = layout(&topology(readers.into()), &[("a", 3)]);
+    let tasks: Vec<Task> =
+        tasks::of_subtopology("1".into(), [0, 2]).chain(tasks::of_subtopology("0".into(), [2])).collect();
+    assert_eq!(layout.partitions(&tasks), [("a".into(), vec![0, 2])]);
+}
+
+#[test]
+fn repartition_counts_follow_the_order_in_which_kafka_visits_subtopologies() {
+    // The client sorts the ids as text, so 10 comes before 2. Kafka visits 2 first.
+    let merging = subtopology("10", &["small"], &["first"], &["second"], &[]);
+    let writing = subtopology("2", &["large"], &[], &["first"], &[]);
+    let reading = subtopology("3", &[], &["second"], &[], &[]);
+    let layout = layout(&topology(vec![merging, writing, reading]), &[("small", 2), ("large", 8)]);
+    assert_eq!(missing(&layout), [("first", 8), ("second", 8)]);
 }
 
 #[test]

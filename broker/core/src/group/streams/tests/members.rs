@@ -1,6 +1,7 @@
 use super::*;
 use crate::group::classic::StateName;
 use crate::group::streams::records::Endpoint;
+use crate::group::streams::topology::CopartitionGroup;
 
 #[test]
 fn a_task_moves_only_after_its_owner_has_revoked_it() {
@@ -134,6 +135,35 @@ fn endpoints_are_sent_when_they_change_and_after_a_failover() {
     send(&mut world, beat("a", -1));
     let after = send(&mut world, Heartbeat { endpoint_epoch: other.endpoint_epoch, ..beat("b", 3) });
     assert_eq!(after.endpoints.unwrap().len(), 0);
+}
+
+/// KAFKA-20782.
+#[test]
+fn the_threads_of_an_instance_share_one_endpoint_entry() {
+    let mut world = world(2);
+    let endpoint = Endpoint::default().with_host("a.test".into()).with_port(80);
+    for thread in ["a1", "a2"] {
+        send(&mut world, Heartbeat { endpoint: Some(endpoint.clone()), ..join(thread) });
+    }
+    let group = settle(&mut world);
+    assert!(group.members.iter().all(|member| member.assigned.active.len() == 1));
+    let all = send(&mut world, beat("a1", group.group_epoch)).endpoints.unwrap();
+    assert_eq!((all.len(), &all[0].active), (1, &vec![("in".into(), vec![0, 1])]));
+}
+
+#[test]
+fn a_member_may_send_the_sets_of_the_topology_in_another_order() {
+    let joining = |member, ids: [&str; 2], groups: [[i16; 2]; 2]| {
+        let groups = groups.map(|indexes| CopartitionGroup::default().with_source_topics(indexes.into()));
+        let parts =
+            ids.map(|id| subtopology(id, &["a", "b", "c"], &[], &[], &[]).with_copartition_groups(groups.to_vec()));
+        Heartbeat { topology: Some(topology(parts.into())), ..join(member) }
+    };
+    let mut world = world(1);
+    send(&mut world, joining("a", ["0", "1"], [[0, 1], [1, 2]]));
+    send(&mut world, joining("b", ["1", "0"], [[2, 1], [1, 0]]));
+    let changed = try_send(&mut world, joining("c", ["0", "1"], [[0, 1], [0, 2]]));
+    assert!(matches!(changed, Err(GroupError::InvalidRequest(_))), "{changed:?}");
 }
 
 #[test]

@@ -46,6 +46,28 @@ fn an_older_epoch_commits_only_the_tasks_that_it_had() {
     assert!(matches!(commit(&mut world, CommitApi::Generations, "a", 3, 0), Err(GroupError::UnsupportedVersion(_))));
 }
 
+/// It would take minutes if each offset scanned each repetition.
+#[test]
+fn repeated_inputs_and_offsets_do_not_multiply_the_cost_of_a_commit() {
+    let mut world = world(1);
+    let repeating = subtopology("0", &vec!["in"; 100_000], &[], &[], &[]);
+    let topology = topology(vec![repeating, subtopology("1", &["in"], &[], &[], &[])]);
+    for member in ["a", "b"] {
+        send(&mut world, Heartbeat { topology: Some(topology.clone()), ..join(member) });
+    }
+    settle(&mut world);
+    send(&mut world, Heartbeat { topology: Some(topology), ..join("c") });
+    let group = settle(&mut world);
+    let has_second = |tasks: &Tasks| tasks.active.iter().any(|task| &*task.subtopology == "1");
+    let member = group.members.iter().find(|member| has_second(&member.assigned)).unwrap();
+    let metadata = Arc::default();
+    let offset =
+        CommitOffset { topic: "in".into(), topic_id: Uuid::nil(), partition: 0, offset: 7, leader_epoch: -1, metadata };
+    let committer = Committer { member_id: member.id.clone(), instance_id: None, generation: member.epoch - 1 };
+    let commit = Commit { group: GROUP.into(), committer, retention_ms: None, offsets: vec![offset; 10_000] };
+    assert!(world.step(|shard, step| shard.commit_by(CommitApi::MemberEpochs, commit, step)).is_ok());
+}
+
 #[test]
 fn a_commit_without_a_member_needs_an_empty_group_or_a_transaction() {
     let mut world = world(1);
