@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::assignors;
 use jackdaw_broker_core::group::consumer::{ConsumerDescription, ConsumerGroupDescription};
 use jackdaw_broker_core::metadata::features::GROUP_VERSION;
@@ -16,8 +15,8 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::errors::{self, Failure};
-use super::shared::group::{wire, wire_or_null};
+use super::errors::Failure;
+use super::shared::group::{describe_failure, wire, wire_or_null};
 use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Handler, Reply};
 
@@ -51,14 +50,7 @@ fn describe(id: &str, ctx: &Context<'_>) -> Result<DescribedGroup, Failure> {
     ctx.check_feature(&GROUP_VERSION)?;
     let config = ctx.broker.config();
     let found = ctx.broker.groups.inspect(id, |shard| shard.describe_consumer_group(id, &config.consumer_groups));
-    let group = found.map_err(|error| match error {
-        // Kafka's tools print this message.
-        GroupError::GroupIdNotFound => Failure::with(
-            ResponseError::GroupIdNotFound,
-            format!("Group {} not found.", &id[..id.floor_char_boundary(256)]),
-        ),
-        other => errors::group(&other),
-    })?;
+    let group = found.map_err(|error| describe_failure(id, &error))?;
     let image = ctx.broker.topics.image();
     if !may_see_topics(&group, &image, ctx) {
         let message = "The group has described topic(s) that the client is not authorized to describe.";

@@ -1,5 +1,6 @@
 //! DeleteShareGroupOffsets, 0: deletes the state that a share group without members has for some topics.
 
+use jackdaw_broker_core::group::GroupError;
 use jackdaw_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as ResponseTopic;
 use jackdaw_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse, ResponseError};
 use jackdaw_security::acl::Operation;
@@ -22,6 +23,10 @@ impl Handler for DeleteShareGroupOffsetsRequest {
         Reply::later(async move {
             let report = match deleted.await {
                 Ok(report) => report,
+                // Kafka's tools print this message.
+                Err(GroupError::NonEmptyGroup) => {
+                    return rejected(&Failure::with(ResponseError::NonEmptyGroup, "The group is not empty."));
+                }
                 Err(error) => return rejected(&errors::group(&error)),
             };
             let mut messages = Room::for_messages();

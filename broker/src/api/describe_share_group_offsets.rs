@@ -110,5 +110,6 @@ async fn fill(broker: &Arc<Broker>, group: &mut ResponseGroup, with_lag: bool, m
 
 fn with_state(partition: ResponsePartition, state: &State, high_watermark: Option<i64>) -> ResponsePartition {
     let lag = high_watermark.and_then(|high_watermark| lag(state, high_watermark)).unwrap_or(UNKNOWN_LAG);
-    partition.with_start_offset(state.start_offset).with_leader_epoch(state.leader_epoch).with_lag(lag)
+    // Kafka reports 0 for state that no leader has read.
+    partition.with_start_offset(state.start_offset).with_leader_epoch(state.leader_epoch.max(0)).with_lag(lag)
 }

@@ -8,8 +8,8 @@ use jackdaw_protocol::messages::share_group_describe_response::{Assignment, Desc
 use jackdaw_protocol::messages::{GroupId, ShareGroupDescribeRequest, ShareGroupDescribeResponse, StrBytes, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 
-use super::errors::{self, Failure};
-use super::shared::group::{wire, wire_or_null};
+use super::errors::Failure;
+use super::shared::group::{describe_failure, wire, wire_or_null};
 use super::shared::response_budget::{ResponseLimit, Room, once};
 use super::{Context, Handler, Reply};
 
@@ -36,7 +36,7 @@ fn describe(ctx: &Context<'_>, id: &str, limit: &mut ResponseLimit) -> Result<De
     ctx.check_feature(&SHARE_VERSION)?;
     ctx.check(Operation::Describe, ResourceType::Group, id)?;
     limit.take(0)?;
-    let group = ctx.broker.groups.describe_share_group(id).map_err(|error| errors::group(&error))?;
+    let group = ctx.broker.groups.describe_share_group(id).map_err(|error| describe_failure(id, &error))?;
     let image = ctx.broker.topics.image();
     let members = limit.collect(group.members.iter().map(|described| member(described, &image)))?;
     for topic in members.iter().flat_map(|member| &member.assignment.topic_partitions) {

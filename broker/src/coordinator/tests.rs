@@ -56,7 +56,7 @@ async fn groups_wait_for_members_and_keep_offsets_as_long_as_is_set() {
     test.create("t", 1, &[]);
     let partition = test.broker().topics.find("t", 0).unwrap();
     let set = config(&[("group.initial.rebalance.delay.ms", "7000"), ("offsets.retention.minutes", "2")]);
-    let obeyed = Shard::config(&set, &partition, &test.broker().groups.shards.outside);
+    let obeyed = Shard::config(&set.into(), &partition, &test.broker().groups.shards.outside);
     assert_eq!((obeyed.initial_rebalance_delay_ms, obeyed.offsets_retention_ms), (7_000, 120_000));
 }
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_protocol::messages::StrBytes;
+use jackdaw_protocol::messages::{ResponseError, StrBytes};
 
 use crate::api::{Context, Reply};
 use crate::control_plane::auto_create;
 use crate::coordinator::Outcome;
-use crate::errors;
+use crate::errors::{self, Failure};
 
 /// Text that outlives the request: a slice would keep the whole frame in memory.
 pub(crate) fn owned(text: &StrBytes) -> Arc<str> {
@@ -51,6 +51,17 @@ pub(crate) fn reply<T: Send + 'static, R>(
 /// The error code and message of a failed heartbeat of a consumer, share or Streams group.
 pub(crate) fn error_fields(error: &GroupError) -> (i16, Option<StrBytes>) {
     (errors::group(error).error.code(), Some(StrBytes::from_string(error.to_string())))
+}
+
+/// The failure of describing the group `id`. Kafka's tools print the message.
+pub(crate) fn describe_failure(id: &str, error: &GroupError) -> Failure {
+    match error {
+        GroupError::GroupIdNotFound => Failure::with(
+            ResponseError::GroupIdNotFound,
+            format!("Group {} not found.", &id[..id.floor_char_boundary(256)]),
+        ),
+        other => errors::group(other),
+    }
 }
 
 /// Makes `__consumer_offsets` before the first group is served.
