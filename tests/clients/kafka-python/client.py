@@ -11,10 +11,10 @@ from lifecycle import PARTITIONS, Record, expect, run
 class GroupConsumer:
     def __init__(self, consumer, topic):
         self.consumer = consumer
-        # A member that does not know the topic yet is given nothing, and joins again. If a poll ends meanwhile, 3.0.12 never takes what
-        # it is given the second time.
-        self.consumer.partitions_for_topic(topic)
         self.consumer.subscribe([topic])
+        # If the group's leader receives its first metadata since subscribing after it has assigned the partitions, it rejoins. If a poll
+        # times out during that rejoin, 3.0.12 never completes it, and rejects every commit. So refresh the metadata before joining.
+        self.consumer.topics()
 
     def poll(self):
         return read(self.consumer)

@@ -4,6 +4,7 @@ A client is a class whose methods are called below; it lacks those that it canno
 `timestamps` what its records can carry. Called as: program BOOTSTRAP PREFIX, or program BOOTSTRAP PREFIX transact.
 """
 import contextlib
+import faulthandler
 import logging
 import os
 import sys
@@ -93,6 +94,7 @@ class Member(threading.Thread):
         super().__init__(daemon=True)
         self.client, self.group, self.topic = client, group, topic
         self.records, self.assigned, self.leaving, self.error = [], set(), False, None
+        self.rejected_commits = 0
         self.opened.append(self)
         self.start()
 
@@ -114,6 +116,7 @@ class Member(threading.Thread):
         except Exception as error:
             if type(error).__name__ != "RebalanceInProgressError":
                 raise
+            self.rejected_commits += 1
             return False
 
     def leave(self):
@@ -121,7 +124,9 @@ class Member(threading.Thread):
         self.join(30)
         if self.error:
             raise self.error
-        expect(not self.is_alive(), "a member did not close within 30 s")
+        if self.is_alive():
+            faulthandler.dump_traceback(all_threads=True)
+            raise AssertionError(f"a member did not close within 30 s; {self.rejected_commits} commits were rejected by a rebalance")
 
 
 def group_checks(client, checks, topic, group, sent):
