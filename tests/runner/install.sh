@@ -62,7 +62,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     # The suites, and the client that one of them builds, take long to compile: the compile lane installs them.
     extended)
       for part in zookeeper kafka chaos secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka
-      for name in $(names clients | except "${soak_old_clients[@]}"); do installers clients "$name"; done
+      for name in $(names clients | except "${soak_clients[@]}"); do installers clients "$name"; done
       installers examples "${extended_examples[@]}" ;;
     compiled) echo 'tests/clients/rust-rdkafka-0.39.0/workload install'; installers suites ;;
     soak)
@@ -78,10 +78,13 @@ scenario_installers() { # NAME
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
     client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
+    group-tools) printf '%s\n' 'tests/clients/java/tool 4.3.1 install' 'benches/peers/kafka install 4.3.1' ;;
+    group-failover)
+      printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;
     *)
       echo 'tests/clients/java/tool 4.3.1 install'
-      for name in tests/clients/*/workload; do echo "$name install"; done
-      for name in $(names clients | except "${old_clients[@]}"); do installers clients "$name"; done ;;
+      for name in $(names clients workload | except "${soak_clients[@]}" streams-4.4.0); do echo "tests/clients/$name/workload install"; done
+      for name in $(names clients | except "${old_clients[@]}" "${soak_clients[@]}"); do installers clients "$name"; done ;;
   esac
 }
 

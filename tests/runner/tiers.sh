@@ -10,14 +10,15 @@ basic_clients=(confluent-kafka java-4.3.1 kafkajs)
 basic_broker_programs=(crash behavior wire bad_input commands)
 extended_cluster_programs=(cluster secure disks pipes zookeeper)
 extended_java_programs=(dump_log pages)
-extended_scenarios=(kafka-tools secured rolling-restart mirror-maker client-telemetry)
+extended_scenarios=(kafka-tools group-tools secured rolling-restart mirror-maker client-telemetry)
 extended_examples=(page-views)
 # The clients that Kafka 4 does not serve. The extended tier has those that are quick to install and cover both old message formats.
 extended_old_clients=(java-0.8.2.2 java-0.10.2.2 kafka-python-1.3.1)
 soak_old_clients=(java-0.9.0.1 pykafka-2.8.0 sarama-1.29.1)
 # shellcheck disable=SC2034 # for ../run and install.sh
 old_clients=("${extended_old_clients[@]}" "${soak_old_clients[@]}")
-soak_scenarios=(cross-read first-mirror-maker producer-per-message)
+soak_clients=("${soak_old_clients[@]}" java-4.4.0)
+soak_scenarios=(cross-read first-mirror-maker producer-per-message group-failover)
 soak_examples=(storm storm-zookeeper)
 
 lanes() { # FUNCTION...
@@ -50,7 +51,7 @@ Not run in this tier:
                        the commands in the manual, memory and instruction counts, packages, short chaos runs
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
                        chaos with 1,000 partitions, trial runs of the benchmarks, the other build profiles,
-                       the remaining old clients, Storm, the first MirrorMaker
+                       the remaining old clients, Java 4.4, failover of all group types, Storm, the first MirrorMaker
 TEXT
 }
 
@@ -79,7 +80,7 @@ extended_client_lane() {
   install_for extended
   scripts
   programs "${extended_java_programs[@]}"
-  mapfile -t others < <(names clients | except "${basic_clients[@]}" "${soak_old_clients[@]}")
+  mapfile -t others < <(names clients | except "${basic_clients[@]}" "${soak_clients[@]}")
   clients "${others[@]}"
   secure
   real_data
@@ -103,9 +104,9 @@ soak_tier() {
   wait "$installing"
   say "the soak tier, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
   lanes soak_compute_lane soak_cluster_lane soak_exactly_once_lane soak_chaos_lane
-  lanes soak_old_client_lane soak_example_lane # afterwards, because the other lanes leave no CPU for their timeouts
+  lanes soak_client_lane soak_example_lane # afterwards, because the other lanes leave no CPU for their timeouts
 }
-soak_old_client_lane() { clients "${soak_old_clients[@]}"; scenarios "${soak_scenarios[@]}"; }
+soak_client_lane() { clients "${soak_clients[@]}"; scenarios "${soak_scenarios[@]}"; }
 soak_example_lane() { examples "${soak_examples[@]}"; }
 soak_compute_lane() {
   within "$build_limit" judge cargo test-storage run_tests storage model::

@@ -10,14 +10,14 @@ report() { # WHAT STATUS
 
 workloads=()
 declare -A workload_pid workload_in
-start_workloads() { # SECONDS CLIENT[:MODE]...: SECONDS is their time limit; `:transact` runs only transactions, `:consumer` uses KIP-848
+start_workloads() { # SECONDS CLIENT[:MODE]...: SECONDS is their time limit; `:transact` runs only transactions, and other modes are group protocols
   local seconds=$1 workload command
   shift
   workloads=("$@")
   for workload; do
     command=("$scenarios/../clients/${workload%:*}/workload" "$bootstrap")
-    [[ $workload != *:transact ]] || command=("$scenarios/../clients/${workload%:*}/run" "$bootstrap" transact)
-    [[ $workload != *:consumer ]] || command+=(consumer)
+    [[ $workload != *:transact ]] || command[0]=$scenarios/../clients/${workload%:*}/run
+    [[ $workload != *:* ]] || command+=("${workload#*:}")
     mkfifo "$scratch/$workload.in"
     timeout "$seconds" "${command[@]}" <"$scratch/$workload.in" >"$scratch/$workload.output" 2>&1 &
     workload_pid[$workload]=$!

@@ -53,11 +53,15 @@ class Workload(Checks):
         self.ends(admin, members, changes)
         sys.exit(self.failed)
 
-    def ends(self, admin, members, changes):
+    def check_sends(self):
         total = sum(map(len, self.acknowledged))
         with self.check(f"no send failed of {sum(self.sent)}, the longest took {self.longest * 1000:.0f} ms"):
             expect(total == sum(self.sent), f"{total} were acknowledged; {self.errors}")
             expect(self.longest < 30, "too long")
+
+    def ends(self, admin, members, changes):
+        self.check_sends()
+        total = sum(map(len, self.acknowledged))
         with self.check("every acknowledged record is read once, in order, at its offset [INTEGRITY]"):
             wait_for(lambda: sum(map(len, self.read)) >= total, f"not all of {total} are read")
             for p, records in enumerate(self.read):

@@ -64,7 +64,9 @@ func (w *workload) run() error {
 	if _, err := admin.CreateTopic(ctx, partitions, 3, nil, w.topic); err != nil {
 		return err
 	}
-	w.producing.Store(true)
+	if slices.Contains(os.Args[4:], "share") {
+		return w.runShareGroup(admin)
+	}
 	w.consuming.Store(true)
 	members := []*groupMember{w.join(), w.join()}
 	err := waitFor("two members do not share the partitions", func() bool {
@@ -74,11 +76,7 @@ func (w *workload) run() error {
 		return err
 	}
 	changes := members[0].changes.Load() + members[1].changes.Load()
-	produced := make(chan struct{})
-	go func() {
-		w.produce()
-		close(produced)
-	}()
+	stopProducer := w.startProducer()
 	if err := waitFor("nothing is read", func() bool { return w.count() > 10*partitions }); err != nil {
 		return err
 	}
@@ -92,19 +90,8 @@ func (w *workload) run() error {
 	w.mutex.Unlock()
 	changesSoFar := members[0].changes.Load() + members[1].changes.Load()
 	lines.ReadString('\n')
-	w.producing.Store(false)
-	<-produced
-	total, acknowledged := 0, 0
-	for p := range w.sent {
-		total += w.sent[p]
-		acknowledged += len(w.acknowledged[p])
-	}
-	w.check(fmt.Sprintf("no send failed of %d, the longest took %d ms", total, w.longest.Milliseconds()), func() error {
-		if acknowledged != total || w.longest > 30*time.Second {
-			return fmt.Errorf("%d were acknowledged; %v", acknowledged, w.errors)
-		}
-		return nil
-	})
+	stopProducer()
+	total := w.checkSends()
 	w.check("every acknowledged record is read once, in order, at its offset [INTEGRITY]", func() error {
 		if err := waitFor("not all are read", w.isAtEnds); err != nil {
 			return fmt.Errorf("%d of %d: %w", w.count(), total, err)
@@ -144,6 +131,22 @@ func (w *workload) run() error {
 	return nil
 }
 
+// checkSends returns the number of records that were sent.
+func (w *workload) checkSends() int {
+	total, acknowledged := 0, 0
+	for p := range w.sent {
+		total += w.sent[p]
+		acknowledged += len(w.acknowledged[p])
+	}
+	w.check(fmt.Sprintf("no send failed of %d, the longest took %d ms", total, w.longest.Milliseconds()), func() error {
+		if acknowledged != total || w.longest > 30*time.Second {
+			return fmt.Errorf("%d were acknowledged; %v", acknowledged, w.errors)
+		}
+		return nil
+	})
+	return total
+}
+
 func (w *workload) open(options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(w.bootstrap, ",")...))...)
 	if err != nil {
@@ -153,9 +156,13 @@ func (w *workload) open(options ...kgo.Opt) *kgo.Client {
 }
 
 func waitFor(what string, condition func() bool) error {
-	for deadline := time.Now().Add(30 * time.Second); !condition(); time.Sleep(20 * time.Millisecond) {
+	return waitUpTo(30*time.Second, what, condition)
+}
+
+func waitUpTo(limit time.Duration, what string, condition func() bool) error {
+	for deadline := time.Now().Add(limit); !condition(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			return errors.New(what + " (waited 30 s)")
+			return fmt.Errorf("%s (waited %v)", what, limit)
 		}
 	}
 	return nil
@@ -218,6 +225,19 @@ func (w *workload) failed(what string, err error) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	w.errors = append(w.errors, fmt.Sprintf("%s: %v", what, err))
+}
+
+func (w *workload) startProducer() (stop func()) {
+	w.producing.Store(true)
+	produced := make(chan struct{})
+	go func() {
+		w.produce()
+		close(produced)
+	}()
+	return func() {
+		w.producing.Store(false)
+		<-produced
+	}
 }
 
 func (w *workload) produce() {

@@ -18,6 +18,8 @@ import org.apache.kafka.common.serialization.*;
 public class Workload extends Checks {
     static final int PARTITIONS = 6;
     static final long PATIENCE_MS = 30_000;
+    /** The default of `group.share.record.lock.duration.ms`. */
+    static final long LOCK_MS = 30_000;
 
     final String bootstrap, topic;
     /** The errors that the producer reported to the application. */
@@ -57,10 +59,13 @@ public class Workload extends Checks {
             producer.start();
             for (Group group : groups) waitFor(group.id + " reads nothing", () -> group.read.stream().allMatch(records -> records.size() > 10));
             waitFor("the share group reads nothing", () -> shareGroup.delivered.stream().noneMatch(Map::isEmpty));
+            shareGroup.removeMember();
             System.out.println("workload started");
             BufferedReader lines = new BufferedReader(new InputStreamReader(System.in));
-            lines.readLine(); // what comes next is worse; this client need not know
             lines.readLine();
+            shareGroup.members.get(2).start(); // The group rebalances while a broker is killed.
+            lines.readLine();
+            shareGroup.checkNewMember();
             producing = false;
             producer.join();
             checkSends();
@@ -78,9 +83,13 @@ public class Workload extends Checks {
     }
 
     static void waitFor(String what, Callable<Boolean> condition) throws Exception {
-        long deadline = System.nanoTime() + PATIENCE_MS * 1_000_000;
+        waitFor(what, PATIENCE_MS, condition);
+    }
+
+    static void waitFor(String what, long limitMs, Callable<Boolean> condition) throws Exception {
+        long deadline = System.nanoTime() + limitMs * 1_000_000;
         while (!condition.call()) {
-            expect(System.nanoTime() < deadline, what + " (waited 30 s)");
+            expect(System.nanoTime() < deadline, what + " (waited " + limitMs / 1000 + " s)");
             Thread.sleep(20);
         }
     }
@@ -111,7 +120,6 @@ public class Workload extends Checks {
         final List<List<ConsumerRecord<byte[], String>>> read = new ArrayList<>();
         final Queue<String> errors = new ConcurrentLinkedQueue<>();
         final List<Member> members;
-        volatile boolean consuming = true;
         int initialChanges;
 
         Group(String protocol) {
@@ -147,7 +155,11 @@ public class Workload extends Checks {
                 }
             });
             int changes = changes() - initialChanges;
-            consuming = false;
+            if (protocol.equals("consumer")) check(label + "a member leaves, and the other takes over", () -> {
+                members.get(0).consuming = false;
+                waitFor("partitions have no owner", () -> members.get(1).assigned.size() == PARTITIONS);
+            });
+            for (Member member : members) member.consuming = false;
             for (Member member : members) member.join();
             check(label + "no poll and no commit failed", () -> expect(errors.isEmpty(), errors.toString()));
             check(label + "no rebalance, as no member came or went", () -> expect(changes == 0, changes + " changes"));
@@ -161,36 +173,31 @@ public class Workload extends Checks {
         }
     }
 
-    /** A share group of two that accepts every record. A record is delivered again if its leader changes before it is accepted. */
+    /** A share group that accepts every record. A record is delivered again if its leader changes before it is accepted. */
     class ShareGroup {
         final String id = topic + "-share";
         /** The offset of each delivered record, by partition. */
         final List<Map<Integer, Long>> delivered = new ArrayList<>();
         final Queue<String> errors = new ConcurrentLinkedQueue<>();
-        final List<Thread> members = List.of(new Thread(this::consume), new Thread(this::consume));
-        volatile boolean consuming = true;
+        final List<ShareMember> members = List.of(new ShareMember(this), new ShareMember(this), new ShareMember(this));
 
         ShareGroup(Admin admin) throws Exception {
             for (int p = 0; p < PARTITIONS; p++) delivered.add(new ConcurrentHashMap<>());
             AlterConfigOp earliest = new AlterConfigOp(new ConfigEntry("share.auto.offset.reset", "earliest"), AlterConfigOp.OpType.SET);
             admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, id), List.of(earliest))).all().get();
-            members.forEach(Thread::start);
+            members.get(0).start();
+            members.get(1).start();
         }
 
-        void consume() {
-            Properties settings = settings();
-            settings.put("group.id", id);
-            try (ShareConsumer<byte[], String> consumer = new KafkaShareConsumer<>(settings, new ByteArrayDeserializer(), new StringDeserializer())) {
-                consumer.subscribe(List.of(topic));
-                while (consuming) {
-                    for (ConsumerRecord<byte[], String> record : consumer.poll(Duration.ofMillis(100))) {
-                        delivered.get(record.partition()).put(Integer.valueOf(record.value()), record.offset());
-                    }
-                }
-                consumer.close(Duration.ofSeconds(2)); // After brokers have restarted, closing can take its whole timeout.
-            } catch (Exception error) {
-                errors.add("share consumer: " + error);
-            }
+        /** Called while all brokers run: a member that cannot reach its coordinator to leave keeps its partitions for 45 s. */
+        void removeMember() throws Exception {
+            waitFor("a share member reads nothing", () -> members.get(0).served && members.get(1).served);
+            members.get(0).consuming = false;
+            members.get(0).join();
+        }
+
+        void checkNewMember() {
+            check("share group: a member leaves, and a new one receives records", () -> waitFor("it has none", () -> members.get(2).served));
         }
 
         boolean startsAtEnds(Admin admin) throws Exception {
@@ -204,12 +211,46 @@ public class Workload extends Checks {
         }
 
         void finish(Admin admin) throws Exception {
-            check("share group: every acknowledged record is delivered, at its offset [INTEGRITY]", () ->
-                waitFor("the delivered records are not the acknowledged ones", () -> delivered.equals(acknowledged)));
-            check("share group: start offsets are those of the ends", () -> waitFor("records remain", () -> startsAtEnds(admin)));
-            consuming = false;
-            for (Thread member : members) member.join();
+            check("share group: start offsets are those of the ends", () ->
+                waitFor("records remain", LOCK_MS + PATIENCE_MS, () -> startsAtEnds(admin)));
+            check("share group: every acknowledged record is delivered, at its offset [INTEGRITY]", () -> {
+                for (int p = 0; p < PARTITIONS; p++) {
+                    Set<Long> missing = new TreeSet<>(acknowledged.get(p).values());
+                    missing.removeAll(delivered.get(p).values());
+                    expect(delivered.get(p).equals(acknowledged.get(p)), "partition " + p + " differs; missing offsets: " + missing);
+                }
+            });
+            for (ShareMember member : members) member.consuming = false;
+            for (ShareMember member : members) member.join();
             check("share group: no poll failed", () -> expect(errors.isEmpty(), errors.toString()));
+        }
+    }
+
+    class ShareMember extends Thread {
+        final ShareGroup group;
+        volatile boolean consuming = true, served;
+
+        ShareMember(ShareGroup group) {
+            this.group = group;
+        }
+
+        @Override
+        public void run() {
+            Properties settings = settings();
+            settings.put("group.id", group.id);
+            try (ShareConsumer<byte[], String> consumer = new KafkaShareConsumer<>(settings, new ByteArrayDeserializer(), new StringDeserializer())) {
+                consumer.subscribe(List.of(topic));
+                while (consuming) {
+                    for (ConsumerRecord<byte[], String> record : consumer.poll(Duration.ofMillis(100))) {
+                        group.delivered.get(record.partition()).put(Integer.valueOf(record.value()), record.offset());
+                        served = true;
+                    }
+                }
+                // 4.3.1 waits for the whole timeout if its metadata lacks a broker with which it had a share session.
+                consumer.close(Duration.ofSeconds(2));
+            } catch (Exception error) {
+                group.errors.add("share consumer: " + error);
+            }
         }
     }
 
@@ -218,6 +259,7 @@ public class Workload extends Checks {
         final Group group;
         final Set<TopicPartition> assigned = ConcurrentHashMap.newKeySet();
         volatile int changes;
+        volatile boolean consuming = true;
 
         Member(Group group) {
             this.group = group;
@@ -244,7 +286,7 @@ public class Workload extends Checks {
             settings.put("auto.offset.reset", "earliest");
             try (Consumer<byte[], String> consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new StringDeserializer())) {
                 consumer.subscribe(List.of(topic), this);
-                while (group.consuming) {
+                while (consuming) {
                     ConsumerRecords<byte[], String> records = consumer.poll(Duration.ofMillis(100));
                     for (ConsumerRecord<byte[], String> record : records) group.read.get(record.partition()).add(record);
                     if (!records.isEmpty()) consumer.commitSync();

@@ -8,7 +8,7 @@ import org.apache.kafka.clients.admin.*;
  * Programs that promise exactly-once work until a line says `done`, whatever happens to the brokers meanwhile; then it is told whether
  * they lost or doubled anything.
  *
- * Called as: ExactlyOnce NAME BOOTSTRAP PREFIX FOLDER
+ * Called as: ExactlyOnce NAME BOOTSTRAP PREFIX DIRECTORY [GROUP_PROTOCOL]. With a protocol, it runs only Kafka Streams.
  */
 public class ExactlyOnce extends Checks {
     static final int PATIENCE_MS = 60_000;
@@ -34,7 +34,8 @@ public class ExactlyOnce extends Checks {
     public static void main(String[] args) throws Exception {
         ExactlyOnce test = new ExactlyOnce(args[0], args[1], args[2], args[3]);
         try {
-            test.run(new WordCount(test, "classic"), new WordCount(test, "streams"), new FileSource(test));
+            if (args.length > 4) test.run(new WordCount(test, args[4]));
+            else test.run(new WordCount(test, "classic"), new WordCount(test, "streams"), new FileSource(test));
         } catch (Throwable error) {
             test.check("it works to the end", () -> { throw error; });
         }
