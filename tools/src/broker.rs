@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
-use jackdaw_protocol::messages::{DescribeLogDirsRequest, ResponseError};
+use jackdaw_protocol::messages::DescribeLogDirsRequest;
 use serde::Serialize;
 
+use crate::admin::members::Broker;
+use crate::admin::{disks, liveness};
 use crate::client::{Client, ClientError};
-use crate::cluster::{MovingArgs, drain, health, plan, state};
+use crate::cluster::{MovingArgs, drain, plan, state};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
 
@@ -82,16 +84,16 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
     let layout = state::layout(client).await?;
     // First, because a request for an absent controller stays in flight and delays later responses on its connection.
     let reporting = reporting_sizes(client, &layout).await;
-    let controller = health::controller(client, layout.silent.is_empty()).await;
+    let controller = liveness::controller(client, layout.silent.is_empty()).await;
     let loads = plan::loads(&layout.parts);
-    let is_size_known = |broker: &state::Broker| {
+    let is_size_known = |broker: &Broker| {
         let mut held = layout.parts.iter().filter(|part| part.replicas.contains(&broker.id));
         // The size of a fenced broker is estimated from the other replicas.
         (broker.fenced || reporting.contains(&broker.id))
             && held.all(|part| part.replicas.iter().any(|replica| reporting.contains(replica)))
     };
     let partitions = || layout.topics.values().flat_map(|topic| topic.partitions.values());
-    let broker = |broker: &state::Broker| {
+    let broker = |broker: &Broker| {
         let load = loads.get(&broker.id).copied().unwrap_or_default();
         let silent = layout.silent.get(&broker.id).map(ToString::to_string);
         ListedBroker {
@@ -115,7 +117,7 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
     let mut tally = Tally::default();
     layout.silent.iter().for_each(|(id, error)| tally.failed(&format!("broker {id} is not responding: {error}")));
     if let Err(error) = controller {
-        tally.failed(&health::no_controller(&error));
+        tally.failed(&liveness::no_controller(&error));
     }
     tally.finish()
 }
@@ -123,7 +125,7 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
 /// The brokers that report the sizes of all their logs. Prints why an active broker does not.
 async fn reporting_sizes(client: &Client, layout: &state::Layout) -> BTreeSet<i32> {
     let mut reporting = BTreeSet::new();
-    let is_active = |broker: &&state::Broker| !broker.fenced && !layout.silent.contains_key(&broker.id);
+    let is_active = |broker: &&Broker| !broker.fenced && !layout.silent.contains_key(&broker.id);
     for id in layout.members.brokers.iter().filter(is_active).map(|broker| broker.id) {
         match check_log_dirs(client, id).await {
             Ok(()) => drop(reporting.insert(id)),
@@ -136,10 +138,7 @@ async fn reporting_sizes(client: &Client, layout: &state::Layout) -> BTreeSet<i3
 async fn check_log_dirs(client: &Client, id: i32) -> Result<(), ClientError> {
     let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
     let response = client.broker(id).await?.send(&request).await?;
-    // Before version 3, a denied request gets no directories and no error code.
-    let is_denied = response.error_code == 0 && response.results.is_empty();
-    let code = if is_denied { ResponseError::ClusterAuthorizationFailed.code() } else { response.error_code };
-    ClientError::check("log directories", code, None)?;
+    disks::in_response(&response)?;
     let mut dirs = response.results.iter();
     dirs.try_for_each(|dir| ClientError::check(format!("log directory {}", dir.log_dir.as_str()), dir.error_code, None))
 }

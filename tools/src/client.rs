@@ -29,7 +29,7 @@ pub(crate) use configs::{OP_DELETE, OP_SET, RESOURCE_BROKER, RESOURCE_GROUP, RES
 pub(crate) use connection::{ANSWER_TIMEOUT, Connection};
 pub(crate) use error::{ClientError, code_name, is_retriable};
 pub(crate) use jackdaw_security::client::Entrance;
-pub(crate) use offsets::{EARLIEST, LATEST, Offsets, committed};
+pub(crate) use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed, committed_by_group};
 pub(crate) use security::{enter, read as read_entrance};
 pub(crate) use share_offsets::ShareOffsets;
 
@@ -68,6 +68,8 @@ struct State {
     controller: i32,
     by_node: HashMap<i32, Arc<Connection>>,
     topics: HashMap<String, Arc<Topic>>,
+    /// See [`Client::for_controller`].
+    for_controller: Option<Arc<Client>>,
 }
 
 /// A topic as metadata show it.
@@ -131,6 +133,19 @@ impl Client {
     /// The same client, for which any broker is one of its bootstrap servers from now on, whomever they tell of.
     pub(crate) fn stay(self) -> Client {
         Client { roams: false, ..self }
+    }
+
+    /// A client of the same cluster with its own connections. Without an active controller, a request for it stays in
+    /// flight and delays the later responses on its connection.
+    pub(crate) async fn for_controller(&self) -> Arc<Client> {
+        let mut state = self.state.lock().await;
+        let addresses = state.addresses.clone();
+        let create = || {
+            let (bootstrap, entrance) = (self.bootstrap.clone(), Arc::clone(&self.entrance));
+            let state = Mutex::new(State { addresses, ..State::default() });
+            Arc::new(Client { bootstrap, roams: self.roams, entrance, state })
+        };
+        Arc::clone(state.for_controller.get_or_insert_with(create))
     }
 
     /// Who can be dialled where any broker will do.
@@ -308,6 +323,22 @@ impl Client {
         Ok(topics.map(|topic| (topic.name.clone(), topic)).collect())
     }
 
+    /// The topics with these names, and the errors of those that cannot be described.
+    pub(crate) async fn topics_named(
+        &self,
+        names: &[&str],
+    ) -> Result<(BTreeMap<String, Topic>, Vec<ClientError>), ClientError> {
+        let (mut topics, mut errors) = (BTreeMap::new(), Vec::new());
+        for described in &self.metadata(Some(names), false).await?.topics {
+            let topic = topic_of(described);
+            match ClientError::check(format!("topic {}", topic.name), described.error_code, None) {
+                Ok(()) => drop(topics.insert(topic.name.clone(), topic)),
+                Err(error) => errors.push(error),
+            }
+        }
+        Ok((topics, errors))
+    }
+
     /// One topic.
     pub(crate) async fn topic(&self, name: &str) -> Result<Topic, ClientError> {
         let answer = self.metadata(Some(&[name]), false).await?;
@@ -457,6 +488,19 @@ async fn first_to_answer(addresses: Vec<String>, entrance: &Arc<Entrance>) -> Re
 }
 
 impl Topic {
+    /// The largest number of replicas of a partition.
+    pub(crate) fn replication_factor(&self) -> usize {
+        self.partitions.values().map(|partition| partition.replicas.len()).max().unwrap_or(0)
+    }
+
+    /// The partitions that are named, or all if none is.
+    pub(crate) fn select(&self, named: &[i32]) -> Result<Vec<i32>, String> {
+        if let Some(missing) = named.iter().find(|index| !self.partitions.contains_key(index)) {
+            return Err(format!("topic {} has no partition {missing}", self.name));
+        }
+        Ok(self.partitions.keys().filter(|index| named.is_empty() || named.contains(index)).copied().collect())
+    }
+
     /// The leader of a partition.
     pub(crate) fn leader(&self, index: i32) -> Result<i32, ClientError> {
         let leader = self.partition(index)?.leader;

@@ -3,7 +3,7 @@
 mod cordon;
 pub(crate) mod drain;
 mod election;
-pub(crate) mod health;
+mod health;
 pub(crate) mod moves;
 pub(crate) mod plan;
 mod quorum;
@@ -19,6 +19,7 @@ use indicatif::HumanBytes;
 use jackdaw_protocol::messages::{BrokerId, UnregisterBrokerRequest};
 use serde_json::json;
 
+use crate::admin::members;
 use crate::client::{Client, ClientError};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 use crate::report::Report;
@@ -38,8 +39,9 @@ pub(crate) struct ClusterArgs {
 
 #[derive(Debug, Subcommand)]
 enum ClusterCommand {
-    /// Show cluster health: the metadata quorum, the brokers, and offline or under-replicated partitions
+    /// Show the metadata quorum, the nodes with their versions and disk use, and offline or under-replicated partitions
     Status,
+    Health(health::HealthArgs),
     /// Add a controller to the voters of the metadata quorum
     AddVoter(quorum::AddVoterArgs),
     /// Remove a voter from the metadata quorum
@@ -97,13 +99,16 @@ pub(crate) async fn run(args: ClusterArgs) -> Result<(), CliError> {
         let result = recover::run(recover, &mut report).await;
         return report.end(result);
     }
+    if let ClusterCommand::Health(health) = &args.command {
+        return health::run(health, &args.connect, args.output).await;
+    }
     let client = args.connect.client().await?;
     if let ClusterCommand::Status = args.command {
         return status::show(&client, args.output).await;
     }
     let mut report = Report::new(args.output);
     let result = match &args.command {
-        ClusterCommand::Status | ClusterCommand::Recover(_) => Ok(()),
+        ClusterCommand::Status | ClusterCommand::Health(_) | ClusterCommand::Recover(_) => Ok(()),
         ClusterCommand::AddVoter(args) => quorum::add_voter(&client, args, &mut report).await,
         ClusterCommand::RemoveVoter(args) => quorum::remove_voter(&client, args, &mut report).await,
         ClusterCommand::Rebalance(args) if args.cancel => cancel(&client, &args.moving, None, &mut report).await,
@@ -227,10 +232,10 @@ pub(crate) async fn cancel(
     of: Option<(&str, &dyn Fn(i32) -> bool)>,
     report: &mut Report,
 ) -> Result<(), CliError> {
-    let ongoing = state::reassignments(client).await?;
+    let ongoing = members::reassignments(client).await?;
     let is_meant = |(topic, index): &(String, i32)| of.is_none_or(|(name, wanted)| topic == name && wanted(*index));
     let reassignments: Vec<moves::Reassignment> =
-        state::named(&ongoing).filter(is_meant).map(|(topic, index)| (topic, index, None)).collect();
+        members::named(&ongoing).filter(is_meant).map(|(topic, index)| (topic, index, None)).collect();
     if reassignments.is_empty() {
         let what =
             of.map_or_else(|| "no reassignment".to_owned(), |(topic, _)| format!("no reassignment of topic {topic}"));

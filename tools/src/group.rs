@@ -2,23 +2,15 @@
 
 mod delete;
 mod describe;
-mod find;
-mod lag;
 mod reset;
 
-use std::collections::BTreeMap;
-
 use clap::{Args, Subcommand};
-use jackdaw_protocol::messages::ListGroupsRequest;
-use serde::Serialize;
 
-use crate::client::{Client, ClientError};
+use crate::admin::groups::find::GroupType;
+use crate::admin::groups::{self, GroupList, ListedGroup};
+use crate::client::Client;
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
-use find::GroupType;
-
-/// The topic that stores the groups.
-const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 
 /// Manage consumer, share and Streams groups: show members, offsets and lag; reset offsets; delete groups
 #[derive(Debug, Args)]
@@ -66,56 +58,11 @@ pub(crate) async fn run(args: GroupArgs) -> Result<(), CliError> {
     report.end(result)
 }
 
-#[derive(Serialize)]
-struct ListedGroup {
-    group: String,
-    protocol_type: String,
-    state: String,
-    #[serde(rename = "type")]
-    kind: String,
-    coordinator: i32,
-}
-
 async fn list(client: &Client, types: &[GroupType], output: OutputArgs) -> Result<(), CliError> {
-    let mut listed = BTreeMap::new();
-    // A broker lists the groups that it coordinates.
+    let GroupList { groups: mut listed, unknown } = groups::list(client).await?;
+    listed.retain(|group| types.is_empty() || types.iter().any(|&wanted| group.has_type(wanted)));
     let mut tally = Tally::default();
-    let (nodes, lost) = client.coordinators(CONSUMER_OFFSETS).await?;
-    if lost > 0 {
-        tally.failed(&format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed"));
-    }
-    for node in nodes {
-        let answer = match client.broker(node).await {
-            Ok(connection) => connection.send(&ListGroupsRequest::default()).await,
-            Err(error) => Err(error),
-        };
-        let what = || format!("groups of broker {node}");
-        let answer = answer.and_then(|answer| ClientError::check(what(), answer.error_code, None).map(|()| answer));
-        let answer = match answer {
-            Ok(answer) => answer,
-            Err(error) => {
-                tally.failed(&format!("the groups of broker {node} are not listed: {error}"));
-                continue;
-            }
-        };
-        for group in answer.groups {
-            // Brokers that report no type have only classic groups.
-            let kind = if group.group_type.is_empty() { GroupType::Classic.name() } else { group.group_type.as_str() };
-            if !types.is_empty() && !types.iter().any(|wanted| kind.eq_ignore_ascii_case(wanted.name())) {
-                continue;
-            }
-            let name = group.group_id.to_string();
-            let listed_group = ListedGroup {
-                group: name.clone(),
-                protocol_type: group.protocol_type.to_string(),
-                state: group.group_state.to_string(),
-                kind: group.group_type.to_string(),
-                coordinator: node,
-            };
-            listed.insert(name, listed_group);
-        }
-    }
-    let listed: Vec<ListedGroup> = listed.into_values().collect();
+    unknown.iter().for_each(|unknown| tally.failed(&unknown.reason));
     if output.is_json() {
         output::json(&listed)?;
         return tally.finish();

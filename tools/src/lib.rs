@@ -2,13 +2,16 @@
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
 mod acl;
+mod admin;
 mod bench;
 mod broker;
 mod chaos;
 mod client;
+mod client_list;
 mod cluster;
 mod config;
 mod consume;
+mod doctor;
 mod escape;
 mod group;
 mod human;
@@ -56,6 +59,8 @@ enum Command {
     Txn(txn::TxnArgs),
     Broker(broker::BrokerArgs),
     Cluster(cluster::ClusterArgs),
+    Client(client_list::ClientArgs),
+    Doctor(doctor::DoctorArgs),
     Log(log::LogArgs),
     ZookeeperBridge(zookeeper_bridge::BridgeArgs),
     Bench(bench::BenchArgs),
@@ -80,6 +85,8 @@ pub fn run() -> ExitCode {
         Command::Txn(args) => talk(txn::run(args)),
         Command::Broker(args) => talk(broker::run(args)),
         Command::Cluster(args) => talk(cluster::run(args)),
+        Command::Client(args) => talk(client_list::run(args)),
+        Command::Doctor(args) => talk(doctor::run(args)),
         Command::Log(args) => log::run(args),
         Command::ZookeeperBridge(args) => {
             init_log();

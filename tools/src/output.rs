@@ -107,6 +107,9 @@ pub(crate) enum CliError {
     /// All was said already, item by item.
     #[error("some operations failed")]
     Reported,
+    /// A check has found no problem, and has reported that it could not examine everything.
+    #[error("some checks could not run")]
+    Incomplete,
 }
 
 impl CliError {
@@ -121,11 +124,12 @@ impl CliError {
     }
 }
 
-/// Prints the error, if any, and says how the process ends: 0 success, 1 failure, 2 usage.
+/// Prints the error, if any, and returns the exit code: 0 success, 1 failure, 2 usage, 3 an incomplete check.
 pub(crate) fn finish(result: Result<(), CliError>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(CliError::Reported) => ExitCode::FAILURE,
+        Err(CliError::Incomplete) => ExitCode::from(3),
         // The reader has seen enough, as `head` does.
         Err(CliError::Io { error, .. }) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         Err(error) => {

@@ -30,6 +30,11 @@ impl Place {
         }
     }
 
+    /// The position that the options name.
+    pub(crate) fn start(&self) -> Start {
+        self.offset.or(self.timestamp.map(Start::Time)).unwrap_or(Start::End)
+    }
+
     /// The offset in each of these partitions, within the records there are, and where those begin and end.
     pub(crate) async fn find(
         &self,
@@ -37,15 +42,11 @@ impl Place {
         topic: &str,
         partitions: &[i32],
     ) -> Result<(BTreeMap<i32, i64>, Bounds), ClientError> {
-        let start = self.offset.or(self.timestamp.map(Start::Time)).unwrap_or(Start::End);
-        start::resolve(client, topic, partitions, start, READ_UNCOMMITTED).await
+        start::resolve(client, topic, partitions, self.start(), READ_UNCOMMITTED).await
     }
 }
 
 /// The partitions that are named, or all of the topic.
 pub(crate) fn partitions(topic: &Topic, named: &[i32]) -> Result<Vec<i32>, CliError> {
-    if let Some(missing) = named.iter().find(|index| !topic.partitions.contains_key(index)) {
-        return Err(CliError::Failed(format!("topic {} has no partition {missing}", topic.name)));
-    }
-    Ok(topic.partitions.keys().filter(|index| named.is_empty() || named.contains(index)).copied().collect())
+    topic.select(named).map_err(CliError::Failed)
 }

@@ -13,6 +13,7 @@ use jackdaw_protocol::messages::{
 use serde::Serialize;
 use serde_json::json;
 
+use crate::admin::topics::id_text;
 use crate::client::{Client, ClientError, RESOURCE_TOPIC, text, topic_name};
 use crate::cluster;
 use crate::human;
@@ -210,9 +211,9 @@ async fn list(client: &Client, names: &[String], internal: bool, output: OutputA
         .filter(|topic| (internal || !topic.internal) && is_meant(&topic.name))
         .map(|topic| ListedTopic {
             name: &topic.name,
-            id: topic_id_text(topic.id),
+            id: id_text(topic.id),
             partitions: topic.partitions.len(),
-            replication_factor: topic.partitions.values().map(|partition| partition.replicas.len()).max().unwrap_or(0),
+            replication_factor: topic.replication_factor(),
             internal: topic.internal,
         })
         .collect();
@@ -228,12 +229,6 @@ async fn list(client: &Client, names: &[String], internal: bool, output: OutputA
 
 fn id_list(ids: &[i32]) -> String {
     ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
-}
-
-/// Kafka shows ids as unpadded base64url of their 16 bytes.
-pub(crate) fn topic_id_text(id: uuid::Uuid) -> String {
-    use base64::Engine;
-    base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(id.as_bytes())
 }
 
 async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result<(), CliError> {

@@ -67,6 +67,11 @@ impl ClientError {
         }
     }
 
+    /// Whether a topic or partition does not exist.
+    pub(crate) fn is_unknown_topic(&self) -> bool {
+        self.code() == Some(ResponseError::UnknownTopicOrPartition)
+    }
+
     /// The error code, if a broker sent one.
     pub(crate) fn code(&self) -> Option<ResponseError> {
         match self {

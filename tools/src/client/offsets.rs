@@ -26,28 +26,14 @@ impl Client {
         wanted: &[(i32, i64)],
         isolation: i8,
     ) -> Result<BTreeMap<i32, i64>, ClientError> {
-        let mut found = BTreeMap::new();
-        self.list_offsets_until(Instant::now() + PATIENCE, topic, wanted, isolation, &mut found).await?;
-        Ok(found)
-    }
-
-    /// The same, with no other try after `deadline`. It gives all offsets that could be found, also where it ends in an
-    /// error.
-    pub(crate) async fn list_offsets_until(
-        &self,
-        deadline: Instant,
-        topic: &str,
-        wanted: &[(i32, i64)],
-        isolation: i8,
-        found: &mut BTreeMap<i32, i64>,
-    ) -> Result<(), ClientError> {
+        let (mut found, deadline) = (BTreeMap::new(), Instant::now() + PATIENCE);
         loop {
             let left: Vec<(i32, i64)> =
                 wanted.iter().filter(|(index, _)| !found.contains_key(index)).copied().collect();
             if left.is_empty() {
-                return Ok(());
+                return Ok(found);
             }
-            match self.list_offsets_once(topic, &left, isolation, found).await {
+            match self.list_offsets_once(topic, &left, isolation, &mut found).await {
                 Err(error) if !error.is_retriable() || Instant::now() > deadline => return Err(error),
                 Err(_) => tokio::time::sleep(RETRY_BACKOFF).await,
                 Ok(()) => {}
@@ -130,6 +116,31 @@ pub(crate) async fn committed(
     let version = coordinator.version::<OffsetFetchRequest>()?;
     let answer = coordinator.send(&committed_request(version, group, wanted)).await?;
     committed_in(&answer, group)
+}
+
+/// The requests for all committed offsets of these groups: one from version 8 on, and one for each group before.
+pub(crate) fn all_committed_requests(version: i16, groups: &[&str]) -> Vec<OffsetFetchRequest> {
+    let requests = groups.iter().map(|group| committed_request(version, group, None));
+    if version < 8 || groups.is_empty() {
+        return requests.collect();
+    }
+    vec![OffsetFetchRequest::default().with_groups(requests.flat_map(|request| request.groups).collect())]
+}
+
+/// The committed offsets of each group in the response to one of [`all_committed_requests`].
+pub(crate) fn committed_by_group(
+    request: &OffsetFetchRequest,
+    response: OffsetFetchResponse,
+) -> Vec<(String, Result<Offsets, ClientError>)> {
+    if request.groups.is_empty() {
+        return vec![(request.group_id.to_string(), committed_in(&response, request.group_id.as_str()))];
+    }
+    let groups = response.groups.into_iter().map(|group| {
+        let name = group.group_id.to_string();
+        let offsets = committed_in(&OffsetFetchResponse::default().with_groups(vec![group]), &name);
+        (name, offsets)
+    });
+    groups.collect()
 }
 
 fn committed_request(version: i16, group: &str, wanted: Option<(&str, &[i32])>) -> OffsetFetchRequest {

@@ -1,96 +1,100 @@
-//! Who answers, and whether there is a controller: without a majority of the voters there is none, and nothing can be changed.
+//! `jackdaw cluster health`: reports the cluster's problems, and has an exit code for scripts.
 
-use std::collections::BTreeMap;
-use std::future::poll_fn;
-use std::pin::Pin;
-use std::task::Poll;
 use std::time::Duration;
 
-use jackdaw_protocol::messages::MetadataRequest;
+use clap::Args;
+use serde::Serialize;
 use tokio::time::Instant;
 
-use super::quorum;
-use crate::client::{Client, ClientError};
+use crate::admin::health::{self, Problem};
+use crate::admin::status::{self, Status};
+use crate::admin::survey::{Cause, Unknown};
+use crate::client::Client;
+use crate::human;
+use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 
-/// Brokers that have not answered by then are called silent.
-const WITHIN: Duration = Duration::from_secs(4);
-/// While every broker answers, an election may be under way.
-const PATIENCE: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The brokers among these that do not answer, and why.
-pub(crate) async fn silent(client: &Client, ids: impl IntoIterator<Item = i32>) -> BTreeMap<i32, ClientError> {
-    let request = MetadataRequest::default().with_topics(Some(Vec::new())).with_allow_auto_topic_creation(false);
-    let ask = async |id| client.broker(id).await?.send(&request).await;
-    let ask = |id| {
-        let asked = ask(id);
-        async move {
-            let address = format!("broker {id}");
-            let late = ClientError::Timeout { address, api: "Metadata", after: WITHIN };
-            let answer = tokio::time::timeout(WITHIN, asked).await.unwrap_or(Err(late));
-            answer.err().map(|error| (id, error))
+/// Check that all nodes are up and all partitions are fully replicated
+///
+/// The exit code is 0 if the cluster is healthy, 1 if it is not or cannot be reached, and 3 if no problem was found but
+/// a check lacked a permission or a response.
+#[derive(Debug, Args)]
+pub(super) struct HealthArgs {
+    /// Wait until the cluster is reachable and healthy, at most this long [default: 5m]
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "5m", value_parser = human::length)]
+    wait: Option<i64>,
+}
+
+#[derive(Serialize)]
+struct Health {
+    /// `None` if no problem was found, but something is unknown.
+    healthy: Option<bool>,
+    problems: Vec<Problem>,
+    unknown: Vec<Unknown>,
+    nodes: usize,
+    partitions: usize,
+}
+
+impl Health {
+    fn new(status: &Status) -> Health {
+        let (problems, unknown) = (health::problems(status), health::unknown(status));
+        let healthy = (!problems.is_empty() || unknown.is_empty()).then_some(problems.is_empty());
+        Health { healthy, problems, unknown, nodes: status.nodes.len(), partitions: status.partitions }
+    }
+
+    /// Whether waiting cannot improve the result.
+    fn is_final(&self) -> bool {
+        self.problems.is_empty() && self.unknown.iter().all(|unknown| unknown.cause != Cause::Unavailable)
+    }
+}
+
+pub(super) async fn run(args: &HealthArgs, connect: &ConnectArgs, output: OutputArgs) -> Result<(), CliError> {
+    let (started, patience) = (Instant::now(), Duration::from_millis(args.wait.unwrap_or(0).unsigned_abs()));
+    let (mut client, mut reported) = (None, Vec::new());
+    let health = loop {
+        let checked = check(&mut client, connect).await;
+        let may_wait = started.elapsed() < patience;
+        let (kinds, reason) = match checked {
+            Ok(health) if may_wait && !health.is_final() => {
+                let kinds = health.problems.iter().map(|problem| Some((problem.kind, problem.node))).collect();
+                (kinds, health.problems.into_iter().next().map(|problem| problem.message))
+            }
+            Err(CliError::Client(error)) if may_wait && error.is_retriable() => (vec![None], Some(error.to_string())),
+            result => break result?,
+        };
+        if let Some(reason) = reason.filter(|_| kinds != reported) {
+            output::complain(&output::visible(&format!("waiting: {reason}")));
         }
+        reported = kinds;
+        tokio::time::sleep(POLL_INTERVAL).await;
     };
-    together(ids.into_iter().map(ask)).await.into_iter().flatten().collect()
-}
-
-/// The answer to what only the controller knows. `all_answer`: no broker is known to be silent.
-pub(crate) async fn of_controller<T>(
-    all_answer: bool,
-    ask: impl AsyncFn() -> Result<T, ClientError>,
-) -> Result<T, ClientError> {
-    let after = if all_answer { PATIENCE } else { WITHIN };
-    let deadline = Instant::now() + after;
-    let mut last = ClientError::Timeout { address: "the controller".to_owned(), api: "any request", after };
-    loop {
-        match tokio::time::timeout_at(deadline, ask()).await {
-            Err(_) => return Err(last),
-            Ok(Err(error)) if error.is_retriable() => {
-                last = error;
-                tokio::time::sleep(PAUSE).await;
-            }
-            Ok(answer) => return answer,
-        }
+    if output.is_json() {
+        output::json(&health)?;
+    } else {
+        print(&health)?;
+    }
+    match health.healthy {
+        Some(true) => Ok(()),
+        Some(false) => Err(CliError::Reported),
+        None => Err(CliError::Incomplete),
     }
 }
 
-/// Whether there is a controller; if not, why.
-pub(crate) async fn controller(client: &Client, all_answer: bool) -> Result<(), ClientError> {
-    of_controller(all_answer, async || quorum::describe_if_any(client).await).await.map(drop)
+/// Connects first, unless an earlier call has.
+async fn check(client: &mut Option<Client>, connect: &ConnectArgs) -> Result<Health, CliError> {
+    let client = match client {
+        Some(client) => client,
+        None => client.insert(connect.client().await?),
+    };
+    Ok(Health::new(&status::status(client).await?))
 }
 
-/// What it means that the controller tells nothing: there is none, unless it has refused to.
-pub(crate) fn no_controller(error: &ClientError) -> String {
-    if !error.is_retriable() {
-        return format!("information from the controller is unavailable: {error}");
+fn print(health: &Health) -> Result<(), CliError> {
+    health.problems.iter().try_for_each(|problem| output::field("unhealthy: ", &problem.message))?;
+    match health.healthy {
+        Some(true) => output::line(&format!("healthy: {} nodes, {} partitions", health.nodes, health.partitions)),
+        Some(false) => Ok(()),
+        None => health.unknown.iter().try_for_each(|unknown| output::field("unknown: ", unknown)),
     }
-    format!(
-        "there is no active controller ({error}): topics, configs and replicas cannot be changed, and no \
-         leaders can be elected, until a majority of the voters is available"
-    )
 }
-
-/// Runs all of them at the same time.
-async fn together<T>(futures: impl IntoIterator<Item = impl Future<Output = T>>) -> Vec<T> {
-    enum Work<F, T> {
-        Running(Pin<Box<F>>),
-        Done(Option<T>),
-    }
-    let mut all: Vec<Work<_, T>> = futures.into_iter().map(|future| Work::Running(Box::pin(future))).collect();
-    poll_fn(|context| {
-        for work in &mut all {
-            if let Work::Running(future) = work
-                && let Poll::Ready(value) = future.as_mut().poll(context)
-            {
-                *work = Work::Done(Some(value));
-            }
-        }
-        if all.iter().any(|work| matches!(work, Work::Running(_))) { Poll::Pending } else { Poll::Ready(()) }
-    })
-    .await;
-    let value = |work| if let Work::Done(value) = work { value } else { None };
-    all.into_iter().filter_map(value).collect()
-}
-
-#[cfg(test)]
-mod tests;

@@ -10,7 +10,8 @@ use jackdaw_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId, E
 use serde::Serialize;
 
 use super::plan::Move;
-use super::{health, state};
+use super::state;
+use crate::admin::{liveness, members};
 use crate::client::{Client, ClientError, topic_name};
 use crate::output::{self, CliError, Tally};
 use crate::report::Report;
@@ -146,7 +147,7 @@ impl<'a> Journey<'a> {
             return;
         }
         let targets: BTreeSet<i32> = self.moving.values().flat_map(|moving| &moving.step.to).copied().collect();
-        let silent = health::silent(self.client, targets).await;
+        let silent = liveness::silent(self.client, &Vec::from_iter(targets)).await;
         for (id, error) in silent.iter().filter(|(id, _)| !self.silent.contains(*id)) {
             let complaint = format!("broker {id} is not responding, and reassignments to it are waiting: {error}");
             bar.suspend(|| output::complain(&complaint));
@@ -177,7 +178,7 @@ impl<'a> Journey<'a> {
                 }
             }
         }
-        let still: BTreeSet<(String, i32)> = state::named(&state::reassignments(self.client).await?).collect();
+        let still: BTreeSet<(String, i32)> = members::named(&members::reassignments(self.client).await?).collect();
         if self.moving.keys().all(|key| still.contains(key)) {
             return Ok(());
         }
@@ -307,7 +308,7 @@ async fn underway(client: &Client, moving: &BTreeMap<(String, i32), Moving<'_>>,
     if bar.is_hidden() || moving.is_empty() {
         return 0;
     }
-    let Ok(members) = state::members(client).await else { return 0 };
+    let Ok(members) = members::members(client).await else { return 0 };
     let Ok(sizes) = state::sizes(client, &members, &BTreeMap::new()).await else { return 0 };
     let copied = |((topic, index), Moving { step: m, .. }): (&(String, i32), &Moving<'_>)| {
         let new = m.to.iter().filter(|id| !m.from.contains(id));

@@ -3,61 +3,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use jackdaw_protocol::messages::describe_cluster_response::DescribeClusterBroker;
-use jackdaw_protocol::messages::list_partition_reassignments_response::OngoingTopicReassignment;
-use jackdaw_protocol::messages::{
-    BrokerId, DescribeClusterRequest, DescribeLogDirsRequest, ListPartitionReassignmentsRequest,
-    ListPartitionReassignmentsResponse,
-};
+use jackdaw_protocol::messages::{BrokerId, DescribeLogDirsRequest, ListPartitionReassignmentsResponse};
 
-use super::health;
 use super::plan::{Move, Node, Part};
-use crate::client::{Client, ClientError, Topic, host_in_address};
+use crate::admin::liveness;
+use crate::admin::members::{Broker, Members, members, reassignments};
+use crate::client::{Client, ClientError, Topic};
 use crate::output;
-
-const TIMEOUT_MS: i32 = 30_000;
-/// From this version on, DescribeCluster tells of brokers that are fenced, too.
-const TELLS_FENCED: i16 = 2;
-
-/// One broker.
-#[derive(Debug, Clone)]
-pub(crate) struct Broker {
-    pub(crate) id: i32,
-    pub(crate) address: String,
-    pub(crate) rack: Option<String>,
-    /// Registered, and not heard.
-    pub(crate) fenced: bool,
-}
-
-impl Broker {
-    fn of(told: &DescribeClusterBroker) -> Broker {
-        Broker {
-            id: told.broker_id.0,
-            address: format!("{}:{}", host_in_address(&told.host), told.port),
-            rack: told.rack.as_ref().map(ToString::to_string),
-            fenced: told.is_fenced,
-        }
-    }
-}
-
-/// The cluster's id, its controller and its brokers.
-#[derive(Debug, Clone)]
-pub(crate) struct Members {
-    pub(crate) cluster_id: String,
-    pub(crate) controller: i32,
-    pub(crate) brokers: Vec<Broker>,
-}
-
-/// Asks who belongs to the cluster.
-pub(crate) async fn members(client: &Client) -> Result<Members, ClientError> {
-    let tells_fenced = client.any().await?.version::<DescribeClusterRequest>()? >= TELLS_FENCED;
-    let request = DescribeClusterRequest::default().with_include_fenced_brokers(tells_fenced);
-    let answer = client.ask(&request).await?;
-    ClientError::check("cluster", answer.error_code, answer.error_message.as_deref())?;
-    let mut brokers: Vec<Broker> = answer.brokers.iter().map(Broker::of).collect();
-    brokers.sort_by_key(|broker| broker.id);
-    Ok(Members { cluster_id: answer.cluster_id.to_string(), controller: answer.controller_id.0, brokers })
-}
 
 /// Brokers and partitions, as plans need them.
 pub(crate) struct Layout {
@@ -75,8 +27,7 @@ pub(crate) struct Layout {
 pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
     let members = members(client).await?;
     let topics = client.topics().await?;
-    let active = members.brokers.iter().filter(|broker| !broker.fenced).map(|broker| broker.id);
-    let silent = health::silent(client, active).await;
+    let silent = liveness::silent(client, &members.active()).await;
     let sizes = sizes(client, &members, &silent).await?;
     let is_open = |broker: &Broker| !broker.fenced && !silent.contains_key(&broker.id);
     let node = |broker: &Broker| Node { id: broker.id, rack: broker.rack.clone(), open: is_open(broker) };
@@ -99,7 +50,7 @@ pub(crate) async fn to_plan(client: &Client) -> Result<Layout, ClientError> {
     for (id, error) in &layout.silent {
         output::complain(&format!("broker {id} is not responding and gets no new replicas: {error}"));
     }
-    let ongoing = health::of_controller(layout.silent.is_empty(), async || reassignments(client).await).await?;
+    let ongoing = liveness::of_controller(layout.silent.is_empty(), || reassignments(client)).await?;
     layout.moving = arrive(&mut layout.parts, &ongoing);
     Ok(layout)
 }
@@ -154,24 +105,6 @@ pub(crate) async fn sizes(
         }
     }
     Ok(sizes)
-}
-
-/// The partitions that are being reassigned.
-pub(crate) async fn reassignments(client: &Client) -> Result<ListPartitionReassignmentsResponse, ClientError> {
-    let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
-    // Where there is a ZooKeeper, nobody passes it on.
-    let answer = client.controller().await?.send(&request).await?;
-    ClientError::check("reassignments", answer.error_code, answer.error_message.as_deref())?;
-    Ok(answer)
-}
-
-/// What is named in an answer of [`reassignments`].
-pub(crate) fn named(ongoing: &ListPartitionReassignmentsResponse) -> impl Iterator<Item = (String, i32)> {
-    let named = |topic: &OngoingTopicReassignment| {
-        let name = topic.name.to_string();
-        topic.partitions.iter().map(move |partition| (name.clone(), partition.partition_index)).collect::<Vec<_>>()
-    };
-    ongoing.topics.iter().flat_map(named)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use jackdaw_protocol::messages::{
 };
 use serde_json::json;
 
-use super::find::{Found, find, has_members};
+use crate::admin::groups::find::{Found, find, has_members};
 use crate::client::{Client, ClientError, Offsets, group_id, topic_name};
 use crate::output::{self, CliError};
 use crate::report::Report;

@@ -2,36 +2,19 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
-
-use super::find::{Found, Group, GroupType, Member, Partitions, Tasks, find};
-use super::lag::{self, Lookup, Owners, PartitionLag};
-use crate::client::{Client, ClientError};
+use crate::admin::groups;
+use crate::admin::groups::find::{Group, GroupType, Member, Partitions, Tasks};
+use crate::admin::groups::lag::{self, GroupLag, PartitionLag};
+use crate::client::Client;
 use crate::output::{self, CliError, OutputArgs, Tally};
 
 /// How long to wait for partitions without a leader. A failed broker is replaced sooner, when its 9 s session expires.
 const LEADERS_WITHIN: Duration = Duration::from_secs(10);
 
-#[derive(Debug, Serialize)]
-struct Described {
-    #[serde(flatten)]
-    group: Group,
-    offsets: Vec<PartitionLag>,
-}
-
 pub(super) async fn describe(client: &Client, names: &[String], output: OutputArgs) -> Result<(), CliError> {
-    let mut described = Vec::new();
+    let (described, errors) = groups::describe_named(client, names, LEADERS_WITHIN).await;
     let mut tally = Tally::default();
-    let mut lookup = Lookup::new(client, LEADERS_WITHIN);
-    for name in names {
-        match describe_one(client, name, &mut lookup).await {
-            Ok(group) => {
-                lookup.errors.drain(..).for_each(|error| tally.failed(&error));
-                described.push(group);
-            }
-            Err(error) => tally.failed(&error),
-        }
-    }
+    errors.iter().for_each(|error| tally.failed(error));
     if output.is_json() {
         output::json(&described)?;
     } else {
@@ -45,26 +28,7 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
     tally.finish()
 }
 
-async fn describe_one(client: &Client, name: &str, lookup: &mut Lookup<'_>) -> Result<Described, ClientError> {
-    let Found { group, committed, share } = find(client, name).await?;
-    let offsets = match share {
-        Some(share) => lookup.share_lags(share, &owners(&group.members)).await,
-        None => lookup.lags(&committed, &owners(&group.members)).await,
-    };
-    Ok(Described { group, offsets })
-}
-
-fn owners(members: &[Member]) -> Owners<'_> {
-    let mut owners = Owners::new();
-    for member in members {
-        for (topic, partitions) in &member.partitions {
-            owners.extend(partitions.iter().map(|&partition| ((topic.clone(), partition), member.member.as_str())));
-        }
-    }
-    owners
-}
-
-fn print(Described { group, offsets }: &Described) -> Result<(), CliError> {
+fn print(GroupLag { group, offsets, .. }: &GroupLag) -> Result<(), CliError> {
     output::field("group     ", &group.group)?;
     if group.kind != GroupType::Classic {
         output::field("type      ", group.kind.name())?;

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{SOURCE_TOPIC, id_list, topic_id_text};
+use super::{SOURCE_TOPIC, id_list};
+use crate::admin::liveness;
+use crate::admin::topics::id_text;
 use crate::client::{Client, ClientError, EARLIEST, LATEST, Partition, READ_UNCOMMITTED, Topic, code_name};
-use crate::cluster::health;
 use crate::log_facts::{self, LogDescription};
 use crate::output::{self, CliError, OutputArgs, Tally};
 use crate::pattern;
@@ -39,14 +40,14 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
     let topics = topics(client, names, &mut tally).await?;
     let partitions = || topics.iter().flat_map(|topic| topic.partitions.values());
     let leaders: BTreeSet<i32> = partitions().map(|partition| partition.leader).filter(|leader| *leader >= 0).collect();
-    let silent = health::silent(client, leaders).await;
+    let silent = liveness::silent(client, &Vec::from_iter(leaders)).await;
     for (id, error) in &silent {
         tally.failed(&format!("broker {id} is not responding, so its partitions are shown without offsets: {error}"));
     }
     if (!silent.is_empty() || partitions().any(|partition| partition.leader < 0))
-        && let Err(error) = health::controller(client, silent.is_empty()).await
+        && let Err(error) = liveness::controller(client, silent.is_empty()).await
     {
-        tally.failed(&health::no_controller(&error));
+        tally.failed(&liveness::no_controller(&error));
     }
     let mut described = Vec::new();
     for topic in topics {
@@ -108,7 +109,7 @@ async fn describe_one(
         error: (found.error_code != 0).then(|| code_name(found.error_code)),
     };
     let partitions = all.iter().map(partition).collect();
-    Ok(DescribedTopic { name: topic.name, id: topic_id_text(topic.id), internal: topic.internal, configs, partitions })
+    Ok(DescribedTopic { name: topic.name, id: id_text(topic.id), internal: topic.internal, configs, partitions })
 }
 
 /// First and next offset of each partition.

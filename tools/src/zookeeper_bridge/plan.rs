@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::tree::{Tree, Write};
 use super::view::{Topic, View};
 use super::znodes::{self, BROKERS, CONFIG_CHANGES, Configs, DELETE_TOPICS, Registration, TOPICS};
-use crate::topic::topic_id_text;
+use crate::admin::topics::id_text;
 
 // ZooKeeper drops the connection at a request above 1 MiB. These three limits keep a transaction below that.
 const PARTITIONS_PER_TRANSACTION: usize = 500;
@@ -133,7 +133,7 @@ impl Plan {
                 version = Some(version.map_or(0, |version| version.wrapping_add(1)));
             }
             if is_new && start == 0 {
-                writes.extend(tree.put(&partitions_path, topic_id_text(topic.id)));
+                writes.extend(tree.put(&partitions_path, id_text(topic.id)));
             }
             for (index, partition) in (start..end).zip(&topic.partitions[start..end]) {
                 writes.extend(tree.ensure(&format!("{partitions_path}/{index}")));

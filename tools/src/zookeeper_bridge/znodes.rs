@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::tree::{Tree, Znode};
 use super::view::{Broker, Partition, Topic};
-use crate::topic::topic_id_text;
+use crate::admin::topics::id_text;
 
 pub(super) const CLUSTER_ID: &str = "/cluster/id";
 pub(super) const CONTROLLER: &str = "/controller";
@@ -99,7 +99,7 @@ pub(super) fn assignment(topic: &Topic, count: usize) -> String {
     let partitions = topic.partitions.iter().take(count).enumerate();
     let partitions: serde_json::Map<String, Value> =
         partitions.map(|(index, partition)| (index.to_string(), json!(partition.replicas))).collect();
-    json!({"version": 1, "topic_id": topic_id_text(topic.id), "partitions": partitions}).to_string()
+    json!({"version": 1, "topic_id": id_text(topic.id), "partitions": partitions}).to_string()
 }
 
 pub(super) const EMPTY_ASSIGNMENT: &str = r#"{"version":1,"partitions":{}}"#;
@@ -132,7 +132,7 @@ pub(super) fn published_id<'a>(tree: &'a Tree, name: &str) -> Option<&'a [u8]> {
 
 /// Whether this very topic is published, and not an earlier one of the same name.
 pub(super) fn is_published(tree: &Tree, name: &str, topic: &Topic) -> bool {
-    published_id(tree, name) == Some(topic_id_text(topic.id).as_bytes())
+    published_id(tree, name) == Some(id_text(topic.id).as_bytes())
 }
 
 /// The replicas of each partition in a topic's node.

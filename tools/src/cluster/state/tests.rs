@@ -1,13 +1,10 @@
-use jackdaw_protocol::messages::list_partition_reassignments_response::OngoingPartitionReassignment;
+use jackdaw_protocol::messages::list_partition_reassignments_response::{
+    OngoingPartitionReassignment, OngoingTopicReassignment,
+};
 
 use super::*;
-use crate::client::{text, topic_name};
-
-#[test]
-fn the_address_of_a_broker_is_one_that_can_be_given_to_a_command() {
-    let of = |host: &str| Broker::of(&DescribeClusterBroker::default().with_host(text(host)).with_port(9092)).address;
-    assert_eq!([of("::1"), of("host")], ["[::1]:9092", "host:9092"]);
-}
+use crate::admin::members::named;
+use crate::client::topic_name;
 
 #[test]
 fn a_partition_that_is_moving_counts_as_arrived() {

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn who_may_not_ask_the_controller_is_not_told_that_there_is_none() {
+fn a_denied_request_is_not_reported_as_a_missing_controller() {
     let (denied, moved) = (ClientError::kafka("quorum", 31, None), ClientError::kafka("quorum", 41, None));
     assert!(no_controller(&denied).contains("CLUSTER_AUTHORIZATION_FAILED"));
     assert!(!no_controller(&denied).contains("there is no active controller"));

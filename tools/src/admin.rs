@@ -1,0 +1,39 @@
+//! The admin library: what the commands, the console and `top` know about a cluster.
+//!
+//! It is an ordinary Kafka client that prints nothing and returns serializable values. Its futures are `Send`. Requests
+//! are batched for each broker and sent to all brokers concurrently. An `Err` means that nothing could be learned. What
+//! a dead broker, a missing permission or Apache Kafka leaves unknown is `None`, and the result's `unknown` says why.
+//!
+//! | call | result |
+//! |---|---|
+//! | `status::status(&client)` | `Status`: quorum, nodes with version and disks, partitions in trouble |
+//! | `health::problems(&status)` | `Vec<Problem>`, empty if the cluster is healthy |
+//! | `topics::list(&client)` | `TopicList`: all topics with record counts and sizes |
+//! | `topics::describe(&client, name)` | `TopicDetail`: one topic with its partitions |
+//! | `settings::describe(&client, Resource::Topic(name))` | `Vec<Setting>`; `Client::alter_configs` changes them |
+//! | `groups::list(&client)` | `GroupList`: names, types and states |
+//! | `groups::describe_all(&client)` | `Groups`: all groups with members, and lag in records and seconds |
+//! | `groups::describe(&client, name)` | `GroupLag`: the same for one group |
+//! | `groups::reset::plan(&client, &request)`, `apply(&client, &plan)` | `Plan`, and the result for each partition |
+//! | `clients::list(&client)` | `Clients`: connections with their rates, and the brokers' misuse findings |
+//! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
+//! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
+
+pub(crate) mod clients;
+pub(crate) mod disks;
+pub(crate) mod doctor;
+pub(crate) mod groups;
+pub(crate) mod health;
+pub(crate) mod liveness;
+pub(crate) mod members;
+pub(crate) mod nodes;
+mod offsets;
+pub(crate) mod quorum;
+pub(crate) mod rates;
+pub(crate) mod settings;
+pub(crate) mod status;
+pub(crate) mod survey;
+pub(crate) mod topics;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,150 @@
+//! Gathers the facts that the checks examine.
+
+use std::collections::BTreeMap;
+
+use crate::admin::clients::{self, Misused};
+use crate::admin::groups::lag::GroupLag;
+use crate::admin::offsets::{self, Key, Lookups, Topics};
+use crate::admin::settings::{self, Values};
+use crate::admin::status::{self, MIN_ISR, Node, Status};
+use crate::admin::survey::{Cause, Survey, TIMEOUT, Unknown};
+use crate::admin::{disks, groups, nodes};
+use crate::client::{Client, ClientError, EARLIEST, LATEST};
+use crate::human;
+
+pub(super) const RETENTION_MS: &str = "retention.ms";
+pub(super) const RETENTION_BYTES: &str = "retention.bytes";
+const CLEANUP_POLICY: &str = "cleanup.policy";
+
+/// The write rate of a log is the lower one of two periods, so that a single burst does not count: the last ten
+/// minutes, and the rest of the last hour.
+const RECENT_MS: i64 = 10 * 60_000;
+const HOUR_MS: i64 = 60 * 60_000;
+/// The growth of smaller logs is not looked up.
+const MIN_GROWING_BYTES: u64 = 1 << 20;
+
+/// A group of facts that may be incomplete.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    Controller,
+    Disks,
+    Stats,
+    Configs,
+    Growth,
+    Groups,
+    Clients,
+}
+
+/// Everything that the checks know.
+#[derive(Debug, Default)]
+pub(super) struct Facts {
+    pub(super) now_ms: i64,
+    pub(super) status: Status,
+    pub(super) topics: Topics,
+    pub(super) configs: BTreeMap<String, Values>,
+    /// The sustained write rate of partitions, in bytes per second.
+    pub(super) growth: BTreeMap<Key, f64>,
+    pub(super) groups: Vec<GroupLag>,
+    pub(super) misuse: Vec<Misused>,
+    pub(super) unknown: Vec<(Source, Unknown)>,
+}
+
+impl Facts {
+    /// A numeric config of a topic.
+    pub(super) fn config(&self, topic: &str, key: &str) -> Option<i64> {
+        self.configs.get(topic)?.number(key)
+    }
+
+    /// Whether retention deletes the topic's old segments.
+    pub(super) fn has_retention(&self, topic: &str) -> bool {
+        let policy = self.configs.get(topic).and_then(|values| values.0.get(CLEANUP_POLICY));
+        policy.is_some_and(|policy| policy.contains("delete"))
+    }
+
+    /// The size of the largest replica of a partition.
+    pub(super) fn bytes(&self, topic: &str, partition: i32) -> Option<u64> {
+        let disks = self.status.nodes.iter().flat_map(|node| node.disks.iter().flatten());
+        disks.filter_map(|disk| disk.logs.get(topic)?.get(&partition).copied()).max()
+    }
+
+    fn add_unknown(&mut self, source: Source, unknown: Vec<Unknown>) {
+        self.unknown.extend(unknown.into_iter().map(|unknown| (source, unknown)));
+    }
+
+    /// Sorts what the status lacks by source.
+    fn add_unknown_of_status(&mut self) {
+        let mut found = Vec::new();
+        found.extend(self.status.controller_unknown().map(|unknown| (Source::Controller, unknown)));
+        for node in &self.status.nodes {
+            for (source, what) in [(Source::Disks, disks::subject(node.id)), (Source::Stats, nodes::subject(node.id))] {
+                found.extend(self.status.unknown.iter().filter(|it| it.what == what).map(|it| (source, it.clone())));
+            }
+            for disk in node.disks.iter().flatten().filter(|disk| disk.error.is_none() && disk.usable_bytes.is_none()) {
+                let what = format!("the free space in {} of broker {}", disk.path, node.id);
+                found
+                    .push((Source::Disks, Unknown::because(what, Cause::Unsupported, "the broker does not report it")));
+            }
+        }
+        self.unknown.extend(found);
+    }
+}
+
+pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
+    let survey = Survey::new(client);
+    let (status, topics) = status::gather(&survey, TIMEOUT).await?;
+    let mut facts = Facts { now_ms: human::now_ms(), status, topics, ..Facts::default() };
+    facts.add_unknown_of_status();
+
+    let names: Vec<&str> = facts.topics.keys().map(String::as_str).collect();
+    facts.configs =
+        settings::of_topics(&survey, &names, &[MIN_ISR, RETENTION_MS, RETENTION_BYTES, CLEANUP_POLICY]).await;
+    facts.add_unknown(Source::Configs, survey.take_unknown());
+
+    facts.growth = growth(&survey, &facts).await;
+    facts.add_unknown(Source::Growth, survey.take_unknown());
+
+    let groups = groups::gather(&survey).await.unwrap_or_else(|error| {
+        let unknown = vec![Unknown::new("the groups", &error)];
+        groups::Groups { groups: Vec::new(), unknown }
+    });
+    facts.groups = groups.groups;
+    facts.add_unknown(Source::Groups, groups.unknown);
+
+    let is_active = |node: &&Node| node.broker == Some("active");
+    let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
+    let clients = clients::misuse(&survey, &active).await;
+    facts.misuse = clients.misuse;
+    facts.add_unknown(Source::Clients, clients.unknown);
+    Ok(facts)
+}
+
+/// Estimates write rates from the offsets at two times and the mean size of a record, which any Kafka broker can report.
+async fn growth(survey: &Survey<'_>, facts: &Facts) -> BTreeMap<Key, f64> {
+    let times = [EARLIEST, facts.now_ms - HOUR_MS, facts.now_ms - RECENT_MS, LATEST];
+    let (mut sizes, mut lookups) = (BTreeMap::new(), Lookups::new());
+    for topic in facts.topics.values().filter(|topic| facts.has_retention(&topic.name)) {
+        for &index in topic.partitions.keys() {
+            if let Some(bytes) = facts.bytes(&topic.name, index).filter(|&bytes| bytes >= MIN_GROWING_BYTES) {
+                sizes.insert((topic.name.clone(), index), bytes);
+                lookups.extend(times.map(|time| ((topic.name.clone(), index), time)));
+            }
+        }
+    }
+    let listed = offsets::list(survey, &facts.topics, &lookups).await;
+    survey.failed_many("the write rates of some partitions", &listed.errors);
+    let rate = |(key, bytes): (Key, u64)| {
+        let [start, hour_ago, recently, end] = times.map(|time| Some(listed.found.get(&(key.clone(), time))?.offset));
+        Some((key, sustained_rate(bytes, [start?, hour_ago?, recently?, end?])))
+    };
+    sizes.into_iter().filter_map(rate).collect()
+}
+
+/// The offset at a time is -1 if no record was written since.
+pub(super) fn sustained_rate(bytes: u64, [start, hour_ago, recently, end]: [i64; 4]) -> f64 {
+    if hour_ago < 0 || recently < 0 || end <= start {
+        return 0.0;
+    }
+    let per_second = |from: i64, to: i64, ms: i64| to.saturating_sub(from).max(0) as f64 * 1000.0 / ms as f64;
+    let records = per_second(hour_ago, recently, HOUR_MS - RECENT_MS).min(per_second(recently, end, RECENT_MS));
+    records * bytes as f64 / end.saturating_sub(start) as f64
+}

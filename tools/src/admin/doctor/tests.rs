@@ -1,0 +1,178 @@
+use std::collections::BTreeMap;
+
+use clap::Parser;
+use jackdaw_protocol::misuse::Misuse;
+
+use super::facts::sustained_rate;
+use super::*;
+use crate::admin::clients::Misused;
+use crate::admin::disks::Disk;
+use crate::admin::groups::find::Group;
+use crate::admin::groups::lag::{GroupLag, PartitionLag};
+use crate::admin::nodes::{Certificate, NodeStats};
+use crate::admin::settings::Values;
+use crate::admin::status::{Node, Status};
+use crate::admin::survey::{Cause, Unknown};
+use crate::client::{Partition, Topic};
+
+const GIB: u64 = 1 << 30;
+const DAY: i64 = 86_400_000;
+/// A name that a command must not take for an option.
+const TOPIC: &str = "-orders";
+
+/// Three brokers, a topic of 30 partitions, and a group that is a minute behind.
+fn healthy() -> Facts {
+    let logs = BTreeMap::from([(TOPIC.to_owned(), (0..30).map(|index| (index, GIB)).collect())]);
+    let (total_bytes, usable_bytes, log_bytes) = (Some(100 * GIB), Some(60 * GIB), Some(30 * GIB));
+    let disk = Disk { total_bytes, usable_bytes, log_bytes, logs, ..Disk::default() };
+    let stats = NodeStats { open_descriptors: Some(100), max_descriptors: Some(1024), ..NodeStats::default() };
+    let node = |id| {
+        let (disks, stats) = (Some(vec![disk.clone()]), Some(stats.clone()));
+        Node { id, broker: Some("active"), disks, stats, ..Node::default() }
+    };
+    let partition = |index: i32| {
+        let replicas: Vec<i32> = (index..index + 3).map(|id| id % 3).collect();
+        (index, Partition { leader: index % 3, leader_epoch: 0, in_sync: replicas.clone(), replicas, error_code: 0 })
+    };
+    let partitions = (0..30).map(partition).collect();
+    let topic = Topic { name: TOPIC.to_owned(), id: uuid::Uuid::nil(), internal: false, partitions };
+    let position = PartitionLag {
+        topic: TOPIC.to_owned(),
+        log_start_offset: Some(100),
+        current_offset: Some(110),
+        log_end_offset: Some(200),
+        lag: Some(90),
+        lag_seconds: Some(60.0),
+        ..PartitionLag::default()
+    };
+    let group = Group { group: "readers".to_owned(), ..Group::default() };
+    let mut facts = Facts {
+        status: Status { brokers: 3, nodes: (0..3).map(node).collect(), ..Status::default() },
+        topics: BTreeMap::from([(TOPIC.to_owned(), topic)]),
+        configs: BTreeMap::from([(TOPIC.to_owned(), Values::default())]),
+        growth: BTreeMap::from([((TOPIC.to_owned(), 0), 10_000.0)]),
+        groups: vec![GroupLag { group, offsets: vec![position], unknown: Vec::new() }],
+        ..Facts::default()
+    };
+    set(&mut facts, "cleanup.policy", "delete");
+    set(&mut facts, "retention.ms", 7 * DAY);
+    set(&mut facts, "min.insync.replicas", 2);
+    facts
+}
+
+fn set(facts: &mut Facts, key: &str, value: impl ToString) {
+    facts.configs.get_mut(TOPIC).unwrap().0.insert(key.to_owned(), value.to_string());
+}
+
+fn stats(facts: &mut Facts) -> &mut NodeStats {
+    facts.status.nodes[0].stats.as_mut().unwrap()
+}
+
+fn disk(facts: &mut Facts) -> &mut Disk {
+    &mut facts.status.nodes[0].disks.as_mut().unwrap()[0]
+}
+
+fn partitions(facts: &mut Facts) -> impl Iterator<Item = &mut Partition> {
+    facts.topics.values_mut().flat_map(|topic| topic.partitions.values_mut())
+}
+
+fn kinds(facts: &Facts) -> Vec<String> {
+    examine(facts).findings.into_iter().map(|finding| finding.kind).collect()
+}
+
+#[test]
+fn a_healthy_cluster_passes_every_check() {
+    let diagnosis = examine(&healthy());
+    assert!(diagnosis.checks.iter().all(|check| check.outcome == Outcome::Passed), "{diagnosis:?}");
+}
+
+#[test]
+fn each_fault_has_one_finding_whose_command_parses() {
+    type Fault = fn(&mut Facts);
+    let faults: &[(&str, Fault)] = &[
+        ("dead-node", |facts| facts.status.nodes[0].broker = Some("fenced")),
+        ("no-controller", |facts| facts.status.controller = -1),
+        ("descriptors", |facts| stats(facts).open_descriptors = Some(1000)),
+        ("connections", |facts| (stats(facts).connections, stats(facts).max_connections) = (90, Some(100))),
+        ("mixed-versions", |facts| stats(facts).version = "9".to_owned()),
+        ("certificate-expiry", |facts| {
+            let (listener, subject) = ("SSL".to_owned(), "CN=a".to_owned());
+            stats(facts).certificates.push(Certificate { listener, subject, expires_ms: 3 * DAY });
+        }),
+        ("disk-nearly-full", |facts| disk(facts).usable_bytes = Some(8 * GIB)),
+        ("offline-log-directory", |facts| (disk(facts).offline, disk(facts).error) = (true, Some("error".to_owned()))),
+        ("retention-exceeds-disk", |facts| {
+            facts.status.nodes.truncate(1);
+            facts.growth.values_mut().for_each(|rate| *rate = 1e6);
+        }),
+        ("single-replica", |facts| partitions(facts).for_each(|partition| partition.replicas.truncate(1))),
+        ("internal-topic-replicas", |facts| {
+            partitions(facts).for_each(|partition| partition.replicas.truncate(1));
+            facts.topics.values_mut().for_each(|topic| topic.internal = true);
+        }),
+        ("min-isr-too-high", |facts| set(facts, "min.insync.replicas", 3)),
+        ("leader-imbalance", |facts| partitions(facts).for_each(|partition| partition.leader = 0)),
+        ("assignment-imbalance", |facts| {
+            partitions(facts).for_each(|it| (it.leader, it.replicas) = (0, vec![0, 1, 2]))
+        }),
+        ("lag-near-retention", |facts| facts.groups[0].offsets[0].lag_seconds = Some(6.0 * 86_400.0)),
+        ("lag-near-retention", |facts| set(facts, "retention.bytes", GIB)),
+        ("lag-beyond-retention", |facts| facts.groups[0].offsets[0].current_offset = Some(5)),
+    ];
+    for (kind, fault) in faults {
+        let mut facts = healthy();
+        fault(&mut facts);
+        assert_eq!(kinds(&facts), [*kind]);
+        let finding = examine(&facts).findings.remove(0);
+        assert!(![&finding.evidence, &finding.consequence, &finding.fix].iter().any(|text| text.is_empty()), "{kind}");
+        for command in finding.command.unwrap().split(" && ").filter(|command| command.starts_with("jackdaw")) {
+            crate::Cli::try_parse_from(command.split(' ')).unwrap_or_else(|error| panic!("{command}: {error}"));
+        }
+    }
+}
+
+#[test]
+fn a_large_disk_that_other_files_fill_has_enough_space() {
+    let mut facts = healthy();
+    (disk(&mut facts).total_bytes, disk(&mut facts).usable_bytes) = (Some(1000 * GIB), Some(50 * GIB));
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn a_size_limit_keeps_a_fast_topic_within_its_disk() {
+    let mut facts = healthy();
+    facts.growth.values_mut().for_each(|rate| *rate = 1e6);
+    set(&mut facts, "retention.bytes", 10 * GIB);
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn a_burst_is_not_a_sustained_rate() {
+    assert_eq!(sustained_rate(360_000, [0, 0, 3000, 3600]), 100.0);
+    assert_eq!([sustained_rate(GIB, [0, 0, 0, 3600]), sustained_rate(GIB, [0, 0, -1, 3600])], [0.0; 2]);
+}
+
+#[test]
+fn a_group_name_is_quoted_for_the_shell() {
+    let mut facts = healthy();
+    facts.groups[0].group.group = "a'; $(b)".to_owned();
+    facts.groups[0].offsets[0].current_offset = Some(5);
+    let command = examine(&facts).findings.remove(0).command.unwrap();
+    assert_eq!(command, r"jackdaw group reset --offset beginning --partition 0 -- 'a'\''; $(b)' -orders");
+}
+
+#[test]
+fn misuse_on_several_brokers_is_one_finding() {
+    for kind in Misuse::ALL.map(Misuse::name).into_iter().chain(["of-a-later-release"]) {
+        let report = |broker| Misused { broker, kind: kind.to_owned(), ..Misused::default() };
+        assert_eq!(kinds(&Facts { misuse: vec![report(1), report(2)], ..healthy() }), [kind]);
+    }
+}
+
+#[test]
+fn a_check_without_its_facts_is_unknown() {
+    let unknown = vec![(Source::Stats, Unknown::because("statistics", Cause::Denied, "denied"))];
+    let checks = examine(&Facts { unknown, ..healthy() }).checks;
+    let names: Vec<&str> = checks.iter().filter(|it| it.outcome == Outcome::Unknown).map(|it| it.name).collect();
+    assert_eq!(names, ["descriptors and connections", "certificates", "versions"]);
+}

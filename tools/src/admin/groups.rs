@@ -1,0 +1,149 @@
+//! Classic, consumer, share and Streams groups: their members and their lag.
+
+mod age;
+pub(crate) mod find;
+pub(crate) mod lag;
+pub(crate) mod reset;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jackdaw_protocol::messages::ListGroupsRequest;
+use serde::Serialize;
+
+use super::survey::{Cause, Survey, Unknown};
+use crate::client::{Client, ClientError};
+use find::{Found, GroupType};
+use lag::GroupLag;
+
+/// The topic that stores the groups.
+const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+
+/// The groups that the principal may describe, by name.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct GroupList {
+    pub(crate) groups: Vec<ListedGroup>,
+    pub(crate) unknown: Vec<Unknown>,
+}
+
+/// A group as ListGroups reports it.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct ListedGroup {
+    pub(crate) group: String,
+    pub(crate) protocol_type: String,
+    pub(crate) state: String,
+    /// Empty if the broker reports no types.
+    #[serde(rename = "type")]
+    pub(crate) kind: String,
+    pub(crate) coordinator: i32,
+}
+
+impl ListedGroup {
+    pub(crate) fn has_type(&self, wanted: GroupType) -> bool {
+        // Brokers that report no type have only classic groups.
+        let kind = if self.kind.is_empty() { GroupType::Classic.name() } else { self.kind.as_str() };
+        kind.eq_ignore_ascii_case(wanted.name())
+    }
+}
+
+/// Groups with their members and lag, by name.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct Groups {
+    pub(crate) groups: Vec<GroupLag>,
+    pub(crate) unknown: Vec<Unknown>,
+}
+
+/// The names, types and states of all groups.
+pub(crate) async fn list(client: &Client) -> Result<GroupList, ClientError> {
+    let survey = Survey::new(client);
+    Ok(GroupList { groups: listed(&survey).await?, unknown: survey.take_unknown() })
+}
+
+async fn listed(survey: &Survey<'_>) -> Result<Vec<ListedGroup>, ClientError> {
+    let (nodes, lost) = survey.client.coordinators(CONSUMER_OFFSETS).await?;
+    if lost > 0 {
+        let reason = format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed");
+        survey.note(Unknown::because("all groups", Cause::Unavailable, reason));
+    }
+    let mut listed = BTreeMap::new();
+    // A broker lists the groups that it coordinates.
+    for (node, response) in survey.send_to_each(&nodes, &ListGroupsRequest::default()).await {
+        let what = format!("groups of broker {node}");
+        let groups = match response.and_then(|it| ClientError::check(&what, it.error_code, None).map(|()| it.groups)) {
+            Ok(groups) => groups,
+            Err(error) => {
+                let reason = format!("the {what} are not listed: {error}");
+                survey.note(Unknown { reason, ..Unknown::new("all groups", &error) });
+                continue;
+            }
+        };
+        for group in groups {
+            let group = ListedGroup {
+                group: group.group_id.to_string(),
+                protocol_type: group.protocol_type.to_string(),
+                state: group.group_state.to_string(),
+                kind: group.group_type.to_string(),
+                coordinator: node,
+            };
+            listed.insert(group.group.clone(), group);
+        }
+    }
+    Ok(listed.into_values().collect())
+}
+
+/// All groups, with their lag in records and seconds.
+pub(crate) async fn describe_all(client: &Client) -> Result<Groups, ClientError> {
+    gather(&Survey::new(client)).await
+}
+
+pub(super) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
+    let mut by_coordinator: BTreeMap<i32, Vec<String>> = BTreeMap::new();
+    for group in listed(survey).await? {
+        by_coordinator.entry(group.coordinator).or_default().push(group.group);
+    }
+    let described = join_all(by_coordinator.iter().map(|(node, names)| find::find_at(survey, *node, names))).await;
+    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    for result in described.into_iter().flatten() {
+        match result {
+            Ok(group) => found.push(group),
+            // It was deleted after it was listed.
+            Err(error) if find::is_missing(&error) => {}
+            Err(error) => errors.push(error),
+        }
+    }
+    survey.failed_many("the state of some groups", &errors);
+    found.sort_by(|one: &Found, other: &Found| one.group.group.cmp(&other.group.group));
+    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO).await;
+    survey.failed_many("the lag in some partitions", &errors);
+    Ok(Groups { groups, unknown: survey.take_unknown() })
+}
+
+/// One group, with its lag in records and seconds. Fails with GROUP_ID_NOT_FOUND if it does not exist.
+pub(crate) async fn describe(client: &Client, name: &str) -> Result<GroupLag, ClientError> {
+    let survey = Survey::new(client);
+    let coordinator = client.find_coordinator(name).await?;
+    let found = find::find_one_at(&survey, coordinator, name).await?;
+    let (mut groups, errors) = lag::of_groups(&survey, vec![found], Duration::ZERO).await;
+    survey.failed_many("the lag in some partitions", &errors);
+    Ok(GroupLag { unknown: survey.take_unknown(), ..groups.pop().unwrap_or_default() })
+}
+
+/// The groups with these names, and the errors that left a group or a part of its lag unknown. Waits for coordinators,
+/// and up to `patience` for partition leaders.
+pub(crate) async fn describe_named(
+    client: &Client,
+    names: &[String],
+    patience: Duration,
+) -> (Vec<GroupLag>, Vec<ClientError>) {
+    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    for result in join_all(names.iter().map(|name| find::find(client, name))).await {
+        match result {
+            Ok(group) => found.push(group),
+            Err(error) => errors.push(error),
+        }
+    }
+    let (groups, more) = lag::of_groups(&Survey::new(client), found, patience).await;
+    errors.extend(more);
+    (groups, errors)
+}

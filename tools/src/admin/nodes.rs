@@ -1,0 +1,132 @@
+//! The statistics that a Jackdaw broker reports about its process and its traffic (DescribeNode).
+
+use std::collections::BTreeMap;
+
+use jackdaw_protocol::messages::describe_node_response::{ApiStatistics, ListenerCertificate, TopicTraffic};
+use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
+use serde::Serialize;
+
+use super::survey::Survey;
+use crate::client::ClientError;
+
+/// The state of a broker's process. Counters are totals since its startup.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct NodeStats {
+    pub(crate) version: String,
+    pub(crate) uptime_ms: u64,
+    pub(crate) open_descriptors: Option<u64>,
+    pub(crate) max_descriptors: Option<u64>,
+    pub(crate) resident_memory_bytes: Option<u64>,
+    pub(crate) total_memory_bytes: Option<u64>,
+    pub(crate) cpu_time_ms: Option<u64>,
+    pub(crate) cpu_count: Option<u64>,
+    pub(crate) connections: u64,
+    pub(crate) max_connections: Option<u64>,
+    pub(crate) certificates: Vec<Certificate>,
+    pub(crate) traffic: Counters,
+    /// The topics with traffic. Only a `Sample` has them.
+    pub(crate) topics: BTreeMap<String, Counters>,
+    /// The number of topics with traffic that are missing from `topics`.
+    pub(crate) omitted_topics: u64,
+    /// The inclusive upper bounds of the latency buckets.
+    pub(crate) latency_bounds_us: Vec<u64>,
+    /// The APIs that have had a request, by name.
+    pub(crate) apis: BTreeMap<String, ApiCounters>,
+}
+
+/// The certificate of a listener.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Certificate {
+    pub(crate) listener: String,
+    pub(crate) subject: String,
+    /// Milliseconds since 1970.
+    pub(crate) expires_ms: i64,
+}
+
+/// The record traffic of clients, without replication.
+#[derive(Debug, Clone, Copy, Default, Serialize)]
+pub(crate) struct Counters {
+    pub(crate) messages_in: u64,
+    pub(crate) bytes_in: u64,
+    pub(crate) bytes_out: u64,
+}
+
+/// The requests of one API.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct ApiCounters {
+    pub(crate) requests: u64,
+    pub(crate) errors: u64,
+    pub(crate) latency_sum_us: u64,
+    /// The requests in each bucket alone. The last element counts those above the highest bound.
+    pub(crate) latency_buckets: Vec<u64>,
+}
+
+/// The node reports -1 for a number that it cannot determine.
+fn known(number: impl Into<i64>) -> Option<u64> {
+    u64::try_from(number.into()).ok()
+}
+
+pub(super) fn count(number: impl Into<i64>) -> u64 {
+    known(number).unwrap_or(0)
+}
+
+fn counters(messages_in: i64, bytes_in: i64, bytes_out: i64) -> Counters {
+    Counters { messages_in: count(messages_in), bytes_in: count(bytes_in), bytes_out: count(bytes_out) }
+}
+
+fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError> {
+    ClientError::check("node statistics", response.error_code, response.error_message.as_deref())?;
+    let certificate = |it: &ListenerCertificate| Certificate {
+        listener: it.listener.to_string(),
+        subject: it.subject.to_string(),
+        expires_ms: it.expires_ms,
+    };
+    let topic = |it: &TopicTraffic| (it.name.to_string(), counters(it.messages_in, it.bytes_in, it.bytes_out));
+    let api = |it: &ApiStatistics| {
+        let errors = it.errors.iter().filter(|error| error.error_code != 0);
+        let counters = ApiCounters {
+            requests: count(it.requests),
+            errors: errors.map(|error| count(error.count)).fold(0, u64::saturating_add),
+            latency_sum_us: count(it.latency_sum_us),
+            latency_buckets: it.latency_buckets.iter().copied().map(count).collect(),
+        };
+        (it.name.to_string(), counters)
+    };
+    Ok(NodeStats {
+        version: response.version.to_string(),
+        uptime_ms: count(response.uptime_ms),
+        open_descriptors: known(response.open_descriptors),
+        max_descriptors: known(response.max_descriptors),
+        resident_memory_bytes: known(response.resident_memory_bytes),
+        total_memory_bytes: known(response.total_memory_bytes),
+        cpu_time_ms: known(response.cpu_time_ms),
+        cpu_count: known(response.cpu_count),
+        connections: count(response.connections),
+        max_connections: known(response.max_connections),
+        certificates: response.certificates.iter().map(certificate).collect(),
+        traffic: counters(response.messages_in, response.bytes_in, response.bytes_out),
+        topics: response.topics.iter().map(topic).collect(),
+        omitted_topics: count(response.omitted_topics),
+        latency_bounds_us: response.latency_bounds_us.iter().copied().map(count).collect(),
+        apis: response.apis.iter().map(api).collect(),
+    })
+}
+
+/// What is unknown if a broker does not respond to DescribeNode.
+pub(super) fn subject(node: i32) -> String {
+    format!("the version and statistics of broker {node}")
+}
+
+/// The statistics of each of these brokers that reports them.
+pub(super) async fn describe(survey: &Survey<'_>, brokers: &[i32], with_topics: bool) -> BTreeMap<i32, NodeStats> {
+    let request = DescribeNodeRequest::default();
+    let request = if with_topics { request } else { request.with_max_topics(0) };
+    let mut stats = BTreeMap::new();
+    for (node, response) in survey.send_to_each(brokers, &request).await {
+        match response.and_then(|response| in_response(&response)) {
+            Ok(found) => drop(stats.insert(node, found)),
+            Err(error) => survey.failed(subject(node), &error),
+        }
+    }
+    stats
+}

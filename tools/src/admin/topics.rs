@@ -1,0 +1,125 @@
+//! Topics with their partitions, record counts and sizes.
+
+use serde::Serialize;
+
+use super::disks::{self, Disks};
+use super::offsets::{self, Topics};
+use super::survey::{Survey, Unknown};
+use crate::client::{Client, ClientError, EARLIEST, LATEST, Offsets, Partition, Topic};
+
+/// All topics that the principal may describe, by name.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct TopicList {
+    pub(crate) topics: Vec<TopicSummary>,
+    pub(crate) unknown: Vec<Unknown>,
+}
+
+/// The totals of a topic's partitions.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct TopicSummary {
+    pub(crate) name: String,
+    pub(crate) id: String,
+    pub(crate) internal: bool,
+    pub(crate) partitions: usize,
+    pub(crate) replication_factor: usize,
+    pub(crate) without_leader: usize,
+    pub(crate) under_replicated: usize,
+    /// The offsets between log start and log end. A compacted or transactional topic has fewer records.
+    pub(crate) records: Option<i64>,
+    /// The size of one replica of each partition.
+    pub(crate) bytes: Option<u64>,
+}
+
+/// A topic and its partitions.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct TopicDetail {
+    pub(crate) summary: TopicSummary,
+    pub(crate) partitions: Vec<PartitionState>,
+    pub(crate) unknown: Vec<Unknown>,
+}
+
+/// A partition's replicas, offsets and size.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct PartitionState {
+    pub(crate) partition: i32,
+    /// -1 if there is none.
+    pub(crate) leader: i32,
+    pub(crate) replicas: Vec<i32>,
+    pub(crate) in_sync: Vec<i32>,
+    pub(crate) start_offset: Option<i64>,
+    pub(crate) end_offset: Option<i64>,
+    /// The size of the largest replica that was reported.
+    pub(crate) bytes: Option<u64>,
+}
+
+/// All topics, including the internal ones.
+pub(crate) async fn list(client: &Client) -> Result<TopicList, ClientError> {
+    let (survey, topics, brokers) = (Survey::new(client), client.topics().await?, client.nodes().await?);
+    let logs = Logs::describe(&survey, &topics, &brokers, None).await;
+    let topics = topics.values().map(|topic| summary(topic, &logs.partitions(topic))).collect();
+    Ok(TopicList { topics, unknown: survey.take_unknown() })
+}
+
+/// One topic. Fails with UNKNOWN_TOPIC_OR_PARTITION if it does not exist.
+pub(crate) async fn describe(client: &Client, name: &str) -> Result<TopicDetail, ClientError> {
+    let (survey, topic, mut brokers) = (Survey::new(client), client.topic(name).await?, client.nodes().await?);
+    brokers.retain(|node| topic.partitions.values().any(|partition| partition.replicas.contains(node)));
+    let topics = Topics::from([(topic.name.clone(), topic.clone())]);
+    let partitions = Logs::describe(&survey, &topics, &brokers, Some(&topic)).await.partitions(&topic);
+    Ok(TopicDetail { summary: summary(&topic, &partitions), partitions, unknown: survey.take_unknown() })
+}
+
+/// The offsets and sizes of logs.
+struct Logs {
+    starts: Offsets,
+    ends: Offsets,
+    disks: Disks,
+}
+
+impl Logs {
+    async fn describe(survey: &Survey<'_>, topics: &Topics, brokers: &[i32], only: Option<&Topic>) -> Logs {
+        let lookups = offsets::everywhere(topics, &[EARLIEST, LATEST]);
+        let (listed, disks) =
+            tokio::join!(offsets::list(survey, topics, &lookups), disks::describe(survey, brokers, only));
+        survey.failed_many("the offsets of some partitions", &listed.errors);
+        Logs { starts: listed.offsets(EARLIEST), ends: listed.offsets(LATEST), disks }
+    }
+
+    fn partitions(&self, topic: &Topic) -> Vec<PartitionState> {
+        let state = |(&index, partition): (&i32, &Partition)| {
+            let key = (topic.name.clone(), index);
+            let size = |node: &i32| disks::replica_bytes(&self.disks, *node, &topic.name, index);
+            PartitionState {
+                partition: index,
+                leader: partition.leader,
+                replicas: partition.replicas.clone(),
+                in_sync: partition.in_sync.clone(),
+                start_offset: self.starts.get(&key).copied(),
+                end_offset: self.ends.get(&key).copied(),
+                bytes: partition.replicas.iter().filter_map(size).max(),
+            }
+        };
+        topic.partitions.iter().map(state).collect()
+    }
+}
+
+fn summary(topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
+    let records = |it: &PartitionState| Some(it.end_offset?.saturating_sub(it.start_offset?).max(0));
+    TopicSummary {
+        name: topic.name.clone(),
+        id: id_text(topic.id),
+        internal: topic.internal,
+        partitions: partitions.len(),
+        replication_factor: topic.replication_factor(),
+        without_leader: partitions.iter().filter(|it| it.leader < 0).count(),
+        under_replicated: partitions.iter().filter(|it| it.in_sync.len() < it.replicas.len()).count(),
+        records: partitions.iter().try_fold(0_i64, |sum, it| Some(sum.saturating_add(records(it)?))),
+        bytes: partitions.iter().try_fold(0_u64, |sum, it| Some(sum.saturating_add(it.bytes?))),
+    }
+}
+
+/// Kafka shows ids as unpadded base64url of their 16 bytes.
+pub(crate) fn id_text(id: uuid::Uuid) -> String {
+    use base64::Engine;
+    base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(id.as_bytes())
+}
