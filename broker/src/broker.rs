@@ -11,7 +11,6 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::fetch::session::Sessions;
 use jackdaw_broker_core::quota::Quotas;
-use tokio::task::{JoinHandle, JoinSet};
 
 use crate::authentication::Authentication;
 use crate::authorizer::Authorizer;
@@ -19,7 +18,6 @@ use crate::cleaner::Cleaner;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
-use crate::cluster::liveness_runtime::LivenessRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds};
 use crate::coordinator::share_calls::ShareCalls;
@@ -35,6 +33,9 @@ use crate::partition::retained_sets::RetainedSets;
 use crate::partition::{Flusher, Reader};
 use crate::share_leader::ShareLeader;
 use crate::topics::Topics;
+
+#[doc(hidden)]
+pub use crate::compat::broker::*;
 
 /// The body of an answer that this node gives itself.
 pub(crate) type AnswerHere = Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>>;
@@ -105,18 +106,6 @@ pub enum Serving {
     Clients,
     /// Controllers, and brokers that ask the controller.
     Controller,
-}
-
-/// A broker that serves; [`Running::stop`] ends it.
-pub struct Running {
-    /// The broker.
-    pub broker: Arc<Broker>,
-    /// Listener names with the addresses they are bound to.
-    pub listening: Vec<(Arc<str>, std::net::SocketAddr)>,
-    pub(crate) tasks: Vec<JoinHandle<()>>,
-    /// They read the keys that sign tokens.
-    pub(crate) readers: JoinSet<()>,
-    pub(crate) liveness: LivenessRuntime,
 }
 
 impl Broker {

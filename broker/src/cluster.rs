@@ -6,7 +6,7 @@
 //! - `state`: the state that `control_plane` works with.
 
 pub mod channel;
-pub(crate) mod liveness_runtime;
+pub(crate) mod dedicated_runtime;
 pub(crate) mod metadata_cache;
 pub(crate) mod preflight;
 pub mod state;

@@ -33,6 +33,10 @@ pub(crate) mod authentication_tokens {
     pub use super::maps::Known;
 }
 
+pub(crate) mod broker {
+    pub use crate::start::Running;
+}
+
 pub(crate) mod cluster {
     pub mod call {
         pub use crate::control_plane::call::*;

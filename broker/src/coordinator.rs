@@ -3,7 +3,7 @@
 //!
 //! Reading order: `machine` (the interface of a state machine), `shards` (its partitions, their locks, the timer task),
 //! `load` (replays a partition), `batches` (records to batches), `timers` (deadlines); then `groups` with `committed`
-//! (committed offsets) `transactions` and `share_states`; `topic` (creates the internal topics), `placement` (the partition of a group
+//! (committed offsets) and `summaries` (for the metrics), `transactions` and `share_states`; `topic` (creates the internal topics), `placement` (the partition of a group
 //! or transactional id), `limit_warning` (logs rejections at a limit).
 
 mod batches;
@@ -17,6 +17,7 @@ mod placement;
 pub(crate) mod shards;
 pub(crate) mod share_calls;
 pub(crate) mod share_states;
+pub(crate) mod summaries;
 mod timers;
 mod topic;
 pub mod transactions;

@@ -1,6 +1,8 @@
-//! What the broker counts for Prometheus. Counters are kept as things happen; [`text`] looks up the state of logs and directories
-//! when somebody asks. Series are bounded by [`limits::METRIC_SERIES`] and [`limits::METRIC_TOPICS`].
-//! Labels that clients choose go through [`escape`]: the text format escapes no control character except the newline.
+//! What the broker counts as things happen, and the `scrape` to which each part adds its metrics. `http::metrics` has
+//! those that are read at scrape time.
+//!
+//! This file has the metrics of retention, with at most [`limits::METRIC_SERIES`] series each. Labels that clients choose go
+//! through [`escape`]: the text format escapes no control character except the newline.
 
 pub(crate) mod requests;
 pub(crate) mod scrape;
@@ -45,9 +47,9 @@ struct GroupPartition {
 }
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-pub(crate) struct PartitionLabels {
-    pub(crate) topic: String,
-    pub(crate) partition: i32,
+struct PartitionLabels {
+    topic: String,
+    partition: i32,
 }
 
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]

@@ -3,6 +3,7 @@
 //! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `assigned`, `replicas`: the partitions of one
 //!   fetcher, and which of them have changed. `session`: pure, what goes into a request.
 //! - `isr`: asks the controller for changes of ISRs.
+//! - `leader_offsets`: reads high watermarks and record times from the leaders, for the lag of groups.
 //!
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
 //! `api/fetch.rs`.
@@ -11,6 +12,7 @@ mod assigned;
 mod fetcher;
 mod fetchers;
 mod isr;
+pub(crate) mod leader_offsets;
 mod progress;
 mod replicas;
 mod round;

@@ -6,25 +6,24 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use futures_util::future::join_all;
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::config::table::METRICS_LISTENER;
 use jackdaw_broker_core::config::{Config, Listener};
 use jackdaw_broker_core::controller::features;
 use jackdaw_broker_core::fetch::session::Sessions;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::quota::Quotas;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 use crate::api::TABLE;
 use crate::api::shared::local_dispatch;
 use crate::authentication::{Authentication, MetadataState, confirm};
 use crate::authorizer::Authorizer;
-use crate::broker::{Broker, Running, Serving};
+use crate::broker::{Broker, Serving};
 use crate::cleaner::Cleaner;
 use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
-use crate::cluster::liveness_runtime::LivenessRuntime;
+use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
@@ -33,7 +32,8 @@ use crate::coordinator::share_calls::ShareCalls;
 use crate::coordinator::share_states::ShareStates;
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
-use crate::http::server as metrics_listener;
+use crate::http::health::Phase;
+use crate::http::server::MetricsListener;
 use crate::metrics::Metrics;
 use crate::metrics::requests::RequestMetrics;
 use crate::metrics::workers::WorkerLoad;
@@ -99,6 +99,19 @@ impl From<DirsError> for StartError {
     }
 }
 
+/// A broker that serves; [`Running::stop`] ends it.
+pub struct Running {
+    /// The broker.
+    pub broker: Arc<Broker>,
+    /// Listener names with the addresses they are bound to.
+    pub listening: Vec<(Arc<str>, std::net::SocketAddr)>,
+    tasks: Vec<JoinHandle<()>>,
+    /// They read the keys that sign tokens.
+    readers: JoinSet<()>,
+    liveness: DedicatedRuntime,
+    metrics_listener: MetricsListener,
+}
+
 /// What there is before the data directories are open.
 #[derive(Clone)]
 struct EarlyParts {
@@ -121,7 +134,7 @@ impl Broker {
         let tls = Arc::new(Tls::load_with(&config, |_| is_new)?);
         let early = EarlyParts { clock, authentication, tls };
         let threads = Threads::start()?;
-        let liveness = LivenessRuntime::start()?;
+        let liveness = DedicatedRuntime::start("liveness")?;
         // Bound before the data is touched, so that a port in use does not cost a recovery. Clients are refused until the broker
         // serves: they try another broker at once, instead of waiting for their timeout.
         let mut bound = Vec::with_capacity(config.listeners.len());
@@ -133,17 +146,18 @@ impl Broker {
             let bound = threads.handle().spawn(async move { bind(&name, &host, port).await }).await;
             controllers.push(bound.map_err(std::io::Error::other)??);
         }
-        let metrics = match config.metrics_listener() {
-            Some((host, port)) => Some(bind(METRICS_LISTENER, &host, port).await?),
-            None => None,
-        };
+        let mut metrics_listener = MetricsListener::new(&early.clock);
+        if let Some((host, port)) = config.metrics_listener() {
+            metrics_listener.listen(DedicatedRuntime::start("metrics")?, host, port).await?;
+        }
         let readers = key_refresh::begin(&early.authentication, &config).await;
         let (config, controllers) = Broker::settle_cluster(config, &early, controllers, &threads).await?;
+        metrics_listener.monitor.enter(Phase::Starting("opening and recovering the log directories"));
         let (broker, earlier) = tokio::task::block_in_place(|| Broker::open(config, early, threads))?;
         let listening: Vec<_> = bound.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         broker.ports.store(Arc::new(listening.iter().map(|(name, address)| (name.clone(), address.port())).collect()));
-        let mut running = Running { broker, listening, tasks: Vec::new(), readers, liveness };
-        match running.begin(controllers, bound, metrics, earlier).await {
+        let mut running = Running { broker, listening, tasks: Vec::new(), readers, liveness, metrics_listener };
+        match running.begin(controllers, bound, earlier).await {
             Ok(()) => Ok(running),
             Err(error) => {
                 // Left as cleanly as it was found.
@@ -320,10 +334,11 @@ impl Running {
         &mut self,
         controllers: Vec<Bound>,
         reserved: Vec<Reserved>,
-        metrics: Option<Bound>,
         earlier: Option<Store>,
     ) -> Result<(), StartError> {
         let (broker, tasks) = (self.broker.clone(), &mut self.tasks);
+        let monitor = self.metrics_listener.monitor.clone();
+        monitor.enter(Phase::Starting("catching up with the active controller"));
         tokio::task::block_in_place(|| broker.secure_controller_listeners())?;
         tasks.extend(broker.join(controllers));
         if !broker.cluster.is_alone() {
@@ -339,6 +354,7 @@ impl Running {
         }
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
+        monitor.enter(Phase::Starting("opening the partitions"));
         tokio::task::block_in_place(|| broker.host(earlier.as_ref()))?;
         broker.set_metadata_state(MetadataState::Current);
         tokio::task::block_in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
@@ -365,14 +381,12 @@ impl Running {
         tasks.push(tokio::spawn(crate::tasks::cleaner::run(broker.cleaner.clone())));
         tasks.push(tokio::spawn(replication::run(broker.clone())));
         tasks.push(tokio::spawn(leader_balance::run(broker.clone())));
-        if let Some(bound) = metrics {
-            tracing::info!(address = %bound.address, "serving Prometheus metrics at /metrics");
-            tasks.push(tokio::spawn(metrics_listener::serve(bound, broker.clone())));
-        }
+        monitor.attach(broker.clone());
         tasks.push(self.liveness.spawn(members::run(broker.clone())));
         tasks.push(tokio::spawn(growth::run(broker.clone())));
         tasks.push(tokio::spawn(credential_upkeep::run(broker.clone())));
         if broker.cluster.roles().broker {
+            monitor.enter(Phase::Starting("registering with the active controller"));
             // This opens the connection for heartbeats, whose task stays on the runtime that opened it.
             let joining = broker.clone();
             self.liveness
@@ -386,16 +400,19 @@ impl Running {
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
         }
         tasks.extend(bound.into_iter().map(|bound| tokio::spawn(serve(bound, broker.clone()))));
+        monitor.enter(Phase::Serving);
         Ok(())
     }
 
     /// Hands over what it leads, takes no more requests, closes connections, and leaves the data directories clean.
     pub async fn stop(self) {
+        self.metrics_listener.monitor.enter(Phase::Stopping);
         if self.broker.cluster.roles().broker {
             let broker = self.broker.clone();
             // A panic has been reported by the panic hook.
             let _ = self.liveness.spawn(async move { lifecycle::leave(&broker).await }).await;
         }
+        self.metrics_listener.monitor.detach();
         self.broker.connections.stop();
         self.broker.groups.stop();
         self.broker.transactions.stop();
@@ -415,6 +432,7 @@ impl Running {
             broker.cleaner.stop();
             log_dirs::close(broker.flushers());
         });
+        self.metrics_listener.stop().await;
     }
 }
 

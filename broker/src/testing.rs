@@ -16,9 +16,10 @@ use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, Operation, Origin};
 use uuid::Uuid;
 
 use crate::api::{ConnectionInfo, Context, Handler, Reply, Serving};
-use crate::broker::{Broker, Running};
+use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::partition::{Flusher, Partition};
+use crate::start::Running;
 
 /// A broker on a directory of its own.
 pub(crate) struct TestBroker {

@@ -9,6 +9,7 @@
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `moves`; at
 //!   startup `log_dirs`, `found_logs` and `known_dirs`.
 
+mod changes;
 mod command_lock;
 mod commands;
 mod dynamic;
@@ -46,6 +47,7 @@ use uuid::Uuid;
 
 use crate::partition::{Flusher, Partition, View};
 use crate::topics::log_dirs::FailedDir;
+use changes::Changes;
 pub use commands::CreatedTopic;
 pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
@@ -152,6 +154,11 @@ impl Topics {
         self.hosting.published.close();
         self.store.quorum.stop();
         self.hosting.join();
+    }
+
+    /// The counts of ISR changes and unclean elections.
+    pub(crate) fn changes(&self) -> &Changes {
+        &self.hosting.changes
     }
 
     /// What partitions see of the cluster.

@@ -23,7 +23,8 @@ use super::shared::group::{owned, wire};
 use super::shared::response_budget::{ResponseLimit, Room, once};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::share_state::lag::{ByPartition, high_watermarks, lag, summaries};
+use crate::replication::leader_offsets::ByPartition;
+use crate::share_state::lag::{high_watermarks, lag, summaries};
 
 const LAG_SINCE: i16 = 1;
 const UNKNOWN_LAG: i64 = -1;

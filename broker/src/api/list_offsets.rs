@@ -7,10 +7,13 @@
 //! Version 0 returns a list instead: the segment boundaries up to that time, newest first, by the files' modification times.
 //!
 //! An offset that is looked for and not found is -1 with timestamp -1 and no error.
+//!
+//! Other brokers add [`RECORD_TIMES_TAG`] to a partition, for the lag of their groups in seconds.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use jackdaw_protocol::extensions::{RECORD_TIMES_TAG, read_longs, write_longs};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, ResponseError, TopicName};
@@ -20,6 +23,7 @@ use jackdaw_storage::TimestampOffset;
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
+use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -76,15 +80,15 @@ impl Handler for ListOffsetsRequest {
         }
         let now_ms = ctx.broker.clock.now_ms();
         let searching = tokio::spawn(async move {
-            let mut found = Vec::with_capacity(searches.len());
+            let (mut found, mut times_left) = (Vec::with_capacity(searches.len()), MAX_RECORD_TIMES);
             for Search { topic, partition, request } in searches {
                 // The leader may have changed while the lookup was queued.
                 let search = || {
-                    check(&partition, &request, visible, version)
-                        .and_then(|()| look_up(&partition, &request, visible, version, now_ms))
+                    let result = check(&partition, &request, visible, version)
+                        .and_then(|()| look_up(&partition, &request, visible, version, now_ms));
+                    with_record_times(response(&request, result, version), &partition, &request, &mut times_left)
                 };
-                let result = partition.on_disk_thread(search).await;
-                found.push((topic, response(&request, result, version)));
+                found.push((topic, partition.on_disk_thread(search).await));
             }
             found
         });
@@ -129,7 +133,8 @@ fn respond_from_memory(
             } else {
                 find(&topic.name, &asked, ctx).and_then(|partition| {
                     check(&partition, &asked, visible, ctx.api_version)?;
-                    if !needs_disk(&partition, asked.timestamp) {
+                    let wants_times = asked.unknown_tagged_fields.contains_key(&RECORD_TIMES_TAG);
+                    if !wants_times && !needs_disk(&partition, asked.timestamp) {
                         return look_up(&partition, &asked, visible, version, now_ms);
                     }
                     searches.push(Search { topic: topic.name.clone(), partition, request: asked.clone() });
@@ -141,6 +146,20 @@ fn respond_from_memory(
         }
     }
     answers
+}
+
+/// Adds the record times that `request` names, as far as the request's budget `left` allows. Waits for the disk.
+fn with_record_times(
+    response: ListOffsetsPartitionResponse,
+    partition: &Partition,
+    request: &ListOffsetsPartition,
+    left: &mut usize,
+) -> ListOffsetsPartitionResponse {
+    let offsets = request.unknown_tagged_fields.get(&RECORD_TIMES_TAG).filter(|_| response.error_code == 0);
+    let Some(offsets) = offsets.map(read_longs) else { return response };
+    let times: Vec<i64> = offsets.into_iter().take(*left).map(|offset| record_time(partition, offset)).collect();
+    *left -= times.len();
+    response.with_unknown_tagged_field(RECORD_TIMES_TAG, write_longs(&times))
 }
 
 fn assemble(responses: Responses) -> ListOffsetsResponse {

@@ -80,6 +80,10 @@ enum Calls {
     Heartbeats,
     /// Requests of clients for the controller, which may wait for logs there. ISR changes must not wait behind them.
     Forwarded,
+    /// High watermarks for the metrics, on the runtime of the metrics listener.
+    Lag,
+    /// Timestamps of records for the metrics, for which the leader waits for its disk.
+    RecordTimes,
 }
 
 /// Connections to the controller and to other brokers.
@@ -231,6 +235,16 @@ impl Channel {
     /// The connection for requests to a share coordinator.
     pub(crate) fn broker_for_share_state(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::ShareState)
+    }
+
+    /// The connection on which the metrics read high watermarks.
+    pub(crate) fn broker_for_lag(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::Lag)
+    }
+
+    /// The connection on which the metrics read timestamps, so that a slow disk delays no high watermark.
+    pub(crate) fn broker_for_record_times(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::RecordTimes)
     }
 
     fn to_broker(&self, image: &Image, broker: i32, calls: Calls) -> Option<Arc<Peer>> {

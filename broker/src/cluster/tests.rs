@@ -14,7 +14,8 @@ use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
 use jackdaw_storage::OpenError;
 
 use super::channel::Active;
-use crate::broker::{Broker, Running};
+use crate::broker::Broker;
+use crate::start::Running;
 use crate::start::StartError;
 use crate::testing::topic;
 

@@ -287,7 +287,8 @@ pub(crate) async fn observe(broker: Arc<Broker>) {
         let servers = broker.cluster.bootstrap_servers();
         let Some(address) = servers.get(turn % servers.len().max(1)) else { return };
         loop {
-            let answer = wire.pull(address, observer.request(PULL_BYTES, LONG_POLL)).await;
+            let request = observer.request(PULL_BYTES, LONG_POLL);
+            let answer = broker.topics.quorum().stats().count(request.len(), wire.pull(address, request)).await;
             let taken = answer.and_then(|answer| observer.take(&answer).map_err(|error| error.to_string()));
             if observer.is_superseded() {
                 let reason = "the metadata quorum was replaced by `jackdaw cluster recover`: restart this broker";

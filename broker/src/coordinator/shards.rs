@@ -140,6 +140,15 @@ impl<M: Machine> Shards<M> {
         Ok(())
     }
 
+    /// Like [`Shards::each`], but skips the machines that are not loaded or whose lock is held by a slow append.
+    pub(crate) fn each_available(&self, mut visit: impl FnMut(&M)) {
+        for cell in self.all() {
+            if let Some(inner) = cell.inner.lock_unless_stalled().filter(|inner| inner.status == Status::Ready) {
+                visit(&inner.machine);
+            }
+        }
+    }
+
     /// Stops: parked clients are sent to look for the coordinator again.
     pub(crate) fn stop(&self) {
         self.all().iter().for_each(|cell| cell.stop());

@@ -1,4 +1,5 @@
-//! The HTTP listener of `metrics.listener`. It serves only `/metrics`.
+//! The HTTP listener of `metrics.listener`. It serves `/metrics`, `/livez` and `/readyz` on a runtime of its own, from
+//! the beginning of the startup to the end of the shutdown.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -10,32 +11,83 @@ use hyper::header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::table::METRICS_LISTENER;
 use jackdaw_broker_core::limits;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
 
 use crate::broker::Broker;
-use crate::http::metrics::render;
+use crate::cluster::dedicated_runtime::DedicatedRuntime;
+use crate::http::health::Phase;
+use crate::http::monitor::Monitor;
 use crate::metrics::scrape::Format;
-use crate::net::bind::Bound;
+use crate::net::bind::{Bound, ListenError, bind};
 
 const OPEN_METRICS: HeaderValue =
     HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
 const OLDER_TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 const PLAIN: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
-/// Answers until the task is dropped.
+/// The listener of one node. Dropping it closes its port.
+pub(crate) struct MetricsListener {
+    pub(crate) monitor: Arc<Monitor>,
+    /// `None` without `metrics.listener`.
+    serving: Option<(DedicatedRuntime, JoinHandle<()>)>,
+}
+
+impl MetricsListener {
+    /// Has no port yet. Must be called on the runtime of the request workers.
+    pub(crate) fn new(clock: &Clock) -> MetricsListener {
+        MetricsListener { monitor: Arc::new(Monitor::new(clock)), serving: None }
+    }
+
+    /// Binds the port, and serves it on `runtime`.
+    pub(crate) async fn listen(
+        &mut self,
+        runtime: DedicatedRuntime,
+        host: String,
+        port: u16,
+    ) -> Result<(), ListenError> {
+        // A socket belongs to the runtime that opened it.
+        let binding = runtime.spawn(async move { bind(METRICS_LISTENER, &host, port).await });
+        let bound = binding.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?;
+        tracing::info!(address = %bound.address, "serving Prometheus metrics at /metrics, and /livez and /readyz");
+        let task = runtime.spawn(accept(bound, self.monitor.clone()));
+        self.serving = Some((runtime, task));
+        Ok(())
+    }
+
+    /// Returns once the port is closed.
+    pub(crate) async fn stop(self) {
+        if let Some((_runtime, task)) = self.serving {
+            task.abort();
+            // It ends as cancelled.
+            let _ = task.await;
+        }
+    }
+}
+
+/// Serves the endpoints of a running broker on the current runtime, until the task is dropped.
 pub async fn serve(bound: Bound, broker: Arc<Broker>) {
+    let monitor = Monitor::new(&broker.clock);
+    monitor.attach(broker);
+    monitor.enter(Phase::Serving);
+    accept(bound, Arc::new(monitor)).await;
+}
+
+async fn accept(bound: Bound, monitor: Arc<Monitor>) {
     let places = Arc::new(Semaphore::new(limits::METRICS_CONNECTIONS));
     loop {
         // Clients beyond the bound wait in the backlog.
         let Ok(place) = places.clone().acquire_owned().await else { return };
         match bound.accept().await {
             Ok((stream, _)) => {
-                let broker = broker.clone();
+                let monitor = monitor.clone();
                 tokio::spawn(async move {
                     // A connection that takes longer holds a place that others need.
-                    let _ = tokio::time::timeout(limits::METRICS_DEADLINE, converse(stream, broker)).await;
+                    let _ = tokio::time::timeout(limits::METRICS_DEADLINE, converse(stream, monitor)).await;
                     drop(place);
                 });
             }
@@ -47,12 +99,13 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
     }
 }
 
-async fn converse(stream: TcpStream, broker: Arc<Broker>) {
+async fn converse(stream: TcpStream, monitor: Arc<Monitor>) {
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
         let accepted = request.headers().get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
         let accepted = accepted.collect::<Vec<_>>().join(",");
-        let answer = answer(request.method(), request.uri().path(), &accepted, &broker);
-        async move { Ok::<_, Infallible>(answer) }
+        let format = if prefers_older_text(&accepted) { Format::Text } else { Format::OpenMetrics };
+        let (method, uri, monitor) = (request.method().clone(), request.uri().clone(), monitor.clone());
+        async move { Ok::<_, Infallible>(respond(&method, uri.path(), format, &monitor).await) }
     });
     let mut http = hyper::server::conn::http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(limits::METRICS_DEADLINE).keep_alive(false);
@@ -75,16 +128,23 @@ fn prefers_older_text(accepted: &str) -> bool {
     weight("text/plain") > weight("application/openmetrics-text")
 }
 
-fn answer(method: &Method, path: &str, accepted: &str, broker: &Broker) -> Response<Full<Bytes>> {
-    let format = if prefers_older_text(accepted) { Format::Text } else { Format::OpenMetrics };
-    let (status, kind, body) = match (method, path) {
-        (&Method::GET | &Method::HEAD, "/metrics") => match render(broker, format) {
+async fn respond(method: &Method, path: &str, format: Format, monitor: &Monitor) -> Response<Full<Bytes>> {
+    let plain = |status, text: &str| (status, PLAIN, format!("{text}\n"));
+    let health = |result: Result<String, String>, good: &str| match result {
+        Ok(reason) => plain(StatusCode::OK, &format!("{good}: {reason}")),
+        Err(reason) => plain(StatusCode::SERVICE_UNAVAILABLE, &format!("not {good}: {reason}")),
+    };
+    let is_read = matches!(*method, Method::GET | Method::HEAD);
+    let (status, kind, body) = match path {
+        "/metrics" | "/livez" | "/readyz" if !is_read => plain(StatusCode::METHOD_NOT_ALLOWED, "GET only"),
+        "/metrics" => match monitor.scrape(format).await {
             Ok(text) if format == Format::Text => (StatusCode::OK, OLDER_TEXT, text),
             Ok(text) => (StatusCode::OK, OPEN_METRICS, text),
-            Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, PLAIN, error.to_string()),
+            Err(error) => plain(StatusCode::INTERNAL_SERVER_ERROR, &error),
         },
-        (_, "/metrics") => (StatusCode::METHOD_NOT_ALLOWED, PLAIN, "GET only\n".to_owned()),
-        _ => (StatusCode::NOT_FOUND, PLAIN, "not found: the only path is /metrics\n".to_owned()),
+        "/livez" => health(monitor.liveness().await, "live"),
+        "/readyz" => health(monitor.readiness(), "ready"),
+        _ => plain(StatusCode::NOT_FOUND, "not found: the paths are /metrics, /livez and /readyz"),
     };
     let mut response = Response::new(Full::new(Bytes::from(body)));
     *response.status_mut() = status;

@@ -21,10 +21,12 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display, Write};
 
 use jackdaw_broker_core::latency::{BOUNDS_MICROS, Latencies};
-use jackdaw_broker_core::limits;
 use jackdaw_security::text::needs_escape;
 use prometheus_client::encoding::text::encode_registry;
 use prometheus_client::registry::Registry;
+
+/// The most series of one metric in a scrape.
+pub(crate) const MAX_SERIES: usize = 20_000;
 
 /// The exposition format of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +56,8 @@ impl Labels {
 
     /// These labels and one more.
     pub(crate) fn with(&self, name: &str, value: &dyn Display) -> Labels {
-        let mut labels = self.clone();
+        let mut labels = Labels(String::with_capacity(self.0.len() + name.len() + 16));
+        labels.0.push_str(&self.0);
         labels.push(name, value);
         labels
     }
@@ -98,6 +101,23 @@ impl Write for LabelValue<'_> {
 pub(crate) trait Value: Copy {
     /// Appends the value to `text`.
     fn write(self, text: &mut String);
+
+    /// An unknown value has no series.
+    fn is_known(self) -> bool {
+        true
+    }
+}
+
+impl<V: Value> Value for Option<V> {
+    fn write(self, text: &mut String) {
+        if let Some(value) = self {
+            value.write(text);
+        }
+    }
+
+    fn is_known(self) -> bool {
+        self.is_some_and(V::is_known)
+    }
 }
 
 macro_rules! integer_values {
@@ -157,6 +177,20 @@ impl Scrape {
         self.counters(name, help).add(Labels::NONE, value);
     }
 
+    /// Adds a gauge with a series for each row.
+    pub(crate) fn gauge_rows<R, V: Value>(
+        &mut self,
+        name: &str,
+        help: &str,
+        rows: &[(Labels, R)],
+        value: impl Fn(&R) -> V,
+    ) {
+        let mut series = self.gauges(name, help);
+        for (labels, row) in rows {
+            series.add(labels, value(row));
+        }
+    }
+
     /// Begins a gauge with labels.
     pub(crate) fn gauges<'a>(&'a mut self, name: &'a str, help: &str) -> Series<'a> {
         self.begin(name, name, "gauge", help)
@@ -212,7 +246,7 @@ impl Scrape {
     }
 }
 
-/// The series of one metric. Those past [`limits::METRIC_SERIES`] are omitted and counted.
+/// The series of one metric. Those past [`MAX_SERIES`] are omitted and counted.
 pub(crate) struct Series<'a> {
     scrape: &'a mut Scrape,
     name: &'a str,
@@ -222,7 +256,7 @@ pub(crate) struct Series<'a> {
 impl Series<'_> {
     /// Adds a series of a gauge or counter. No two series of a metric may have the same labels.
     pub(crate) fn add(&mut self, labels: &Labels, value: impl Value) {
-        if self.admit() {
+        if value.is_known() && self.admit() {
             self.sample("", labels, value);
         }
     }
@@ -252,7 +286,7 @@ impl Series<'_> {
 
     fn admit(&mut self) -> bool {
         self.count += 1;
-        let fits = self.count <= limits::METRIC_SERIES;
+        let fits = self.count <= MAX_SERIES;
         if !fits {
             self.scrape.omit(self.name, 1);
         }
@@ -290,3 +324,6 @@ pub fn older_text(text: &str) -> String {
     }
     older
 }
+
+#[cfg(test)]
+mod tests;

@@ -24,7 +24,8 @@ use jackdaw_storage::{FileSystem, Operation};
 use parking_lot::{Condvar, Mutex};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::broker::{Broker, Running};
+use crate::broker::Broker;
+use crate::start::Running;
 use crate::testing::topic;
 use crate::topics::log_dirs::tests::inject;
 

@@ -13,6 +13,7 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use parking_lot::Mutex;
 
+use super::changes::Changes;
 use super::log_dirs::FailedDir;
 use super::log_queues::LogQueues;
 use super::moves::Moves;
@@ -50,6 +51,7 @@ pub(super) struct Hosting {
     log_workers: Mutex<Vec<JoinHandle<()>>>,
     pub(super) registry: ArcSwap<Registry>,
     pub(super) view: Arc<View>,
+    pub(super) changes: Changes,
     /// Partitions may be in log directories that are missing.
     pub(super) has_offline: AtomicBool,
 }
@@ -73,6 +75,7 @@ impl Hosting {
             dirs,
             failed_dirs,
             moves: Moves::default(),
+            changes: Changes::default(),
             quorum,
             queues: Mutex::new(LogQueues::new(senders)),
             hosts: AtomicBool::new(false),

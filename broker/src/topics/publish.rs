@@ -159,6 +159,9 @@ impl Opener<'_, '_> {
         }
         let hosting = self.update.hosting;
         let is_ours = |partition: &PartitionImage| partition.replicas.contains(&hosting.node_id);
+        if let Some(was) = was.filter(|_| partition.leader == hosting.node_id) {
+            hosting.changes.count(was, partition);
+        }
         if let Some(open) = topic.hosted[index].clone() {
             open.update_role(&hosting.view, partition);
             if !is_ours(partition) {

@@ -3,6 +3,8 @@
 //! It runs on threads of its own, which nothing else blocks: a leader that is late with its heartbeats is given up.
 //! So it is not in `jackdaw_broker_core::metadata`, which is pure.
 
+mod stats;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,6 +25,7 @@ use tokio::sync::watch;
 use super::error::ChangeError;
 use super::store::MetadataError;
 use super::timed_disk::Timed;
+use stats::{Counted, QuorumStats};
 
 /// How long a node alone may take until it leads itself: it has only its own files to read.
 const ALONE_PATIENCE: Duration = Duration::from_secs(60);
@@ -52,6 +55,7 @@ pub struct MetadataQuorum {
     id: u64,
     /// The syncs of its log, on a voter.
     syncs: Option<Arc<Histogram>>,
+    stats: Arc<QuorumStats>,
 }
 
 /// The threads of the quorum, and of the controller listener.
@@ -97,6 +101,8 @@ impl MetadataQuorum {
         let machine = MetadataMachine::new(news.clone());
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
         let syncs = Arc::<Histogram>::default();
+        let stats = Arc::<QuorumStats>::default();
+        options.transport = Arc::new(Counted { transport: options.transport, stats: stats.clone() });
         let recorded = syncs.clone();
         let timed = move |inner: Arc<dyn Disk>| -> Arc<dyn Disk> { Arc::new(Timed { inner, syncs: recorded }) };
         handle.spawn(async move {
@@ -120,6 +126,7 @@ impl MetadataQuorum {
             threads: Mutex::new(Some(threads)),
             id,
             syncs: Some(syncs),
+            stats,
             is_importing: AtomicBool::default(),
         })
     }
@@ -136,6 +143,7 @@ impl MetadataQuorum {
             threads: Mutex::new(Some(threads)),
             id: 0,
             syncs: None,
+            stats: Arc::default(),
             is_importing: AtomicBool::default(),
         }
     }
@@ -148,6 +156,25 @@ impl MetadataQuorum {
     /// How long the syncs of the metadata log took; `None` on an observer, which has no log.
     pub(crate) fn syncs(&self) -> Option<Latencies> {
         self.syncs.as_deref().map(Histogram::read)
+    }
+
+    /// The counters of its requests and commits.
+    pub(crate) fn stats(&self) -> &QuorumStats {
+        &self.stats
+    }
+
+    /// The offset after the last entry that this node has applied.
+    pub(crate) fn high_watermark(&self) -> u64 {
+        let applied = match &self.node {
+            Node::Voter(quorum) => quorum.applied(),
+            Node::Observer(observer) => observer.applied(),
+        };
+        applied.borrow().index + 1
+    }
+
+    /// The offset after the last entry that this node has. An observer has only those that it has applied.
+    pub(crate) fn log_end_offset(&self) -> u64 {
+        self.as_voter().and_then(Quorum::last_index).map_or_else(|| self.high_watermark(), |index| index + 1)
     }
 
     pub(super) fn news(&self) -> &Arc<News> {
@@ -236,7 +263,8 @@ impl MetadataQuorum {
             let leader = self.leadership().borrow().leader.and_then(|id| i32::try_from(id).ok());
             return Err(ChangeError::NotController { leader });
         };
-        let reply = quorum.propose_blocking(machine::command(base, records)).map_err(|error| match error {
+        let commit = || quorum.propose_blocking(machine::command(base, records));
+        let reply = self.stats.time_commit(commit).map_err(|error| match error {
             ProposeError::NotLeader { leader } => {
                 ChangeError::NotController { leader: leader.and_then(|id| i32::try_from(id).ok()) }
             }

@@ -1,0 +1,60 @@
+//! Copies the groups of this coordinator and their committed offsets, for the metrics.
+
+use jackdaw_broker_core::group::assignors::Assignment;
+use jackdaw_broker_core::group::{GroupId, GroupType};
+use jackdaw_broker_core::metadata::image::Image;
+use uuid::Uuid;
+
+use super::groups::Groups;
+
+/// A group with a longer id is omitted, because each of its series would repeat the id.
+const MAX_ID_BYTES: usize = 255;
+
+/// One group.
+pub(crate) struct GroupSummary {
+    pub(crate) id: GroupId,
+    pub(crate) is_share_group: bool,
+    pub(crate) members: usize,
+    /// Topic id, partition and committed offset, topic by topic.
+    pub(crate) offsets: Vec<(Uuid, i32, i64)>,
+    /// The partitions for which a share group has state.
+    pub(crate) share_partitions: Assignment,
+}
+
+/// The groups that fit into a limit.
+#[derive(Default)]
+pub(crate) struct GroupSummaries {
+    pub(crate) groups: Vec<GroupSummary>,
+    pub(crate) omitted_groups: usize,
+    /// The partitions of the omitted groups.
+    pub(crate) omitted_partitions: usize,
+}
+
+impl Groups {
+    /// At most `limit` groups with at most `limit` partitions in all. A group is complete or omitted. The groups of a
+    /// coordinator partition that is loading, or whose lock is held by a slow append, are missing.
+    pub(crate) fn summaries(&self, image: &Image, limit: usize) -> GroupSummaries {
+        let (mut found, mut partitions_left) = (GroupSummaries::default(), limit);
+        self.shards.each_available(|shard| {
+            for (id, group_type, members, committed) in shard.summaries() {
+                let mut offsets = Vec::new();
+                for (topic, partitions) in committed.by_topic() {
+                    let Some(topic) = image.topic(topic) else { continue };
+                    let valid = partitions.filter(|(_, it)| it.offset >= 0 && !it.is_of_another(Some(topic.id)));
+                    offsets.extend(valid.map(|(index, value)| (topic.id, index, value.offset)));
+                }
+                let is_share_group = group_type == GroupType::Share;
+                let share_partitions = if is_share_group { shard.share_partitions(id) } else { Assignment::new() };
+                let count = offsets.len() + share_partitions.values().map(|indexes| indexes.len()).sum::<usize>();
+                if count > partitions_left || found.groups.len() >= limit || id.len() > MAX_ID_BYTES {
+                    found.omitted_groups += 1;
+                    found.omitted_partitions += count;
+                    continue;
+                }
+                partitions_left -= count;
+                found.groups.push(GroupSummary { id: id.clone(), is_share_group, members, offsets, share_partitions });
+            }
+        });
+        found
+    }
+}

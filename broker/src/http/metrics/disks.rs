@@ -1,0 +1,87 @@
+//! The metrics of log directories: space, failures and corruption.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use jackdaw_storage::DamagedRange;
+
+use crate::broker::Broker;
+use crate::metrics::scrape::{Labels, Scrape};
+use crate::partition::Flusher;
+
+/// The facts of a log directory that may take a wait for its disk.
+pub(super) struct DirReading {
+    total_and_usable_bytes: Option<(u64, u64)>,
+    corrupt: Vec<DamagedRange>,
+}
+
+impl DirReading {
+    pub(super) fn read(flusher: &Flusher) -> DirReading {
+        let dir = flusher.dir();
+        DirReading { total_and_usable_bytes: dir.total_and_usable_bytes().ok(), corrupt: dir.damaged_ranges() }
+    }
+}
+
+/// A log directory in one scrape.
+pub(super) struct DirState {
+    /// The last reading that finished.
+    pub(super) reading: Option<Arc<DirReading>>,
+    /// Whether that is this scrape's reading.
+    pub(super) is_responsive: bool,
+}
+
+impl DirState {
+    /// Waits for the disk.
+    pub(super) fn read(flusher: &Flusher) -> DirState {
+        DirState { reading: Some(Arc::new(DirReading::read(flusher))), is_responsive: true }
+    }
+
+    fn total_and_usable_bytes(&self) -> Option<(u64, u64)> {
+        self.reading.as_ref()?.total_and_usable_bytes
+    }
+}
+
+fn labels(path: &Path) -> Labels {
+    Labels::new(&[("dir", &path.display())])
+}
+
+pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState]) {
+    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir());
+    let rows: Vec<_> = dirs().zip(states).map(|(dir, state)| (labels(dir.path()), state)).collect();
+    let help = "Size of the log directory's file system";
+    scrape.gauge_rows("jackdaw_log_dir_capacity_bytes", help, &rows, |it| Some(it.total_and_usable_bytes()?.0));
+    let help = "Free disk space on the log directory's file system";
+    scrape.gauge_rows("jackdaw_log_dir_usable_bytes", help, &rows, |it| Some(it.total_and_usable_bytes()?.1));
+    let help = "Whether the log directory did not report its free space in time for this scrape";
+    scrape.gauge_rows("jackdaw_log_dir_unresponsive", help, &rows, |it| !it.is_responsive);
+
+    let opened = dirs().map(|dir| (labels(dir.path()), dir.is_online()));
+    let failed = broker.topics.failed_dirs().iter().map(|dir| (labels(&dir.path), false));
+    let rows: Vec<_> = opened.chain(failed).collect();
+    scrape.gauge_rows("jackdaw_log_dir_online", "Whether the log directory is online", &rows, |is_online| *is_online);
+    let offline = rows.iter().filter(|(_, is_online)| !is_online).count();
+    let help = "Log directories that are offline after a failure";
+    scrape.gauge("jackdaw_log_dirs_offline", help, offline);
+    scrape.gauge("kafka_log_logmanager_offlinelogdirectorycount", help, offline);
+    let help = "Log directories that reject appends because the disk is full";
+    scrape.gauge("jackdaw_log_dirs_full", help, dirs().filter(|dir| dir.is_full()).count());
+    collect_corruption(scrape, states);
+}
+
+fn collect_corruption(scrape: &mut Scrape, states: &[DirState]) {
+    let (mut ranges, mut quarantined) = (BTreeMap::<_, usize>::new(), BTreeSet::new());
+    for range in states.iter().flat_map(|state| &state.reading).flat_map(|reading| &reading.corrupt) {
+        *ranges.entry((&range.topic, range.partition)).or_default() += 1;
+        if range.quarantined {
+            quarantined.insert((&range.topic, range.partition));
+        }
+    }
+    let mut series =
+        scrape.gauges("jackdaw_log_damaged_ranges", "Offset ranges that are unreadable because of corruption");
+    for ((topic, partition), count) in ranges {
+        series.add(&Labels::new(&[("topic", topic), ("partition", &partition)]), count);
+    }
+    let help = "Partitions that reject writes because corruption was found at startup";
+    scrape.gauge("jackdaw_partitions_quarantined", help, quarantined.len());
+}

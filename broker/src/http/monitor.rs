@@ -1,0 +1,87 @@
+//! What the metrics listener knows of its node, from before the broker exists until after it has stopped.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use jackdaw_broker_core::clock::Clock;
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+
+use super::health::{self, Phase};
+use super::metrics::sampler::Sampler;
+use super::metrics::{process, render};
+use crate::broker::Broker;
+use crate::metrics::scrape::{Format, Scrape};
+
+pub(crate) struct Monitor {
+    /// The wall clock at startup.
+    started_ms: i64,
+    /// The runtime of the request workers.
+    workers: Handle,
+    phase: Mutex<Phase>,
+    /// Set once the logs are open. Before that, counts of partitions would be zero instead of unknown.
+    sampler: ArcSwapOption<Sampler>,
+    /// Held while a response is rendered, so that scrapes use one core at most.
+    rendering: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Monitor {
+    /// Must be called on the runtime of the request workers.
+    pub(crate) fn new(clock: &Clock) -> Monitor {
+        Monitor {
+            started_ms: clock.now_ms() - clock.monotonic().as_millis() as i64,
+            workers: Handle::current(),
+            phase: Mutex::new(Phase::Starting("looking for the controllers")),
+            sampler: ArcSwapOption::empty(),
+            rendering: Arc::default(),
+        }
+    }
+
+    pub(crate) fn enter(&self, phase: Phase) {
+        *self.phase.lock() = phase;
+    }
+
+    fn phase(&self) -> Phase {
+        *self.phase.lock()
+    }
+
+    /// Adds the broker's metrics to those of the process.
+    pub(crate) fn attach(&self, broker: Arc<Broker>) {
+        self.sampler.store(Some(Arc::new(Sampler::new(broker, self.workers.clone()))));
+    }
+
+    /// Releases the broker.
+    pub(crate) fn detach(&self) {
+        self.sampler.store(None);
+    }
+
+    pub(super) async fn liveness(&self) -> Result<String, String> {
+        let sampler = self.sampler.load_full();
+        health::liveness(self.phase(), sampler.as_ref().map(|sampler| &*sampler.broker), &self.workers).await
+    }
+
+    pub(super) fn readiness(&self) -> Result<String, String> {
+        health::readiness(self.phase(), self.sampler.load_full().as_ref().map(|sampler| &*sampler.broker))
+    }
+
+    /// The body of `/metrics`. It is rendered on a blocking thread, so that the health checks respond meanwhile.
+    pub(super) async fn scrape(&self, format: Format) -> Result<String, String> {
+        let sampled = match self.sampler.load_full() {
+            Some(sampler) => Some((sampler.read().await, sampler.broker.clone())),
+            None => None,
+        };
+        let (is_ready, started_ms) = (self.readiness().is_ok(), self.started_ms);
+        let rendering = self.rendering.clone().lock_owned().await;
+        let rendered = tokio::task::spawn_blocking(move || {
+            let _rendering = rendering;
+            let mut scrape = Scrape::new(format);
+            scrape.gauge("jackdaw_ready", "Whether /readyz succeeds", is_ready);
+            process::collect(&mut scrape, started_ms);
+            match sampled {
+                Some((readings, broker)) => render(&broker, &readings, scrape),
+                None => scrape.finish(),
+            }
+        });
+        rendered.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,132 @@
+//! Reads high watermarks and the timestamps of records from the leaders of partitions, with ListOffsets.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jackdaw_broker_core::group::assignors::Assignment;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_protocol::extensions::{RECORD_TIMES_TAG, read_longs, write_longs};
+use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use jackdaw_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
+use jackdaw_protocol::messages::{BrokerId, ListOffsetsRequest, StrBytes, TopicName};
+use uuid::Uuid;
+
+use crate::broker::Broker;
+use crate::cluster::channel::Channel;
+use crate::partition::Partition;
+use crate::peer::Peer;
+
+/// The first version with tagged fields.
+const LIST_OFFSETS_VERSION: i16 = 6;
+const LATEST_TIMESTAMP: i64 = -1;
+/// A consumer's replica id, for which the latest offset is the high watermark.
+const CONSUMER: BrokerId = BrokerId(-1);
+
+/// The timestamp for an offset after which no record follows below the high watermark.
+pub(crate) const NO_RECORD: i64 = i64::MAX;
+const UNKNOWN_TIME: i64 = -1;
+/// The most record times in one response.
+pub(crate) const MAX_RECORD_TIMES: usize = 2_000;
+
+/// Values by topic id and partition.
+pub(crate) type ByPartition<T> = HashMap<(Uuid, i32), T>;
+
+/// The partitions of one request, by topic id.
+type Requested = BTreeMap<Uuid, Vec<ListOffsetsPartition>>;
+
+/// The partition, if this broker leads it.
+pub(crate) fn led_here(broker: &Broker, (id, index): (Uuid, i32)) -> Option<Arc<Partition>> {
+    broker.topics.partition_by_id(id, index).filter(|local| local.is_leader())
+}
+
+/// The timestamp of the first record from `offset` on, [`NO_RECORD`], or a negative value if it is unknown. Waits for the
+/// disk.
+pub(crate) fn record_time(partition: &Partition, offset: i64) -> i64 {
+    let log = partition.log();
+    match log.first_record_from(offset) {
+        Ok(found) => found.filter(|it| it.offset < log.high_watermark()).map_or(NO_RECORD, |it| it.timestamp),
+        Err(_) => UNKNOWN_TIME,
+    }
+}
+
+/// Sends requests to the leaders. The partitions of a leader that does not respond are missing from the results.
+pub(crate) struct Leaders<'a> {
+    pub(crate) broker: &'a Broker,
+    /// Selects the connection to a leader.
+    pub(crate) connection: fn(&Channel, &Image, i32) -> Option<Arc<Peer>>,
+    pub(crate) timeout: Duration,
+}
+
+impl Leaders<'_> {
+    /// The high watermarks of `partitions`, including those that this broker leads.
+    pub(crate) async fn high_watermarks(&self, partitions: &Assignment) -> ByPartition<i64> {
+        let (mut found, mut remote) = (ByPartition::new(), Vec::new());
+        for (id, indexes) in partitions {
+            for index in indexes {
+                if let Some(local) = led_here(self.broker, (*id, *index)) {
+                    found.insert((*id, *index), local.log().high_watermark());
+                } else {
+                    remote.push((*id, latest(*index)));
+                }
+            }
+        }
+        found.extend(self.list(remote).await.into_iter().map(|(key, response)| (key, response.offset)));
+        found
+    }
+
+    /// The [`record_time`] of each offset, in partitions that other brokers lead. A leader of an earlier release returns none.
+    pub(crate) async fn record_times(&self, offsets: &ByPartition<Vec<i64>>) -> ByPartition<Vec<i64>> {
+        let mut requested = Vec::with_capacity(offsets.len());
+        for ((id, index), offsets) in offsets {
+            requested.push((*id, latest(*index).with_unknown_tagged_field(RECORD_TIMES_TAG, write_longs(offsets))));
+        }
+        let responses = self.list(requested).await.into_iter();
+        responses
+            .filter_map(|(key, it)| Some((key, read_longs(it.unknown_tagged_fields.get(&RECORD_TIMES_TAG)?))))
+            .collect()
+    }
+
+    async fn list(&self, partitions: Vec<(Uuid, ListOffsetsPartition)>) -> ByPartition<ListOffsetsPartitionResponse> {
+        let image = self.broker.topics.image();
+        let mut by_leader = BTreeMap::<i32, Requested>::new();
+        for (id, partition) in partitions {
+            let (topic, index) = (image.topic_by_id(id), usize::try_from(partition.partition_index));
+            if let Some(state) = topic.and_then(|topic| topic.partitions.get(index.ok()?)) {
+                by_leader.entry(state.leader).or_default().entry(id).or_default().push(partition);
+            }
+        }
+        let mut requests = Vec::with_capacity(by_leader.len());
+        for (leader, requested) in by_leader {
+            requests.push(self.list_at(&image, leader, requested));
+        }
+        join_all(requests).await.into_iter().flatten().flatten().collect()
+    }
+
+    async fn list_at(
+        &self,
+        image: &Image,
+        leader: i32,
+        requested: Requested,
+    ) -> Option<ByPartition<ListOffsetsPartitionResponse>> {
+        let mut request = ListOffsetsRequest::default().with_replica_id(CONSUMER);
+        for (id, partitions) in requested {
+            let name = TopicName(StrBytes::from_string(image.topic_by_id(id)?.name.to_string()));
+            request.topics.push(ListOffsetsTopic::default().with_name(name).with_partitions(partitions));
+        }
+        let peer = (self.connection)(&self.broker.channel, image, leader)?;
+        let response = peer.call(&request, LIST_OFFSETS_VERSION, self.timeout).await.ok()?;
+        let mut found = ByPartition::new();
+        for topic in response.topics {
+            let id = image.topic(&topic.name)?.id;
+            let served = topic.partitions.into_iter().filter(|partition| partition.error_code == 0);
+            found.extend(served.map(|partition| ((id, partition.partition_index), partition)));
+        }
+        Some(found)
+    }
+}
+
+fn latest(index: i32) -> ListOffsetsPartition {
+    ListOffsetsPartition::default().with_partition_index(index).with_timestamp(LATEST_TIMESTAMP)
+}
