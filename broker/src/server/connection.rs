@@ -424,7 +424,10 @@ impl Connection {
         {
             return Poll::Ready(Err(barred.into()));
         }
-        self.poll_answers(cx)?;
+        // TLS may still hold bytes of responses that have left the queue.
+        if !self.answers.is_empty() || self.stream.is_over_tls() {
+            self.poll_answers(cx)?;
+        }
         if self.pause.as_mut().is_some_and(|pause| pause.as_mut().poll(cx).is_ready()) {
             self.pause = None;
             // Only from now on can anything come of it.
