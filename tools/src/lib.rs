@@ -26,6 +26,7 @@ mod report;
 mod serve;
 mod stop;
 mod timestamp;
+mod top;
 mod topic;
 mod txn;
 mod user;
@@ -61,6 +62,7 @@ enum Command {
     Cluster(cluster::ClusterArgs),
     Client(client_list::ClientArgs),
     Doctor(doctor::DoctorArgs),
+    Top(top::TopArgs),
     Log(log::LogArgs),
     ZookeeperBridge(zookeeper_bridge::BridgeArgs),
     Bench(bench::BenchArgs),
@@ -87,6 +89,7 @@ pub fn run() -> ExitCode {
         Command::Cluster(args) => talk(cluster::run(args)),
         Command::Client(args) => talk(client_list::run(args)),
         Command::Doctor(args) => talk(doctor::run(args)),
+        Command::Top(args) => talk(top::run(args)),
         Command::Log(args) => log::run(args),
         Command::ZookeeperBridge(args) => {
             init_log();

@@ -8,4 +8,5 @@ mod cli;
 mod faults;
 mod log;
 mod pipe;
+mod top;
 mod zookeeper_bridge;
