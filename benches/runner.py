@@ -76,7 +76,7 @@ def build() -> str:
     return str(Path(target) / "release" / "jackdaw")
 
 
-def kafka_client():
+def kafka_client() -> str:
     """The class path of Apache Kafka's own client, and no more: each jar makes the start of Java longer."""
     jars = Path(subprocess.run([PEER, "install"], check=True, stdout=subprocess.PIPE, text=True, timeout=600).stdout.strip())
     return ":".join(str(jar) for name in ("kafka-clients", "slf4j-api") for jar in jars.glob(f"{name}-*.jar"))
