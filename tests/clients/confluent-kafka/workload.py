@@ -8,7 +8,7 @@ import threading
 import time
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
+from confluent_kafka.admin import AdminClient, NewTopic
 
 from lifecycle import Checks, expect, wait_for
 
@@ -32,11 +32,6 @@ class Workload(Checks):
     def run(self):
         admin = AdminClient(self.settings)
         admin.create_topics([NewTopic(self.topic, PARTITIONS, 3)])[self.topic].result()
-        if self.protocol == "consumer":
-            # librdkafka uses the interval as the heartbeat's timeout. Jackdaw's default of 500 ms is too short on a loaded machine.
-            interval = ConfigEntry("consumer.heartbeat.interval.ms", "5000", incremental_operation=AlterConfigOpType.SET)
-            group = ConfigResource(ResourceType.GROUP, self.group, incremental_configs=[interval])
-            admin.incremental_alter_configs([group])[group].result()
         members = [Member(self), Member(self)]
         share = PARTITIONS // 2
         wait_for(lambda: all(len(m.assigned) == share for m in members), "two members do not share the partitions")
