@@ -2,7 +2,7 @@
 # Sourced by ../run. Installs whatever the parts need before any of them is judged: programs by apt, clients, suites and Kafka's jars
 # by the registries' own tools. What an installer prints is in $logs/install-PART.log or beside what it installs, never in a test's output.
 
-need() { # TIER or PART: installs missing programs if it can; otherwise names them and ends the run
+need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwise names them and ends the run
   local program wanted=(cc git ps flock setsid) missing=()
   local -A package=([node]=nodejs [go]=golang [javac]=default-jdk-headless [mvn]=maven [cc]=build-essential [make]=build-essential
     [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [setsid]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2)
@@ -24,6 +24,7 @@ need() { # TIER or PART: installs missing programs if it can; otherwise names th
       cargo clippy --version &>/dev/null || rustup component add clippy || cannot "clippy is missing. Add it to the Rust toolchain." ;;&
     extended | soak | chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
   esac
+  if [[ $1 == extended || $1 == cargo || " ${*:2} " == *" cluster "* ]]; then wanted+=(prometheus); fi
   for program in "${wanted[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]:-$program}"); done
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   ((${#missing[@]})) || return 0

@@ -58,12 +58,11 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     disks::collect(&mut scrape, broker, &readings.dirs);
     node::collect(&mut scrape, broker);
     broker.metrics.register_retention(scrape.registry());
-    // One line for each part: `broker.part.collect(&mut scrape);`.
     broker.requests.collect(&mut scrape);
     broker.worker_load.collect(broker.clock.monotonic(), &mut scrape);
     broker.connections.collect(&mut scrape);
     broker.clients.collect(&mut scrape);
-    traffic::collect(&broker.topics.registry(), &mut scrape);
+    traffic::collect(&hosted, &mut scrape);
     syncs::collect(&broker.topics, &mut scrape);
     scrape.finish()
 }

@@ -11,6 +11,7 @@ mod configs;
 mod failover;
 mod formation;
 mod groups;
+mod monitoring;
 mod moves;
 mod old_versions;
 mod reading;

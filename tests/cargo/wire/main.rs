@@ -18,6 +18,7 @@ mod log_dirs;
 mod message_sets;
 mod metadata;
 mod misuse;
+mod monitoring;
 mod monitoring_apis;
 mod newest_versions;
 mod nothing_there;

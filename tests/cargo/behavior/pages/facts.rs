@@ -58,10 +58,9 @@ fn the_page_on_settings_has_every_default_that_is_not_kafkas() {
     assert_eq!(told, names.collect::<Vec<_>>());
 }
 
-/// The metric families that a source file registers, without the `_total` suffix of counters.
+/// The names of the metrics that a source file registers with `prometheus_client`, without the `_total` of counters.
 fn registered_metrics(source: &str) -> Vec<String> {
-    let calls =
-        [".register(", ".register_with_unit(", " gauge("].into_iter().flat_map(|call| source.split(call).skip(1));
+    let calls = [".register(", ".register_with_unit("].into_iter().flat_map(|call| source.split(call).skip(1));
     let family = |rest: &str| {
         let (arguments, _) = rest.split_once(");\n")?;
         let name = arguments.split('"').nth(1)?;
@@ -73,24 +72,36 @@ fn registered_metrics(source: &str) -> Vec<String> {
 
 #[test]
 fn the_monitoring_page_lists_every_metric() {
+    const HEAD: &str = "| metric | type | labels | meaning |";
     let page = read("docs/monitoring.md");
     let mut listed = BTreeSet::new();
-    for row in cells(&page, "| metric | type | labels | meaning |") {
+    for row in page.match_indices(HEAD).flat_map(|(at, _)| cells(&page[at..], HEAD)) {
         let name = row[0].trim_matches('`');
         assert_eq!(name.ends_with("_total"), row[1] == "counter", "{name}");
-        listed.insert(name.trim_end_matches("_total").to_owned());
+        assert!(listed.insert(name.trim_end_matches("_total").to_owned()), "{name} is listed twice");
     }
-    // A scrape omits the families that have no series, so the complete list comes from the source.
-    let sources = ["broker/src/http/metrics.rs", "broker/src/metrics.rs"];
-    let registered: BTreeSet<String> = sources.iter().flat_map(|path| registered_metrics(&read(path))).collect();
-    assert_eq!(listed, registered);
+    // The library omits the families that have no series, so their names come from the source.
+    let mut exported: BTreeSet<String> = registered_metrics(&read("broker/src/metrics.rs")).into_iter().collect();
     let scrape = metrics(&Options::new().set("metrics.listener", "127.0.0.1:0").start());
-    let families: Vec<&str> = scrape.lines().filter_map(|line| line.strip_prefix("# TYPE ")).collect();
-    assert!(!families.is_empty(), "{scrape}");
-    for family in families {
+    for family in scrape.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
         let (name, kind) = family.split_once(' ').unwrap();
         let suffix = if kind == "counter" { "_total" } else { "" };
         assert!(page.contains(&format!("| `{name}{suffix}` | {kind} |")), "docs/monitoring.md lacks {family}");
+        exported.insert(name.to_owned());
+    }
+    assert_eq!(listed.symmetric_difference(&exported).collect::<Vec<_>>(), Vec::<&String>::new());
+}
+
+#[test]
+fn the_monitoring_page_lists_every_alert_and_every_metric_that_one_uses() {
+    let (page, rules) = (read("docs/monitoring.md"), read("packaging/monitoring/alerts.yml"));
+    let rows = cells(&page, "| alert | severity | fires when | what to do |");
+    let listed: Vec<_> = rows.iter().map(|row| (row[0].trim_matches('`'), row[1])).collect();
+    let values = |key: &'static str| rules.lines().filter_map(move |line| line.trim().strip_prefix(key));
+    assert_eq!(listed, values("- alert: ").zip(values("severity: ")).collect::<Vec<_>>());
+    let words = values("expr: ").flat_map(|query| query.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'));
+    for name in words.filter(|word| ["jackdaw_", "kafka_", "process_"].iter().any(|prefix| word.starts_with(prefix))) {
+        assert!(page.contains(&format!("| `{name}` |")), "an alert uses {name}, which is no metric");
     }
 }
 

@@ -1,0 +1,179 @@
+# Alert rules for Prometheus. docs/monitoring.md says what to do about each alert.
+# The rules expect one scrape job for each cluster, which includes its controllers.
+groups:
+  - name: jackdaw
+    rules:
+      - alert: JackdawNodeDown
+        expr: max by (job, node_id) (jackdaw_node_down) == 1
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.node_id }} is down"
+          description: The active controller has fenced this broker, or gets no response from this controller.
+
+      - alert: JackdawNodeUnreachable
+        expr: up == 0 and on (job, instance) last_over_time(jackdaw_build_info[1d])
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: The node has stopped, or Prometheus cannot reach its metrics listener.
+
+      - alert: JackdawNodeNotReady
+        expr: jackdaw_ready == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: The node is running but does not serve. Its /readyz gives the reason.
+
+      - alert: JackdawNoActiveController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The cluster has {{ $value }} active controllers"
+          description: Without an active controller, no leader is elected and no topic can be changed.
+
+      - alert: JackdawPartitionsOffline
+        expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions have no leader"
+          description: These partitions can be neither written nor read.
+
+      - alert: JackdawPartitionsUnderMinIsr
+        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions are below min.insync.replicas"
+          description: These partitions reject writes with acks=all.
+
+      - alert: JackdawPartitionsUnderReplicated
+        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} partitions are under-replicated"
+          description: A replica is down or lags, so these partitions tolerate fewer failures.
+
+      - alert: JackdawUncleanLeaderElection
+        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A replica outside the ISR was elected leader"
+          description: Acknowledged records may have been lost.
+
+      - alert: JackdawLogDirOffline
+        expr: jackdaw_log_dir_online == 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} is offline"
+          description: The disk has failed, and its replicas are unavailable.
+
+      - alert: JackdawLogDirUnresponsive
+        expr: jackdaw_log_dir_unresponsive == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} does not respond"
+          description: Calls to the file system hang.
+
+      - alert: JackdawLogDirFull
+        expr: jackdaw_log_dirs_full > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "A disk of {{ $labels.instance }} is full"
+          description: The broker rejects appends until space is free.
+
+      - alert: JackdawDiskSpaceLow
+        expr: jackdaw_log_dir_usable_bytes / jackdaw_log_dir_capacity_bytes < 0.15
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free"
+          description: The broker rejects appends when the disk is full.
+
+      - alert: JackdawLogCorrupt
+        expr: jackdaw_log_damaged_ranges > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.topic }}-{{ $labels.partition }} on {{ $labels.instance }} is corrupt"
+          description: A range of offsets cannot be read from this replica.
+
+      - alert: JackdawCompactionFailed
+        expr: jackdaw_cleaner_uncleanable_partitions > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot compact {{ $value }} partitions"
+          description: These logs grow without limit.
+
+      - alert: JackdawGroupLagging
+        expr: max by (job, consumergroup, topic) (jackdaw_consumergroup_lag_seconds) > 900
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: The group's consumers are stopped or too slow.
+
+      - alert: JackdawShareGroupLagging
+        expr: max by (job, sharegroup, topic) (jackdaw_sharegroup_lag_seconds) > 900
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Share group {{ $labels.sharegroup }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: The group's consumers are stopped or too slow.
+
+      - alert: JackdawRecordsAtRisk
+        expr: sum by (job, group, topic) (jackdaw_retention_records_at_risk) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.group }} is about to lose {{ $value }} records of {{ $labels.topic }}"
+          description: Retention will delete records that the group has not consumed.
+
+      - alert: JackdawCertificateExpiresSoon
+        expr: jackdaw_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days"
+          description: Clients and other nodes reject an expired certificate.
+
+      - alert: JackdawDescriptorsLow
+        expr: process_open_fds / process_max_fds > 0.9 and on (job, instance) jackdaw_build_info
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
+          description: At the limit, the node accepts no connections and opens no segments.
+
+      - alert: JackdawMetricsOmitted
+        expr: jackdaw_metrics_omitted_series > 0
+        for: 30m
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.instance }} omits {{ $value }} series of {{ $labels.metric }}"
+          description: The metric exceeds its limit, so its sums are too low.

@@ -1,0 +1,158 @@
+//! The metrics, the alert rules and the dashboard, with a real Prometheus.
+
+use std::fs::File;
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::{Child, Command, Output, Stdio};
+use std::time::{Duration, Instant};
+
+use jackdaw_test_support::broker::repository;
+use jackdaw_test_support::scrape::{self, Scrape};
+use jackdaw_test_support::{Cluster, PATIENCE, requests};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::{create_groups, options};
+use crate::numbered;
+
+const INSTALL: &str = "this test needs Prometheus: apt-get install prometheus";
+
+fn packaged(name: &str) -> PathBuf {
+    repository().join("packaging/monitoring").join(name)
+}
+
+/// A Prometheus server that scrapes a cluster. It is killed when dropped.
+struct Prometheus {
+    process: Child,
+    address: String,
+    directory: TempDir,
+}
+
+impl Prometheus {
+    fn start(cluster: &Cluster) -> Prometheus {
+        let directory = TempDir::new().unwrap();
+        let address = |id| scrape::address(&cluster.said(id)).unwrap().to_owned();
+        let targets: Vec<String> = cluster.ids().into_iter().map(address).collect();
+        // JSON is YAML.
+        let config = serde_json::json!({
+            "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
+            "rule_files": [packaged("alerts.yml")],
+            "scrape_configs": [{ "job_name": "jackdaw", "static_configs": [{ "targets": targets }] }],
+        });
+        std::fs::write(directory.path().join("prometheus.yml"), config.to_string()).unwrap();
+        let process = Command::new("prometheus")
+            .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address=127.0.0.1:0"])
+            .current_dir(directory.path())
+            .stderr(File::create(directory.path().join("log")).unwrap())
+            .spawn()
+            .expect(INSTALL);
+        let mut prometheus = Prometheus { process, address: String::new(), directory };
+        prometheus.address = cluster.wait_for("Prometheus to listen", |_| {
+            let log = prometheus.log();
+            let line = log.lines().find(|line| line.contains("Listening on"))?;
+            Some(line.split("address=").nth(1)?.split_whitespace().next()?.to_owned())
+        });
+        prometheus
+    }
+
+    fn log(&self) -> String {
+        std::fs::read_to_string(self.directory.path().join("log")).unwrap()
+    }
+
+    /// The series that a query returns now, without those whose value is NaN.
+    fn query(&self, query: &str) -> Vec<Value> {
+        let encoded: Vec<String> = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
+        let (status, body) = scrape::get(&self.address, &format!("/api/v1/query?query={}", encoded.concat()));
+        if status == 503 {
+            return Vec::new(); // still starting
+        }
+        assert_eq!(status, 200, "{query}: {body}");
+        let response: Value = serde_json::from_str(&body).unwrap();
+        let series = response["data"]["result"].as_array().unwrap().iter();
+        series.filter(|series| series["value"][1] != "NaN").cloned().collect()
+    }
+
+    /// Repeats `meanwhile` until each query has returned data.
+    fn wait_for_data(&self, mut queries: Vec<String>, within: Duration, mut meanwhile: impl FnMut()) {
+        let deadline = Instant::now() + within;
+        while !queries.is_empty() {
+            assert!(Instant::now() < deadline, "no data for {queries:#?}\n{}", self.log());
+            meanwhile();
+            std::thread::sleep(Duration::from_millis(250));
+            queries.retain(|query| self.query(query).is_empty());
+        }
+    }
+}
+
+impl Drop for Prometheus {
+    fn drop(&mut self) {
+        // It may have exited already.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+fn promtool(arguments: &[&str], input: &str) -> (Option<i32>, String) {
+    let mut command = Command::new("promtool");
+    command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut process = command.spawn().expect(INSTALL);
+    process.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    let Output { status, stdout, stderr } = process.wait_with_output().unwrap();
+    (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
+}
+
+/// The queries of all panels and variables, with the variables replaced as Grafana would.
+fn dashboard_queries() -> Vec<String> {
+    let dashboard: Value = serde_json::from_slice(&std::fs::read(packaged("dashboard.json")).unwrap()).unwrap();
+    let targets = dashboard["panels"].as_array().unwrap().iter().filter_map(|panel| panel["targets"].as_array());
+    let panels = targets.flatten().map(|target| target["expr"].as_str().unwrap());
+    let variables =
+        dashboard["templating"]["list"].as_array().unwrap().iter().filter_map(|variable| {
+            Some(variable["query"].as_str()?.strip_prefix("label_values(")?.rsplit_once(',')?.0)
+        });
+    let replace =
+        |query: &str| query.replace("$job", "jackdaw").replace("$topic", ".*").replace("$__rate_interval", "1m");
+    panels.chain(variables).map(replace).collect()
+}
+
+#[test]
+fn the_dashboard_has_data_and_the_alert_for_a_dead_node_fires() {
+    let mut cluster = options().start();
+    let prometheus = Prometheus::start(&cluster);
+    let (status, output) = promtool(&["check", "rules", packaged("alerts.yml").to_str().unwrap()], "");
+    assert_eq!(status, Some(0), "{output}");
+    cluster.create_topic("orders", 3, 3, &[]);
+    for partition in 0..3 {
+        cluster.produce("orders", partition, &numbered(0, 10));
+    }
+    create_groups(&cluster, "orders");
+
+    let mut queries = dashboard_queries();
+    assert!(queries.len() > 30, "{queries:?}");
+    queries.push("count(up == 1) == 3".to_owned());
+    prometheus.wait_for_data(queries, PATIENCE, || {
+        for partition in 0..3 {
+            cluster.produce("orders", partition, &numbered(0, 10));
+        }
+        cluster.read_all("orders", 0);
+        cluster.ask(1, 7, &requests::list_offsets_request("missing", 0, -1));
+    });
+    assert_eq!(prometheus.query("ALERTS{alertstate=\"firing\", severity=\"critical\"}"), Vec::<Value>::new());
+
+    let dead = crate::another(&cluster, cluster.controller());
+    let scrapes: Vec<Scrape> = cluster.ids().into_iter().map(|id| Scrape::of(&cluster.said(id))).collect();
+    cluster.kill(dead);
+    for Scrape(text) in scrapes {
+        // Status 3 means naming advice only, which the names that Kafka's dashboards query do not follow.
+        let (status, advice) = promtool(&["check", "metrics"], &text);
+        assert!(matches!(status, Some(0 | 3)) && advice.lines().all(|line| line.starts_with("kafka_")), "{advice}");
+    }
+    let firing = "ALERTS{alertname=\"JackdawNodeDown\", alertstate=\"firing\"}";
+    prometheus.wait_for_data(vec![firing.to_owned()], 2 * PATIENCE, || {});
+    let nodes: Vec<Value> = prometheus.query(firing).iter().map(|alert| alert["metric"]["node_id"].clone()).collect();
+    assert_eq!(nodes, [Value::from(dead.to_string())]);
+    let pending = ["JackdawNodeUnreachable", "JackdawPartitionsUnderReplicated"];
+    prometheus.wait_for_data(pending.map(|name| format!("ALERTS{{alertname=\"{name}\"}}")).into(), PATIENCE, || {});
+    let log = prometheus.log();
+    assert!(!log.contains("Error on ingesting") && !log.contains("Evaluating rule failed"), "{log}");
+}
