@@ -9,6 +9,7 @@ use jackdaw_test_support::messages::{
     DescribeConfigsRequest, IncrementalAlterConfigsRequest, MetadataRequest, incremental_alter_configs_request,
 };
 use jackdaw_test_support::requests::{self, text};
+use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Broker, Client, ClusterOptions};
 use rcgen::{CertificateParams, DnType, KeyPair, date_time_ymd};
 use rustls::crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
@@ -62,6 +63,17 @@ fn records_of_every_size_go_there_and_back_over_tls() {
     let [encrypted, from_file] =
         [&mut client, &mut plain].map(|client| requests::fetched(&client.call(requests::FETCH, &all)));
     assert!(encrypted.len() > 900_000 && encrypted == from_file);
+}
+
+#[test]
+fn the_metrics_have_the_expiry_of_the_certificate() {
+    let (files, authority) = (Files::new(), Authority::new("test"));
+    let identity = authority.issue_with("broker", |params| params.not_after = date_time_ymd(2100, 1, 1));
+    let keystore = files.write("keystore.pem", identity.pem());
+    let broker = start(BOTH, &[("ssl.keystore.type", "PEM"), ("ssl.keystore.location", keystore.as_str()), LISTENER]);
+    broker.wait_for_log("serving Prometheus metrics");
+    let expiry = Scrape::of(&broker.said()).all("jackdaw_certificate_expiry_timestamp_seconds{listener=\"SSL\"");
+    assert_eq!(expiry, [4_102_444_800.0]);
 }
 
 #[test]
