@@ -108,12 +108,11 @@ impl Groups {
     ) -> Outcome<Result<(), GroupError>> {
         let verb =
             |shard: &mut Shard, step: &mut Step| shard.heartbeat(group, member_id, instance_id, generation, step);
-        // It waits for no disk and no replica: its answer is true of the moment, and no longer.
-        Outcome::Now(match self.shards.run_verb(group, verb) {
-            Ok(ran) => ran.result,
-            // The member is as well as it was before the restart; it hears of a rebalance in good time.
+        // The response describes only this moment, so it waits for no disk and no replica.
+        Outcome::Now(match self.shards.run_now(group, verb) {
+            // The member keeps its state through the load; a later heartbeat reports any rebalance.
             Err(GroupError::LoadInProgress) => Ok(()),
-            Err(error) => Err(error),
+            result => result,
         })
     }
 

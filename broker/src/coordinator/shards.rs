@@ -235,6 +235,19 @@ impl<M: Machine> Shards<M> {
         }
     }
 
+    /// Runs a verb whose result waits for no write. Unlike [`Shards::run_verb`], it does not look up what the key depends on.
+    pub(crate) fn run_now<T>(
+        &self,
+        key: &str,
+        verb: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
+    ) -> Result<T, M::Error> {
+        let cell = self.cell(key)?;
+        let mut inner = cell.ready()?;
+        let result = self.take_step(&cell, &mut inner, key, verb)?;
+        self.publish_due(&cell, &inner);
+        result
+    }
+
     /// Runs a verb on the key's machine.
     pub(crate) fn run_verb<T>(
         &self,
