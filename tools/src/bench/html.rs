@@ -145,7 +145,7 @@ fn latency_over_time(points: &[Point], latency: &Histogram<u64>) -> Result<Figur
 
 /// Latency by percentile. The horizontal axis counts nines, so 2 is p99, and ends where the samples do.
 fn distribution(latency: &Histogram<u64>) -> Result<Figure, chart::Error> {
-    let nines = (latency.len() as f64).log10().ceil().clamp(1.0, 6.0);
+    let nines = (latency.len() as f64).log10().floor().clamp(1.0, 6.0);
     let point = |step: u32| {
         let x = nines * f64::from(step) / 120.0;
         Some((x, log(latency.value_at_quantile(1.0 - 0.1_f64.powf(x)))))

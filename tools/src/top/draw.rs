@@ -102,9 +102,10 @@ fn spread(mut left: Vec<Span<'static>>, right: Span<'static>, width: usize) -> L
 
 fn header(state: &State, now_ms: i64, width: usize) -> Vec<Line<'static>> {
     let age_ms = state.snapshot.as_ref().map_or(0, |snapshot| now_ms - snapshot.time_ms);
+    let is_old = age_ms > state.interval_ms.saturating_add(OVERDUE_MS);
     let refresh = if state.is_paused {
         Span::styled("PAUSED", WARNING.patch(HEADING))
-    } else if age_ms > state.interval_ms.saturating_add(OVERDUE_MS) {
+    } else if is_old {
         Span::styled(format!("{} old", human::duration(age_ms / 1000 * 1000)), WARNING)
     } else {
         Span::styled(format!("every {}", human::duration(state.interval_ms)), MUTED)
@@ -112,8 +113,13 @@ fn header(state: &State, now_ms: i64, width: usize) -> Vec<Line<'static>> {
     let name = Span::styled("jackdaw top  ", BOLD);
     let cluster = Span::raw(fit(&state.cluster, width.saturating_sub(name.width() + refresh.width() + 1)));
     let (totals, health) = state.snapshot.as_ref().map_or_else(Default::default, |snapshot| {
-        let style = if snapshot.is_healthy() { GOOD } else { BAD };
-        (Line::raw(fit(&snapshot.totals_text(), width)), Line::styled(fit(&snapshot.health_text(), width), style))
+        let (health, style) = match snapshot.is_healthy() {
+            true if is_old && !state.is_paused => {
+                ("Health unknown: the cluster is slow to respond".to_owned(), WARNING)
+            }
+            is_healthy => (snapshot.health_text(), if is_healthy { GOOD } else { BAD }),
+        };
+        (Line::raw(fit(&snapshot.totals_text(), width)), Line::styled(fit(&health, width), style))
     });
     vec![spread(vec![name, cluster], refresh, width), totals, health, tabs(state, width)]
 }
@@ -178,7 +184,7 @@ fn notes(sheet: &Sheet, width: usize, limit: usize) -> Vec<Line<'static>> {
 /// The first rows of every subject. Lines that one subject does not need go to the others.
 fn overview(state: &State, snapshot: &Snapshot, area: Rect) -> Vec<Line<'static>> {
     let (subjects, height) = (Subject::ALL.len(), usize::from(area.height));
-    let gap = usize::from(height >= 6 * subjects);
+    let gap = usize::from(height >= 5 * subjects);
     let mut shares = Subject::ALL.map(|_| 1);
     let mut free = height.saturating_sub(subjects * (2 + gap));
     for _ in 0..height {

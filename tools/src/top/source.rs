@@ -35,7 +35,8 @@ impl Source {
     }
 
     pub(super) async fn snapshot(&mut self) -> Snapshot {
-        let client = &self.client;
+        // The data is as old as the first response, however long the last one takes.
+        let (client, time_ms) = (&self.client, human::now_ms());
         let (sample, status, topics, groups, clients) = tokio::join!(
             rates::sample(client),
             status::status(client),
@@ -53,7 +54,7 @@ impl Source {
         let problems = status.as_ref().ok().map(health::problems);
         let Traffic { messages_in, bytes_in, bytes_out } = rates.total;
         Snapshot {
-            time_ms: human::now_ms(),
+            time_ms,
             totals: Totals {
                 messages_in_per_second: messages_in,
                 bytes_in_per_second: bytes_in,

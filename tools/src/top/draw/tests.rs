@@ -110,7 +110,7 @@ fn a_pause_keeps_the_screen_and_an_overdue_snapshot_shows_its_age() {
     screen.keys("3p").state.update(snapshot(&[]));
     assert!(screen.text().contains("PAUSED") && screen.names().len() == 4);
     screen.keys("p").now_ms = 30_000;
-    assert!(screen.text().contains("30s old"));
+    assert!(screen.text().contains("30s old") && !screen.text().contains("Healthy"));
 }
 
 #[test]
