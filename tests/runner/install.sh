@@ -16,6 +16,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
     *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl) ;;
   esac
+  [[ $1 != extended && $1 != scenarios ]] || wanted+=(chromium)
   case $1 in
     basic) cargo fmt --version &>/dev/null || rustup component add rustfmt || cannot "rustfmt is missing. Add it to the Rust toolchain." ;;
     extended | soak | packages) ((EUID == 0)) || cannot "tests/run $1 needs root, for loop devices, namespaces and chroot." ;;&
@@ -76,6 +77,7 @@ scenario_installers() { # NAME
   local name
   case $1 in
     cross-read) installers clients "${old_clients[@]}" java-4.3.1 ;;
+    console) echo 'tests/scenarios/console install' ;;
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
     client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
@@ -83,6 +85,7 @@ scenario_installers() { # NAME
     group-failover)
       printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;
     *)
+      scenario_installers console
       echo 'tests/clients/java/tool 4.3.1 install'
       for name in $(names clients workload | except "${soak_clients[@]}" streams-4.4.0); do echo "tests/clients/$name/workload install"; done
       for name in $(names clients | except "${old_clients[@]}" "${soak_clients[@]}"); do installers clients "$name"; done ;;

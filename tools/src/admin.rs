@@ -18,6 +18,7 @@
 //! | `clients::list(&client)` | `Clients`: connections with their rates, and the brokers' misuse findings |
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
+//! | `records::read(&client, topic, &scan)`, `records::produce(&client, topic, &record)` | a `Page` of records; the new offset |
 
 pub(crate) mod clients;
 pub(crate) mod disks;
@@ -30,6 +31,7 @@ pub(crate) mod nodes;
 mod offsets;
 pub(crate) mod quorum;
 pub(crate) mod rates;
+pub(crate) mod records;
 pub(crate) mod settings;
 pub(crate) mod status;
 pub(crate) mod survey;

@@ -30,7 +30,7 @@ pub(crate) use connection::{ANSWER_TIMEOUT, Connection};
 pub(crate) use error::{ClientError, code_name, is_retriable};
 pub(crate) use jackdaw_security::client::Entrance;
 pub(crate) use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed, committed_by_group};
-pub(crate) use security::{enter, read as read_entrance};
+pub(crate) use security::{enter, read as read_entrance, read_properties};
 pub(crate) use share_offsets::ShareOffsets;
 
 const CLIENT_ID: &str = "jackdaw";

@@ -9,7 +9,7 @@ mod fetcher;
 mod format;
 mod leader;
 pub(crate) mod member;
-mod range;
+pub(crate) mod range;
 mod share;
 mod sink;
 pub(crate) mod start;

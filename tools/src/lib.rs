@@ -10,6 +10,7 @@ mod client;
 mod client_list;
 mod cluster;
 mod config;
+mod console;
 mod consume;
 mod doctor;
 mod escape;
@@ -49,6 +50,7 @@ struct Cli {
 #[derive(Subcommand, Debug)]
 enum Command {
     Serve(serve::ServeArgs),
+    Console(console::ConsoleArgs),
     Topic(topic::TopicArgs),
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
@@ -75,6 +77,10 @@ pub fn run() -> ExitCode {
         Command::Serve(args) => {
             init_log();
             serve::run(args)
+        }
+        Command::Console(args) => {
+            init_log();
+            talk(console::run(args))
         }
         Command::Topic(args) => talk(topic::run(args)),
         Command::Produce(args) => talk(produce::run(args)),

@@ -5,7 +5,7 @@
 //! length takes a bounded amount of memory.
 
 mod input;
-mod partitioner;
+pub(crate) mod partitioner;
 mod sender;
 mod text;
 

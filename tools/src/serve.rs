@@ -11,12 +11,13 @@ use std::process::ExitCode;
 use clap::Args;
 use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
-use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::config::{Config, ConfigSources, Listener};
 use jackdaw_broker_core::limits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use crate::console::embedded::{self, Embedded, EmbeddedArgs};
 use crate::human;
 
 /// Start a broker
@@ -44,6 +45,8 @@ pub(crate) struct ServeArgs {
     /// Other users of this machine can see the arguments of a process, but not its environment.
     #[arg(long, value_name = "USER", env = "JACKDAW_ADD_SCRAM", hide_env_values = true)]
     add_scram: Vec<String>,
+    #[command(flatten)]
+    console: EmbeddedArgs,
 }
 
 /// Open files that a broker of some hundred partitions and clients does with.
@@ -74,12 +77,27 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
     for warning in loaded.warnings.iter().filter(|warning| !ignored_classes.contains(warning)) {
         tracing::warn!("{warning}");
     }
+    let console = match args.console.bind(listeners_for_console(&loaded.config)) {
+        Ok(console) => console,
+        Err(error) => return fail(&error),
+    };
     raise_open_files();
     let runtime = match request_runtime(&loaded.config) {
         Ok(runtime) => runtime,
         Err(error) => return fail(&error),
     };
-    runtime.block_on(serve(loaded.config))
+    runtime.block_on(serve(loaded.config, console))
+}
+
+fn listeners_for_console(config: &Config) -> Vec<embedded::Listener> {
+    let describe = |listener: &Listener| embedded::Listener {
+        name: listener.name.clone(),
+        protocol: listener.protocol.name(),
+        is_inter_broker: listener.name.eq_ignore_ascii_case(&config.inter_broker_listener_name),
+        advertised_host: listener.advertised_host.clone(),
+        advertised_port: listener.advertised_port,
+    };
+    config.listeners.iter().map(describe).collect()
 }
 
 fn request_runtime(config: &Config) -> std::io::Result<Runtime> {
@@ -152,7 +170,7 @@ fn is_hangup_ignored() -> bool {
     ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)
 }
 
-async fn serve(config: Config) -> ExitCode {
+async fn serve(config: Config, console: Option<Embedded>) -> ExitCode {
     // Before the start, so that no signal is missed; each of them hears all.
     let (mut stop, mut stop_start) = match Stop::listen().and_then(|stop| Ok((stop, Stop::listen()?))) {
         Ok(both) => both,
@@ -170,7 +188,10 @@ async fn serve(config: Config) -> ExitCode {
         Ok(running) => running,
         Err(error) => return fail(&error),
     };
-    announce(&running);
+    // The broker is useful without its console.
+    let console =
+        console.and_then(|it| it.spawn(&running.listening).inspect_err(|error| tracing::error!("{error}")).ok());
+    announce(&running, console);
     notify::tell(notify::READY);
     let refused = tokio::select! {
         () = stop.asked() => None,
@@ -184,7 +205,7 @@ async fn serve(config: Config) -> ExitCode {
 }
 
 /// Says what is served and how to try it; the line that begins with `ready:` tells scripts that clients may come.
-fn announce(running: &Running) {
+fn announce(running: &Running, console_url: Option<String>) {
     let broker = &running.broker;
     let config = broker.config();
     let dirs: Vec<String> = config.log_dirs.iter().map(|dir| dir.display().to_string()).collect();
@@ -202,6 +223,7 @@ fn announce(running: &Running) {
         lines.push(format!("try:   echo hello | jackdaw produce greetings -b {address}"));
         lines.push(format!("       jackdaw consume greetings --from-beginning --exit -b {address}"));
     }
+    lines.extend(console_url.map(|url| format!("console: {url}")));
     let every = |address: &SocketAddr| match address.ip().is_unspecified() {
         true => format!("0.0.0.0:{}", address.port()),
         false => address.to_string(),

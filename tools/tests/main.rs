@@ -5,6 +5,7 @@
 mod bench;
 mod chaos;
 mod cli;
+mod console;
 mod faults;
 mod log;
 mod pipe;

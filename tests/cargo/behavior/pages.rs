@@ -30,6 +30,8 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
         "",
         "needs a container runtime: tests/packages/run runs the image's files with its environment and user",
     ),
+    ("jackdaw console ", "", "serves until it is stopped: tools/tests/console.rs and tests/scenarios/console run it"),
+    ("jackdaw serve --console ", "", "the same"),
     ("connect-mirror-maker.sh", "", "needs Apache Kafka: tests/scenarios/mirror-maker runs it with this file"),
     ("cargo test", "", "builds the tests: tests/run types it, for all of them"),
     ("cargo bench", "", "measures: tests/benchmarks/run types it, with little to do"),

@@ -7,13 +7,13 @@ use crate::client::{Client, ClientError, EARLIEST, LATEST};
 
 /// Where reading of a partition begins, and where the records end that are there now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Range {
-    pub(super) offset: i64,
-    pub(super) end: i64,
+pub(crate) struct Range {
+    pub(crate) offset: i64,
+    pub(crate) end: i64,
 }
 
 /// The range of each partition that can be found, and what went wrong with the others.
-pub(super) async fn find(
+pub(crate) async fn find(
     client: &Client,
     leader: i32,
     topic: &str,

@@ -24,7 +24,7 @@ pub(super) fn murmur2(data: &[u8]) -> u32 {
 }
 
 /// The partition of a key among `count`.
-pub(super) fn partition_of_key(key: &[u8], count: i32) -> i32 {
+pub(crate) fn partition_of_key(key: &[u8], count: i32) -> i32 {
     let positive = (murmur2(key) & 0x7fff_ffff) as i32;
     positive % count.max(1)
 }

@@ -1,0 +1,168 @@
+// The browser's part of the scenario `console`. The argument is the process id of a node that it may kill.
+"use strict";
+const assert = require("node:assert/strict");
+const { execFileSync, spawn } = require("node:child_process");
+const { once } = require("node:events");
+const { chromium } = require("playwright-core");
+
+const { JACKDAW_BIN, CHROMIUM, CONSOLE_SCREENSHOTS } = process.env;
+const TOKEN = "the-token-of-this-test";
+const MARKUP = `<script>window.injected = true</script><img src="/injected" onerror="window.injected = true">`;
+const GROUP = `../<b>audit</b>?x=1#y`;
+
+const children = [];
+process.on("exit", () => children.forEach((child) => child.kill("SIGKILL")));
+const run = (args, input = "") => execFileSync(JACKDAW_BIN, args, { input, encoding: "utf8" });
+function start(args, options) {
+  const child = spawn(JACKDAW_BIN, args, options);
+  children.push(child);
+  return child;
+}
+
+function startTraffic() {
+  run(["topic", "create", "orders", "notes", "-p", "3"]);
+  const order = (id) => `customer-${id % 97}:${JSON.stringify({ id, items: ["tea", "cups"], total: (id % 50) + 0.5 })}\n`;
+  run(["produce", "orders", "-K", ":"], Array.from({ length: 200 }, (_, id) => order(id)).join(""));
+  run(["group", "reset", GROUP, "orders", "--offset", "5", "--yes"]);
+  const producer = start(["produce", "orders", "-K", ":"], { stdio: ["pipe", "ignore", "ignore"] });
+  start(["consume", "orders", "--group", "billing"], { stdio: "ignore" });
+  let id = 200;
+  setInterval(() => producer.stdin.write(order(id++) + order(id++)), 200);
+}
+
+async function main() {
+  startTraffic();
+  const env = { ...process.env, JACKDAW_CONSOLE_TOKEN: TOKEN };
+  const server = start(["console", "--listen", "127.0.0.1:0"], { env, stdio: ["ignore", "pipe", "inherit"] });
+  const origin = String(await once(server.stdout, "data")).match(/http:\S+/)[0];
+
+  // Playwright turns off background networking itself. As root, Chromium starts only without its sandbox.
+  const chromiumSandbox = process.getuid() !== 0;
+  const browser = await chromium.launch({ executablePath: CHROMIUM, chromiumSandbox, args: ["--disable-gpu", "--disable-quic"] });
+  const page = await browser.newPage({ baseURL: origin, viewport: { width: 1280, height: 800 } });
+  const errors = [];
+  page.on("console", (message) => ["error", "warning"].includes(message.type()) && errors.push(message.text()));
+  page.on("pageerror", (error) => errors.push(error.stack));
+  page.on("request", (request) => request.url().startsWith(`${origin}/`) || errors.push(`a request to ${request.url()}`));
+
+  const see = (text) => page.locator("main").getByText(text).filter({ visible: true }).first().waitFor();
+  const click = (role, name) => page.getByRole(role, { name, exact: true }).first().click();
+  const chartShows = (series) => page.locator(`[data-series=${series}] b`, { hasText: /[1-9]/ }).waitFor();
+  // Runs the steps that lead to a page, and then checks what holds for every page.
+  async function check(name, steps) {
+    await steps();
+    await page.waitForLoadState();
+    await page.setViewportSize({ width: 375, height: 700 });
+    await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
+    await page.setViewportSize({ width: 1280, height: 800 });
+    if (CONSOLE_SCREENSHOTS) await page.screenshot({ path: `${CONSOLE_SCREENSHOTS}/${name}.png`, fullPage: true });
+    assert.equal(await page.evaluate(() => window.injected), undefined, name);
+    assert.deepEqual(errors, [], name);
+    console.log(`ok console ${name}`);
+  }
+
+  await check("sign-in", async () => {
+    await page.goto("/");
+    await page.getByLabel("Token").fill(TOKEN);
+  });
+  await check("overview", async () => {
+    await page.keyboard.press("Enter");
+    await see("Healthy");
+    await chartShows("bytes_in");
+  });
+  await check("brokers", async () => {
+    await page.keyboard.type("gb");
+    await see("data-3");
+  });
+  await check("broker", async () => {
+    await click("link", "Node 2");
+    await see("log.retention.hours");
+  });
+  await check("topics", async () => {
+    await page.keyboard.type("gt");
+    await see("notes");
+    await page.waitForLoadState();
+    await page.keyboard.type("/ord");
+    await page.getByRole("link", { name: "notes" }).waitFor({ state: "detached" });
+  });
+  await check("topic", async () => {
+    for (const key of ["Escape", "j", "Enter"]) await page.keyboard.press(key);
+    await see("In-sync replicas");
+    await chartShows("records_in");
+  });
+  await check("settings", async () => {
+    await click("link", "Settings");
+    await see("retention.ms");
+  });
+  await check("messages", async () => {
+    await click("link", "Messages");
+    await click("button", "Live tail");
+    await page.locator(".record.new").first().waitFor();
+    await page.getByLabel("Start from").selectOption("beginning");
+    await page.getByLabel("Key").fill("customer-7");
+    await click("button", "Search");
+    await page.waitForURL(/customer-7/);
+    await page.locator(".record summary").first().click();
+    await see(`"id": 7,`);
+  });
+  await check("produce", async () => {
+    await page.goto("/topics/notes/produce");
+    await page.getByLabel(/^Key/).fill(MARKUP);
+    await page.getByLabel(/^Value/).fill(MARKUP);
+    await page.getByLabel(/^Headers/).fill(`${MARKUP}: ${MARKUP}`);
+    await click("button", "Produce record");
+    await see("Produced to partition");
+    assert.equal(run(["consume", "notes", "--from-beginning", "--exit"]), `${MARKUP}\n`);
+  });
+  await check("a-script-stays-text", async () => {
+    await click("link", "Open the record");
+    await see("Download the value");
+    assert.deepEqual(await page.locator("pre, .headers > *").allTextContents(), Array(4).fill(MARKUP));
+    await page.goto("/topics/notes/messages");
+    await click("button", "Live tail");
+    run(["produce", "notes"], `${MARKUP}\n`);
+    assert.equal(await page.locator(".record.new pre code").textContent(), MARKUP);
+    assert.equal(await page.locator("main script, main img").count(), 0);
+  });
+  await check("groups", async () => {
+    await click("link", "Groups");
+    await see("billing");
+  });
+  await check("group", async () => {
+    await click("link", GROUP);
+    await see("Reset offsets");
+    await chartShows("lag");
+  });
+  await check("reset", async () => {
+    await click("link", "Reset offsets");
+    await page.getByLabel("Reset to").selectOption("beginning");
+    await click("button", "Preview");
+    await click("button", "Reset 3 partitions");
+    await see("The offsets were reset");
+    const [group] = JSON.parse(run(["group", "describe", GROUP, "--json"]));
+    assert.deepEqual(group.offsets.map((partition) => partition.committed), [0, 0, 0]);
+  });
+  await check("clients", async () => {
+    await click("link", "Clients");
+    await see("User:ANONYMOUS");
+  });
+  await check("dark", async () => {
+    await page.keyboard.press("t");
+    await page.reload();
+    assert.equal(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme), "dark");
+  });
+  await check("doctor", async () => {
+    process.kill(Number(process.argv[2]), "SIGKILL");
+    await click("link", "Doctor");
+    await see(/(broker|node) 3/i);
+  });
+  await browser.close();
+}
+
+main().then(
+  () => process.exit(0),
+  (error) => {
+    console.log(`FAIL console ${error.stack}`);
+    process.exit(1);
+  },
+);

@@ -1,0 +1,140 @@
+//! `jackdaw console`: a web console for any Kafka cluster.
+//!
+//! The console is an ordinary client. A request passes `server` (limits on connections), `gate` (`origin` checks, the
+//! session, response headers) and then a handler in `pages`, which reads the cluster with the `viewer`'s credentials and
+//! renders a template from `tools/templates`.
+
+mod access;
+mod assets;
+pub(crate) mod embedded;
+mod gate;
+mod history;
+mod origin;
+mod pages;
+mod payload;
+mod server;
+mod sessions;
+mod show;
+mod viewer;
+mod visit;
+
+use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+
+use self::access::Access;
+use self::gate::Gate;
+use self::origin::Hosts;
+use crate::output::{self, CliError, ConnectArgs};
+use crate::stop::Stop;
+
+/// Serve a web console for a cluster
+///
+/// The console works with Jackdaw and with Apache Kafka, and has the permissions of --command-config. On an address
+/// other than a loopback address, it requires a token or Kafka credentials.
+#[derive(Args, Debug)]
+pub(crate) struct ConsoleArgs {
+    /// Address to serve the console on; port 0 selects a free port
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8080")]
+    listen: String,
+    /// Do not allow producing records or resetting offsets
+    #[arg(long)]
+    read_only: bool,
+    /// Require the token in this file to sign in; JACKDAW_CONSOLE_TOKEN can hold the token instead
+    #[arg(long, value_name = "FILE", conflicts_with = "kafka_auth")]
+    token_file: Option<PathBuf>,
+    /// Require a Kafka user name and password to sign in, and give each session that user's permissions
+    #[arg(long)]
+    kafka_auth: bool,
+    /// A host name under which browsers reach the console, such as that of a proxy; may be repeated
+    #[arg(long, value_name = "HOST[:PORT]")]
+    allow_host: Vec<String>,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// How a console is served. With only `listen` set, it connects without TLS or credentials.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Options {
+    /// `HOST:PORT`.
+    pub(crate) listen: String,
+    pub(crate) read_only: bool,
+    pub(crate) token_file: Option<PathBuf>,
+    pub(crate) kafka_auth: bool,
+    pub(crate) allow_host: Vec<String>,
+    /// Kafka client properties.
+    pub(crate) command_config: Option<PathBuf>,
+    /// What precedes the names of these options on the command line, for error messages.
+    pub(crate) flag_prefix: &'static str,
+}
+
+/// A console whose port is bound. Binding is a step of its own, so that a mistake is reported before a broker starts.
+pub(crate) struct Console {
+    listener: TcpListener,
+    address: SocketAddr,
+    access: Access,
+    hosts: Hosts,
+    read_only: bool,
+}
+
+impl Console {
+    /// Checks the options and binds the port.
+    pub(crate) fn bind(options: &Options) -> Result<Console, CliError> {
+        Console::bind_with(options, Access::read(options).map_err(CliError::Usage)?)
+    }
+
+    fn bind_with(options: &Options, access: Access) -> Result<Console, CliError> {
+        let hosts = Hosts::new(&options.listen, &options.allow_host).map_err(CliError::Usage)?;
+        let addresses = access.permitted_addresses(options).map_err(CliError::Usage)?;
+        let bind = || {
+            let listener = TcpListener::bind(&addresses[..])?;
+            listener.set_nonblocking(true)?;
+            Ok((listener.local_addr()?, listener))
+        };
+        let (address, listener) =
+            bind().map_err(CliError::io(format!("the console cannot listen on {}", options.listen)))?;
+        Ok(Console { listener, address, access, hosts, read_only: options.read_only })
+    }
+
+    /// The URL for a browser on this machine.
+    pub(crate) fn url(&self) -> String {
+        match self.address.ip().is_unspecified() {
+            true => format!("http://127.0.0.1:{}", self.address.port()),
+            false => format!("http://{}", self.address),
+        }
+    }
+
+    /// Serves the cluster at `bootstrap` until the process exits. The console gets its own threads, so that it never
+    /// occupies a broker's request workers.
+    pub(crate) fn spawn(self, bootstrap: Vec<String>) -> Result<(), CliError> {
+        let start = || {
+            let mut runtime = tokio::runtime::Builder::new_multi_thread();
+            let runtime = runtime.worker_threads(2).thread_name("console").enable_all().build()?;
+            let listener = {
+                let _context = runtime.enter();
+                tokio::net::TcpListener::from_std(self.listener)?
+            };
+            let gate = Arc::new(Gate::new(self.access, self.hosts, bootstrap, self.address.port(), self.read_only));
+            runtime.spawn(Arc::clone(&gate).expire_sessions());
+            let serve = server::serve(listener, pages::router(gate));
+            std::thread::Builder::new().name("console".to_owned()).spawn(move || runtime.block_on(serve)).map(drop)
+        };
+        start().map_err(CliError::io("cannot start the console"))
+    }
+}
+
+/// Runs the console until SIGINT or SIGTERM.
+pub(crate) async fn run(args: ConsoleArgs) -> Result<(), CliError> {
+    let ConsoleArgs { listen, read_only, token_file, kafka_auth, allow_host, connect } = args;
+    let ConnectArgs { bootstrap_server, command_config } = connect;
+    let options = Options { listen, read_only, token_file, kafka_auth, allow_host, command_config, flag_prefix: "--" };
+    let mut stop = Stop::listen().map_err(CliError::io("cannot handle signals"))?;
+    let console = Console::bind(&options)?;
+    let ready = format!("ready: console for {} at {}", bootstrap_server.join(","), console.url());
+    console.spawn(bootstrap_server)?;
+    output::line(&ready)?;
+    stop.asked().await;
+    Ok(())
+}

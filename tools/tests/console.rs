@@ -1,0 +1,171 @@
+//! The web console over HTTP. `tests/scenarios/console` is the test with a browser.
+
+mod messages;
+mod security;
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+
+use jackdaw_test_support::commands::{self, Ended};
+use jackdaw_test_support::{Broker, broker};
+
+/// A console, with its process unless it is part of a broker.
+struct Console {
+    address: String,
+    process: Option<Child>,
+    cookie: String,
+}
+
+struct Response {
+    status: u16,
+    head: String,
+    body: String,
+}
+
+fn jackdaw(broker: &Broker, arguments: &[&str]) -> Command {
+    let mut command = Command::new(broker::binary());
+    command.args(arguments).env("JACKDAW_BOOTSTRAP_SERVER", broker.address().to_string());
+    command
+}
+
+fn run(broker: &Broker, arguments: &[&str], input: &str) -> Ended {
+    commands::run(&mut jackdaw(broker, arguments), input).expect(0)
+}
+
+fn encoded(text: &str) -> String {
+    text.bytes().map(|byte| format!("%{byte:02X}")).collect()
+}
+
+/// The texts between each `before` and the next `after`.
+fn between<'a>(text: &'a str, before: &str, after: &str) -> Vec<&'a str> {
+    text.split(before).skip(1).map(|rest| rest.split(after).next().unwrap()).collect()
+}
+
+impl Console {
+    fn start(broker: &Broker, arguments: &[&str]) -> Console {
+        Console::spawn(jackdaw(broker, &["console", "--listen", "127.0.0.1:0"]).args(arguments))
+    }
+
+    fn spawn(command: &mut Command) -> Console {
+        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
+        let mut ready = String::new();
+        BufReader::new(process.stdout.take().unwrap()).read_line(&mut ready).unwrap();
+        Console {
+            address: between(&ready, "http://", "\n")[0].to_owned(),
+            process: Some(process),
+            cookie: String::new(),
+        }
+    }
+
+    fn of(broker: &Broker) -> Console {
+        let address = between(&broker.said(), "console: http://", "\n")[0].to_owned();
+        Console { address, process: None, cookie: String::new() }
+    }
+
+    /// Sends a request with exactly these header lines, and those that frame its body.
+    fn send(&self, method: &str, path: &str, headers: &[&str], body: &str) -> Response {
+        let mut stream = TcpStream::connect(&self.address).unwrap();
+        let headers: String = headers.iter().map(|line| format!("{line}\r\n")).collect();
+        let request = format!(
+            "{method} {path} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {}\r\n\
+             Content-Type: application/x-www-form-urlencoded\r\n\r\n{body}",
+            body.len()
+        );
+        // The console may respond and close the connection before it has read everything.
+        let _ = stream.write_all(request.as_bytes());
+        let mut response = Vec::new();
+        let _ = stream.read_to_end(&mut response);
+        let response = String::from_utf8_lossy(&response);
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
+        Response { status: head[9..12].parse().unwrap(), head: format!("{head}\r\n"), body: body.to_owned() }
+    }
+
+    fn get(&self, path: &str) -> Response {
+        self.send("GET", path, &[&format!("Host: {}", self.address), &format!("Cookie: {}", self.cookie)], "")
+    }
+
+    /// The body of a page that must exist.
+    fn page(&self, path: &str) -> String {
+        let response = self.get(path);
+        assert_eq!(response.status, 200, "{path}: {}", response.body);
+        response.body
+    }
+
+    fn post(&self, path: &str, form: &[(&str, &str)]) -> Response {
+        let form: Vec<String> = form.iter().map(|(name, value)| format!("{name}={}", encoded(value))).collect();
+        let (host, origin) = (format!("Host: {}", self.address), format!("Origin: http://{}", self.address));
+        self.send("POST", path, &[&host, &origin, &format!("Cookie: {}", self.cookie)], &form.join("&"))
+    }
+
+    /// Submits the sign-in form, and keeps the cookie if there is one.
+    fn sign_in(&mut self, form: &[(&str, &str)]) -> Response {
+        let response = self.post("/sign-in", form);
+        self.cookie = response.header("set-cookie").split(';').next().unwrap().to_owned();
+        response
+    }
+}
+
+impl Drop for Console {
+    fn drop(&mut self) {
+        if let Some(process) = &mut self.process {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
+    }
+}
+
+impl Response {
+    /// Empty if the header is missing.
+    fn header(&self, name: &str) -> &str {
+        between(&self.head, &format!("\n{name}: "), "\r").first().copied().unwrap_or_default()
+    }
+}
+
+#[test]
+fn a_long_list_of_topics_is_searched_and_paged() {
+    let broker = Broker::start();
+    let names: Vec<String> = (0..60).map(|index| format!("topic-{index:02}")).collect();
+    assert!(Console::start(&broker, &[]).page("/topics").contains("No topics yet"));
+    run(&broker, &[vec!["topic", "create"], names.iter().map(String::as_str).collect()].concat(), "");
+    let console = Console::start(&broker, &[]);
+    let listed = |path: &str| between(&console.page(path), "<a href=\"/topics/", "\"").join(" ");
+    assert_eq!(listed("/topics"), names[..50].join(" "));
+    assert_eq!(listed("/topics?page=2"), names[50..].join(" "));
+    assert_eq!(listed("/topics?q=PIC-1&page=99"), names[10..20].join(" "));
+}
+
+#[test]
+fn the_console_outlives_its_cluster_and_says_that_it_is_unreachable() {
+    let mut broker = Broker::start();
+    let console = Console::start(&broker, &[]);
+    console.page("/");
+    broker.kill();
+    let response = console.get("/topics");
+    assert!(response.status == 502 && response.body.contains("Cannot reach the cluster"), "{}", response.body);
+}
+
+#[test]
+fn a_group_of_any_name_is_shown_and_reset_after_a_preview() {
+    let broker = Broker::start();
+    run(&broker, &["produce", "orders"], "a\nb\nc\n");
+    let console = Console::start(&broker, &[]);
+    for name in ["..", "a/b?c=d&e#f", "line\nbreak \u{202e}<i>"] {
+        run(&broker, &["group", "reset", name, "orders", "--offset", "1", "--yes"], "");
+        let committed = || {
+            let described = run(&broker, &["group", "describe", name, "--json"], "").out;
+            serde_json::from_str::<serde_json::Value>(&described).unwrap()[0]["offsets"][0]["committed"].as_i64()
+        };
+        let page = console.page(&format!("/groups/detail?name={}", encoded(name)));
+        assert!(!page.contains('\u{202e}') && !page.contains("<i></h1>"), "{page}");
+
+        let path = format!("/groups/reset?name={}", encoded(name));
+        let preview = console.post(&path, &[("to", "end")]);
+        assert_eq!((preview.status, committed()), (200, Some(1)), "{}", preview.body);
+        // What is applied is what the preview showed.
+        let end = run(&broker, &["consume", "orders", "--from-beginning", "--exit"], "").out.lines().count();
+        run(&broker, &["produce", "orders"], "later\n");
+        let plan = between(&preview.body, "name=\"plan\" value=\"", "\"")[0];
+        assert_eq!((console.post(&path, &[("plan", plan)]).status, committed()), (303, Some(end as i64)));
+    }
+}

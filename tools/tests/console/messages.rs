@@ -1,0 +1,84 @@
+//! The message browser and the form that produces a record.
+
+use super::*;
+
+/// The values on a page of the browser.
+fn values(page: &str) -> Vec<String> {
+    between(page, "<h3>Value", "</code>").iter().map(|rest| between(rest, "<code>", " ")[0].to_owned()).collect()
+}
+
+/// The values of all pages from this one on.
+fn all_values(console: &Console, topic: &str, query: &str) -> Vec<String> {
+    let (mut all, mut query) = (Vec::new(), query.to_owned());
+    loop {
+        let page = console.page(&format!("/topics/{topic}/messages{query}"));
+        all.extend(values(&page));
+        let Some(next) = between(&page, "rel=\"next\" href=\"", "\"").pop() else { return all };
+        query = next.replace("&#38;", "&");
+    }
+}
+
+fn numbered(numbers: impl Iterator<Item = usize>) -> Vec<String> {
+    numbers.map(|number| format!("v{number:03}")).collect()
+}
+
+#[test]
+fn pages_neither_skip_nor_repeat_records_in_either_direction() {
+    let broker = Broker::shared();
+    run(&broker, &["topic", "create", "console-pages", "-p", "3"], "");
+    let lines: String = (0..300).map(|number| format!("k{}:v{number:03}\n", number % 7)).collect();
+    run(&broker, &["produce", "console-pages", "-K", ":", "-z", "lz4", "--batch-bytes", "500"], &lines);
+    let console = Console::start(&broker, &[]);
+    for query in ["", "?from=beginning", "?from=time&time=-1h"] {
+        let mut all = all_values(&console, "console-pages", query);
+        all.sort();
+        assert_eq!(all, numbered(0..300), "{query}");
+    }
+    assert_eq!(all_values(&console, "console-pages", "?key=k3&from=beginning"), numbered((3..300).step_by(7)));
+    assert_eq!(all_values(&console, "console-pages", "?key=k0"), numbered((0..300).step_by(7).rev()));
+    assert!(all_values(&console, "console-pages", "?key=k").is_empty());
+    assert!(console.page("/topics/console-pages/messages?from=time&time=soon").contains("Time: neither a time"));
+    assert_eq!(console.get("/topics/console-pages/messages?partition=3").status, 404);
+}
+
+#[test]
+fn large_records_are_truncated_in_pages_and_complete_in_downloads() {
+    let broker = Broker::shared();
+    let padding = "x".repeat(700_000);
+    let lines: String = (0..8).map(|number| format!("v{number:03} {padding}\n")).collect();
+    run(&broker, &["produce", "console-large", "-p", "0"], &lines);
+    let console = Console::start(&broker, &[]);
+    assert_eq!(all_values(&console, "console-large", ""), numbered((0..8).rev()));
+    assert_eq!(all_values(&console, "console-large", "?from=offset&offset=5"), numbered(5..8));
+    let page = console.page("/topics/console-large/messages");
+    assert!(page.len() < 100_000 && page.contains("the first 4.0 KiB of 684 KiB"));
+    assert_eq!(console.page("/topics/console-large/messages/0/2/value"), format!("v002 {padding}"));
+    assert_eq!(console.get("/topics/console-large/messages/0/8").status, 404);
+}
+
+#[test]
+fn the_live_tail_returns_only_new_records() {
+    let broker = Broker::shared();
+    run(&broker, &["produce", "console-tail"], "old\n");
+    let console = Console::start(&broker, &[]);
+    let first = console.page("/topics/console-tail/messages");
+    let tail = format!("/topics/console-tail/messages?after={}", between(&first, "data-ends=\"", "\"")[0]);
+    assert!(values(&console.page(&tail)).is_empty());
+    run(&broker, &["produce", "console-tail"], "new\n");
+    assert_eq!(values(&console.page(&tail)), ["new"]);
+}
+
+#[test]
+fn the_form_produces_text_hex_and_tombstones_and_rejects_invalid_input() {
+    let broker = Broker::shared();
+    run(&broker, &["topic", "create", "console-form"], "");
+    let console = Console::start(&broker, &[]);
+    let post = |form: &[(&str, &str)]| console.post("/topics/console-form/produce", form).status;
+    assert_eq!(post(&[("value", "a\r\nb"), ("headers", "one: 1\r\ntwo: x:y")]), 303);
+    assert_eq!(post(&[("key", "6b"), ("value", "68 69"), ("encoding", "hex")]), 303);
+    assert_eq!(post(&[("key", "k"), ("value", "ignored"), ("tombstone", "true")]), 303);
+    assert_eq!(post(&[("value", "{"), ("encoding", "json")]), 400);
+    assert_eq!(post(&[("headers", "no colon")]), 400);
+    let consumed = run(&broker, &["consume", "console-form", "--from-beginning", "--exit", "-f", "%k|%S|%s|%h;"], "");
+    assert_eq!(consumed.out, "|3|a\nb|one=1,two=x:y;k|2|hi|;k|-1||;");
+}
