@@ -201,7 +201,8 @@ async fn fetch(client: &Client, leader: i32, topic: &str, lanes: &[&mut Lane]) -
     let mut partitions = Vec::new();
     for lane in lanes {
         let partition = FetchPartition::default().with_partition(lane.partition).with_fetch_offset(lane.fetch_offset());
-        partitions.push(partition.with_partition_max_bytes(share));
+        partitions
+            .push(partition.with_partition_max_bytes(share.max(i32::try_from(lane.largest_batch).unwrap_or(i32::MAX))));
     }
     let request = FetchRequest::default()
         .with_max_wait_ms(FETCH_WAIT_MS)

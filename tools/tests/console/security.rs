@@ -59,6 +59,14 @@ fn a_token_opens_a_session_until_sign_out() {
 }
 
 #[test]
+fn kafka_credentials_open_no_session_where_the_cluster_does_not_check_them() {
+    let broker = Broker::shared();
+    let mut console = Console::start(&broker, &["--kafka-auth"]);
+    console.sign_in(&[("user", "anyone"), ("password", "anything"), ("mechanism", "PLAIN")]);
+    assert_eq!((console.cookie.as_str(), console.get("/topics").status), ("", 303));
+}
+
+#[test]
 fn foreign_hosts_and_origins_are_rejected() {
     let broker = Broker::shared();
     run(&broker, &["topic", "create", "console-origins"], "");

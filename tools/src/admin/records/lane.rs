@@ -26,6 +26,8 @@ pub(super) struct Lane {
     pub(super) end: i64,
     /// The number of responses that had records for this lane.
     pub(super) fetches: u32,
+    /// The size of the largest batch so far. A smaller fetch size would return one batch at a time.
+    pub(super) largest_batch: usize,
     pub(super) error: Option<ClientError>,
     unscanned: Range<i64>,
     is_backward: bool,
@@ -44,6 +46,7 @@ impl Lane {
             partition,
             end: offsets.end,
             fetches: 0,
+            largest_batch: 0,
             error: None,
             unscanned: offsets.start..resume.map_or(offsets.end, |resume| offsets.end.min(*resume)),
             is_backward,
@@ -115,6 +118,7 @@ impl Lane {
         let batches = Batch::split_all(bytes).collect::<Result<Vec<Batch>, _>>().map_err(|error| error.to_string())?;
         let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return Ok(()) };
         (self.fetches, self.empty_responses) = (self.fetches + 1, 0);
+        self.largest_batch = batches.iter().map(Batch::size_in_bytes).fold(self.largest_batch, usize::max);
         let (from, covered_to) = (self.fetch_offset(), last.header().last_offset().saturating_add(1));
         if !self.is_backward {
             return self.scan_forward(&batches, aborted, scan, budget);
