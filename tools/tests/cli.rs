@@ -4,6 +4,7 @@ mod access;
 mod admin;
 mod escaping;
 mod group_types;
+mod health;
 mod share_groups;
 
 use std::io::{BufRead, BufReader, Write};

@@ -11,6 +11,7 @@ mod configs;
 mod failover;
 mod formation;
 mod groups;
+mod health;
 mod monitoring;
 mod moves;
 mod old_versions;

@@ -7,6 +7,7 @@
 mod broker;
 mod cluster;
 mod dirs;
+mod doctor;
 mod image;
 mod power;
 

@@ -1,5 +1,7 @@
 //! The problems that make a cluster unhealthy. Pure.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use super::status::{Node, Status, Troubled};
@@ -54,6 +56,10 @@ pub(crate) fn problems(status: &Status) -> Vec<Problem> {
             add(ProblemKind::OfflineLogDirectory, Some(node.id), message);
         }
     }
+    // Kafka before 4.0 does not list fenced brokers.
+    for id in out_of_sync(status).into_iter().filter(|id| status.nodes.iter().all(|node| node.id != *id)) {
+        add(ProblemKind::DeadNode, Some(id), format!("broker {id} has replicas, but is not in the cluster"));
+    }
     for (kind, state) in [
         (ProblemKind::OfflinePartitions, "offline (no leader)"),
         (ProblemKind::UnderMinIsr, "under min.insync.replicas"),
@@ -74,6 +80,11 @@ pub(crate) fn problems(status: &Status) -> Vec<Problem> {
 pub(crate) fn unknown(status: &Status) -> Vec<Unknown> {
     let statistics: Vec<String> = status.nodes.iter().map(|node| nodes::subject(node.id)).collect();
     status.unknown.iter().filter(|unknown| !statistics.contains(&unknown.what)).cloned().collect()
+}
+
+/// The brokers that have replicas outside the ISR.
+pub(super) fn out_of_sync(status: &Status) -> BTreeSet<i32> {
+    status.troubled.iter().flat_map(|it| it.replicas.iter().filter(|id| !it.in_sync.contains(id))).copied().collect()
 }
 
 fn node_problem(node: &Node) -> Option<(ProblemKind, String)> {

@@ -114,7 +114,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
 
 /// What is unknown if a broker does not respond to DescribeNode.
 pub(super) fn subject(node: i32) -> String {
-    format!("the version and statistics of broker {node}")
+    format!("the version and statistics of node {node}")
 }
 
 /// The statistics of each of these brokers that reports them.

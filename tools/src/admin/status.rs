@@ -161,6 +161,9 @@ pub(super) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
         survey.note(Unknown::because(disks::subject(*id), Cause::Unavailable, "it is fenced"));
         survey.note(Unknown::because(nodes::subject(*id), Cause::Unavailable, "it is fenced"));
     }
+    for node in status.nodes.iter().filter(|node| node.broker.is_none()) {
+        survey.note(Unknown::because(nodes::subject(node.id), Cause::Unsupported, "it has no listener for clients"));
+    }
     status.unknown = status.controller_unknown().into_iter().chain(survey.take_unknown()).collect();
     Ok((status, topics))
 }

@@ -49,8 +49,7 @@ pub(super) fn nodes(facts: &Facts) -> Vec<Finding> {
 }
 
 pub(super) fn in_sync_replicas(facts: &Facts) -> Vec<Finding> {
-    let behind = facts.status.nodes.iter().filter(|node| node.out_of_sync > 0);
-    let behind: Vec<String> = behind.map(|node| format!("broker {}", node.id)).collect();
+    let behind: Vec<String> = health::out_of_sync(&facts.status).iter().map(|id| format!("broker {id}")).collect();
     let fix = format!(
         "Start or repair the brokers whose replicas are out of sync ({}), and wait for them to catch up.",
         examples(&behind)

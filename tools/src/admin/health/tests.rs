@@ -27,12 +27,23 @@ fn a_replica_that_a_reassignment_adds_is_not_a_problem() {
     let of = |leader, in_sync: &[i32], adding: &[i32]| {
         let (replicas, in_sync, adding) = (vec![1, 2, 3], in_sync.to_vec(), adding.to_vec());
         let partition = Troubled { leader, replicas, in_sync, adding, min_in_sync: Some(2), ..Troubled::default() };
-        kinds(&Status { troubled: vec![partition], ..Status::default() })
+        kinds(&Status {
+            nodes: (1..=3).map(|id| Node { id, ..Node::default() }).collect(),
+            troubled: vec![partition],
+            ..Status::default()
+        })
     };
     assert!(of(1, &[1, 2], &[3]).is_empty());
     assert_eq!(of(1, &[1, 2], &[]), [ProblemKind::UnderReplicated]);
     assert_eq!(of(1, &[1], &[]), [ProblemKind::UnderMinIsr, ProblemKind::UnderReplicated]);
     assert_eq!(of(-1, &[], &[]), [ProblemKind::OfflinePartitions]);
+}
+
+#[test]
+fn a_broker_that_only_replica_lists_name_is_dead() {
+    let partition = Troubled { leader: 1, replicas: vec![1, 2], in_sync: vec![1], ..Troubled::default() };
+    let found = problems(&Status { troubled: vec![partition], ..Status::default() });
+    assert_eq!((found[0].kind, found[0].node), (ProblemKind::DeadNode, Some(2)));
 }
 
 #[test]
