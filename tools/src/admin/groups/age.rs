@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::admin::offsets::{self, Key, Located, Lookups, Topics};
-use crate::admin::survey::Survey;
+use crate::admin::survey::{Cause, Survey, Unknown};
 use crate::human;
 
 /// The most positions whose age is looked up; those with the largest lag are preferred.
@@ -25,6 +25,8 @@ const PRECISION_DIVISOR: i64 = 50;
 
 /// Offsets in partitions, each with the lag in records there.
 pub(super) type Positions = BTreeMap<(Key, i64), i64>;
+/// Offsets in partitions, each with the age of its record in milliseconds.
+type Ages = BTreeMap<(Key, i64), i64>;
 
 /// The bounds of the age of one record, in milliseconds before the search began.
 #[derive(Debug, Clone, Copy)]
@@ -77,9 +79,9 @@ impl Search {
     }
 }
 
-/// The ages in milliseconds that could be found.
-pub(super) async fn of_records(survey: &Survey<'_>, topics: &Topics, positions: Positions) -> Positions {
-    let mut positions = Vec::from_iter(positions);
+/// The ages that could be found. The survey records how many are missing.
+pub(super) async fn of_records(survey: &Survey<'_>, topics: &Topics, positions: Positions) -> Ages {
+    let (wanted, mut positions) = (positions.len(), Vec::from_iter(positions));
     positions.sort_by_key(|(_, lag)| std::cmp::Reverse(*lag));
     positions.truncate(MAX_POSITIONS);
     let mut searches: Vec<(Key, Search)> =
@@ -100,7 +102,14 @@ pub(super) async fn of_records(survey: &Survey<'_>, topics: &Topics, positions: 
             }
         }
     }
-    searches.into_iter().filter_map(|(key, search)| Some(((key, search.offset), search.age()?))).collect()
+    let ages: Ages =
+        searches.into_iter().filter_map(|(key, search)| Some(((key, search.offset), search.age()?))).collect();
+    if ages.len() < wanted {
+        let what = format!("the lag in seconds at {} of {wanted} offsets", wanted - ages.len());
+        let reason = "the lookups by time were too many, too slow or unsuccessful";
+        survey.note(Unknown::because(what, Cause::Unavailable, reason));
+    }
+    ages
 }
 
 /// The lookups of one round. Searches with the same bounds share a lookup.
