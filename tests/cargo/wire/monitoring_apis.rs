@@ -2,12 +2,14 @@
 
 use jackdaw_protocol::messages::{DescribeClientsRequest, DescribeClientsResponse, DescribeNodeRequest};
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::messages::ApiVersionsRequest;
+use jackdaw_test_support::messages::create_acls_request::AclCreation;
+use jackdaw_test_support::messages::{ApiVersionsRequest, CreateAclsRequest};
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Broker, Client, Options, wire};
 
 use crate::client;
 
+const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const PRODUCE: i16 = 0;
 const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
@@ -89,10 +91,36 @@ fn a_node_reports_its_process_its_traffic_by_topic_and_its_requests() {
 
 #[test]
 fn both_apis_need_permission_to_describe_the_cluster() {
-    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-    let broker = Options::new().set("authorizer.class.name", authorizer).start();
+    let broker = Options::new().set("authorizer.class.name", AUTHORIZER).start();
     let clients = broker.client().call(0, &DescribeClientsRequest::default());
     assert_eq!((clients.error_code, clients.connections.len()), (CLUSTER_AUTHORIZATION_FAILED, 0));
     let node = broker.client().call(0, &DescribeNodeRequest::default());
     assert_eq!((node.error_code, node.apis.len()), (CLUSTER_AUTHORIZATION_FAILED, 0));
+}
+
+#[test]
+fn a_topic_that_the_principal_may_not_describe_is_not_named() {
+    const TOPIC: i8 = 2;
+    const LITERAL: i8 = 3;
+    const ALL: i8 = 2;
+    const DENY: i8 = 2;
+    let options = Options::new().set("authorizer.class.name", AUTHORIZER);
+    let broker = options.set("allow.everyone.if.no.acl.found", true).start();
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "secret", 1);
+    let produce = requests::produce_request("secret", 0, 0, Batch::of(["a"]).bytes());
+    let findings = |client: &mut Client| client.call(0, &DescribeClientsRequest::default()).findings;
+    broker.wait_for("a finding of tiny batches", || {
+        (0..1_000).for_each(|_| _ = client.send(7, &produce));
+        !findings(&mut client).is_empty()
+    });
+    assert_eq!(findings(&mut client)[0].topic.as_deref(), Some("secret"));
+
+    let acl = AclCreation::default().with_resource_type(TOPIC).with_resource_name(text("secret"));
+    let acl = acl.with_resource_pattern_type(LITERAL).with_principal(text("User:*")).with_host(text("*"));
+    let acl = acl.with_operation(ALL).with_permission_type(DENY);
+    assert_eq!(client.call(3, &CreateAclsRequest::default().with_creations(vec![acl])).results[0].error_code, 0);
+    assert_eq!(findings(&mut client)[0].topic, None);
+    let node = client.call(0, &DescribeNodeRequest::default());
+    assert_eq!((node.topics.len(), node.omitted_topics, node.bytes_in > 0), (0, 0, true));
 }
