@@ -1,11 +1,50 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use tokio::sync::Notify;
+use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use jackdaw_protocol::messages::{OffsetCommitRequest, StrBytes};
+use tokio::sync::{Notify, oneshot};
 
 use super::probe::Probe;
 use super::rates::{Totals, Window};
 use super::*;
+use crate::http::monitor::Monitor;
+use crate::testing::{TestBroker, topic};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scrape_omits_the_groups_of_a_coordinator_whose_lock_is_held() {
+    const LAG: &str = "kafka_consumergroup_lag{consumergroup=\"g\",topic=\"t\",partition=\"0\"} 2\n";
+    let test = TestBroker::start(&[("offsets.topic.num.partitions", "1")]).await;
+    test.create("t", 1, &[]);
+    test.append("t", &[1, 2]);
+    let partitions = vec![OffsetCommitRequestPartition::default()];
+    let offsets = OffsetCommitRequestTopic::default().with_name(topic("t")).with_partitions(partitions);
+    let commit = OffsetCommitRequest::default().with_group_id(StrBytes::from_static_str("g").into());
+    assert_eq!(test.ask(8, commit.with_topics(vec![offsets])).await.topics[0].partitions[0].error_code, 0);
+    let monitor = Monitor::new(&test.broker().clock);
+    monitor.attach(test.broker().clone());
+    let scrape_until = async |has_lag: bool| {
+        let scraping = async {
+            loop {
+                let text = monitor.scrape(Format::Text).await.unwrap();
+                if text.contains(LAG) == has_lag {
+                    return text;
+                }
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), scraping).await.unwrap()
+    };
+    scrape_until(true).await;
+
+    // An append to a hung disk holds the lock in the same way.
+    let (groups, (release, released)) = (test.broker().groups.clone(), oneshot::channel::<()>());
+    let holding = tokio::task::spawn_blocking(move || drop(groups.step("g", |_, _| Ok(released.blocking_recv()))));
+    let text = scrape_until(false).await;
+    assert!(text.contains("kafka_topic_partition_current_offset{topic=\"t\",partition=\"0\"} 2\n"), "{text}");
+    drop(release);
+    holding.await.unwrap();
+    scrape_until(true).await;
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_reading_that_hangs_is_not_started_again_and_the_previous_value_stays() {
