@@ -30,7 +30,11 @@ pub(crate) async fn run(args: DoctorArgs) -> Result<(), CliError> {
         return Err(CliError::Reported);
     }
     let mut unknown = diagnosis.checks.iter().flat_map(|check| &check.unknown);
-    if unknown.any(|unknown| unknown.cause != Cause::Unsupported) { Err(CliError::Incomplete) } else { Ok(()) }
+    if unknown.any(|unknown| matches!(unknown.cause, Cause::Denied | Cause::Unavailable)) {
+        Err(CliError::Incomplete)
+    } else {
+        Ok(())
+    }
 }
 
 fn print(diagnosis: &Diagnosis) -> Result<(), CliError> {

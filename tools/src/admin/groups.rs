@@ -54,9 +54,9 @@ pub(crate) struct Groups {
     pub(crate) unknown: Vec<Unknown>,
 }
 
-/// The names, types and states of all groups.
+/// The names, types and states of all groups. Waits for slow brokers.
 pub(crate) async fn list(client: &Client) -> Result<GroupList, ClientError> {
-    let survey = Survey::new(client);
+    let survey = Survey::patient(client);
     Ok(GroupList { groups: listed(&survey).await?, unknown: survey.take_unknown() })
 }
 
@@ -114,7 +114,7 @@ pub(super) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
     }
     survey.failed_many("the state of some groups", &errors);
     found.sort_by(|one: &Found, other: &Found| one.group.group.cmp(&other.group.group));
-    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO).await;
+    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, true).await;
     survey.failed_many("the lag in some partitions", &errors);
     Ok(Groups { groups, unknown: survey.take_unknown() })
 }
@@ -124,7 +124,7 @@ pub(crate) async fn describe(client: &Client, name: &str) -> Result<GroupLag, Cl
     let survey = Survey::new(client);
     let coordinator = client.find_coordinator(name).await?;
     let found = find::find_one_at(&survey, coordinator, name).await?;
-    let (mut groups, errors) = lag::of_groups(&survey, vec![found], Duration::ZERO).await;
+    let (mut groups, errors) = lag::of_groups(&survey, vec![found], Duration::ZERO, true).await;
     survey.failed_many("the lag in some partitions", &errors);
     Ok(GroupLag { unknown: survey.take_unknown(), ..groups.pop().unwrap_or_default() })
 }
@@ -135,6 +135,7 @@ pub(crate) async fn describe_named(
     client: &Client,
     names: &[String],
     patience: Duration,
+    with_seconds: bool,
 ) -> (Vec<GroupLag>, Vec<ClientError>) {
     let (mut found, mut errors) = (Vec::new(), Vec::new());
     for result in join_all(names.iter().map(|name| find::find(client, name))).await {
@@ -143,7 +144,7 @@ pub(crate) async fn describe_named(
             Err(error) => errors.push(error),
         }
     }
-    let (groups, more) = lag::of_groups(&Survey::new(client), found, patience).await;
+    let (groups, more) = lag::of_groups(&Survey::patient(client), found, patience, with_seconds).await;
     errors.extend(more);
     (groups, errors)
 }

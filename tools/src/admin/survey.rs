@@ -35,6 +35,8 @@ pub(crate) enum Cause {
     Denied,
     /// A request failed or timed out.
     Unavailable,
+    /// The library bounds its effort, and stopped before it found out.
+    Limited,
 }
 
 impl Unknown {

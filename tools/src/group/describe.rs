@@ -12,7 +12,7 @@ use crate::output::{self, CliError, OutputArgs, Tally};
 const LEADERS_WITHIN: Duration = Duration::from_secs(10);
 
 pub(super) async fn describe(client: &Client, names: &[String], output: OutputArgs) -> Result<(), CliError> {
-    let (described, errors) = groups::describe_named(client, names, LEADERS_WITHIN).await;
+    let (described, errors) = groups::describe_named(client, names, LEADERS_WITHIN, output.is_json()).await;
     let mut tally = Tally::default();
     errors.iter().for_each(|error| tally.failed(error));
     if output.is_json() {

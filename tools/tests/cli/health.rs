@@ -40,7 +40,7 @@ fn the_commands_of_doctor_fix_the_lag_that_it_finds() {
 
     cli.ok(&["group", "reset", group, "--offset", "1", "--yes"]);
     apply_fix(&cli, "lag-near-retention", "");
-    cli.ok(&["topic", "trim", "orders", "--offset", "2", "--yes"]);
+    cli.ok(&["topic", "trim", "orders", "--offset", "3", "--yes"]);
     apply_fix(&cli, "lag-beyond-retention", "--yes");
     cli.ok(&["doctor"]);
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
+
 use crate::admin::clients::{self, Misused};
 use crate::admin::groups::lag::GroupLag;
 use crate::admin::offsets::{self, Key, Lookups, Topics};
@@ -10,10 +12,11 @@ use crate::admin::status::{self, MIN_ISR, Node, Status};
 use crate::admin::survey::{Cause, Survey, TIMEOUT, Unknown};
 use crate::admin::{disks, groups, nodes};
 use crate::client::{Client, ClientError, EARLIEST, LATEST};
-use crate::human;
+use crate::{escape, human};
 
 pub(super) const RETENTION_MS: &str = "retention.ms";
 pub(super) const RETENTION_BYTES: &str = "retention.bytes";
+pub(super) const SEGMENT_BYTES: &str = "segment.bytes";
 const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// The write rate of a log is the lower one of two periods, so that a single burst does not count: the last ten
@@ -67,6 +70,23 @@ impl Facts {
         disks.filter_map(|disk| disk.logs.get(topic)?.get(&partition).copied()).max()
     }
 
+    /// Whether a command may limit the topic's size.
+    pub(super) fn may_shrink(&self, topic: &str) -> bool {
+        self.has_retention(topic) && self.topics.get(topic).is_some_and(|topic| !topic.internal)
+    }
+
+    /// The command that starts a stopped node, if the cluster is known to run Jackdaw. It is harmless on another host.
+    pub(super) fn start_command(&self) -> Option<String> {
+        self.status.nodes.iter().any(|node| node.stats.is_some()).then(|| "sudo systemctl start jackdaw".to_owned())
+    }
+
+    /// The command that restarts a Jackdaw broker. It names the host, because restarting another node may stop the cluster.
+    pub(super) fn restart_command(&self, id: i32) -> Option<String> {
+        let node = self.status.nodes.iter().find(|node| node.id == id && node.stats.is_some())?;
+        let host = node.address.as_ref()?.rsplit_once(':')?.0.trim_matches(['[', ']']);
+        Some(format!("ssh -t {} sudo systemctl restart jackdaw", escape::last_argument(host)))
+    }
+
     fn add_unknown(&mut self, source: Source, unknown: Vec<Unknown>) {
         self.unknown.extend(unknown.into_iter().map(|unknown| (source, unknown)));
     }
@@ -97,7 +117,8 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
 
     let names: Vec<&str> = facts.topics.keys().map(String::as_str).collect();
     facts.configs =
-        settings::of_topics(&survey, &names, &[MIN_ISR, RETENTION_MS, RETENTION_BYTES, CLEANUP_POLICY]).await;
+        settings::of_topics(&survey, &names, &[MIN_ISR, RETENTION_MS, RETENTION_BYTES, SEGMENT_BYTES, CLEANUP_POLICY])
+            .await;
     facts.add_unknown(Source::Configs, survey.take_unknown());
 
     facts.growth = growth(&survey, &facts).await;
@@ -108,6 +129,7 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
         groups::Groups { groups: Vec::new(), unknown }
     });
     facts.groups = groups.groups;
+    join_all(facts.groups.iter_mut().map(|group| refresh_if_overtaken(client, group))).await;
     facts.add_unknown(Source::Groups, groups.unknown);
 
     let is_active = |node: &&Node| node.broker == Some("active");
@@ -116,6 +138,20 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     facts.misuse = clients.misuse;
     facts.add_unknown(Source::Clients, clients.unknown);
     Ok(facts)
+}
+
+/// Commits are read before log start offsets, so a group that commits and then deletes its input, as Kafka Streams
+/// does, may seem overtaken. This reads the commits of such a group again.
+async fn refresh_if_overtaken(client: &Client, group: &mut GroupLag) {
+    if !group.offsets.iter().any(|it| it.current_offset.is_some() && it.current_offset < it.log_start_offset) {
+        return;
+    }
+    let Ok(Ok(found)) = tokio::time::timeout(TIMEOUT, groups::find::find(client, &group.group.group)).await else {
+        return;
+    };
+    for it in &mut group.offsets {
+        it.current_offset = found.committed.get(&(it.topic.clone(), it.partition)).copied();
+    }
 }
 
 /// Estimates write rates from the offsets at two times and the mean size of a record, which any Kafka broker can report.

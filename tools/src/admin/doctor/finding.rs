@@ -85,6 +85,10 @@ impl Finding {
         Finding { fix: text.into(), ..self }
     }
 
+    pub(super) fn with_optional_command(self, command: Option<String>) -> Finding {
+        Finding { command, ..self }
+    }
+
     pub(super) fn with_command(self, command: impl Into<String>) -> Finding {
         Finding { command: Some(command.into()), ..self }
     }

@@ -88,7 +88,7 @@ pub(super) fn versions(facts: &Facts) -> Vec<Finding> {
     let finding = Finding::new(Severity::Warning, "mixed-versions", "the brokers run different versions")
         .with_evidence(versions.join("; "))
         .with_consequence("New features stay disabled, and the older brokers lack the latest fixes.")
-        .with_fix("Finish the rolling upgrade: install the new version on one host at a time, and run this there.")
-        .with_command("sudo systemctl restart jackdaw && jackdaw cluster health --wait");
+        .with_fix("Finish the rolling upgrade: upgrade and restart one node at a time, and run this after each.")
+        .with_command("jackdaw cluster health --wait");
     vec![finding]
 }

@@ -9,7 +9,6 @@ use crate::admin::status::MIN_ISR;
 use crate::client::Topic;
 use crate::escape;
 
-pub(super) const RESTART: &str = "sudo systemctl restart jackdaw";
 const WAIT: &str = "jackdaw cluster health --wait";
 /// The replication factor that tolerates a failure during maintenance.
 const SAFE_FACTOR: usize = 3;
@@ -43,7 +42,9 @@ pub(super) fn nodes(facts: &Facts) -> Vec<Finding> {
             }
             _ => return None,
         };
-        Some(finding.with_evidence(problem.message).with_command(RESTART))
+        let command =
+            if problem.kind == ProblemKind::LaggingVoter { facts.restart_command(id) } else { facts.start_command() };
+        Some(finding.with_evidence(problem.message).with_optional_command(command))
     };
     health::problems(&facts.status).into_iter().filter_map(finding).collect()
 }

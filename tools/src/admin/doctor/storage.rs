@@ -2,9 +2,8 @@
 
 use indicatif::HumanBytes;
 
-use super::facts::{Facts, RETENTION_BYTES, RETENTION_MS};
+use super::facts::{Facts, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use super::finding::{Finding, Severity};
-use super::replication::RESTART;
 use crate::admin::disks::Disk;
 use crate::{escape, human};
 
@@ -25,18 +24,28 @@ fn limit_size(topic: &str, bytes: u64) -> String {
 }
 
 pub(super) fn disks(facts: &Facts) -> Vec<Finding> {
-    all_disks(facts).filter_map(|(id, disk)| offline(id, disk).or_else(|| nearly_full(facts, id, disk))).collect()
+    all_disks(facts)
+        .filter_map(|(id, disk)| offline(facts, id, disk).or_else(|| nearly_full(facts, id, disk)))
+        .collect()
 }
 
-fn offline(id: i32, disk: &Disk) -> Option<Finding> {
+fn offline(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {
     let error = disk.error.as_ref().filter(|_| disk.offline)?;
     let summary = format!("log directory {} of broker {id} is offline", disk.path);
     let finding = Finding::new(Severity::Critical, "offline-log-directory", summary)
         .with_evidence(format!("the broker reports {error} for it"))
         .with_consequence("Its replicas are offline, and so are the partitions that have no other.")
         .with_fix("Find the I/O error in the broker's log, repair or replace the disk, and restart the broker.")
-        .with_command(RESTART);
+        .with_optional_command(facts.restart_command(id));
     Some(finding)
+}
+
+/// A `retention.bytes` that frees space in logs of this size. Retention deletes a segment only if the later ones hold
+/// at least that much, so a log of one segment has none.
+fn smaller_limit(facts: &Facts, topic: &str, size: u64) -> Option<u64> {
+    let config = |key| u64::try_from(facts.config(topic, key)?).ok();
+    let after_first_segment = size.checked_sub(config(SEGMENT_BYTES)?).filter(|_| facts.may_shrink(topic))?;
+    Some(after_first_segment.min(size.min(config(RETENTION_BYTES).unwrap_or(size)) / 2))
 }
 
 fn nearly_full(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {
@@ -54,15 +63,17 @@ fn nearly_full(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {
             HumanBytes(logs)
         ))
         .with_consequence(WHEN_FULL);
-    let sizes = disk.logs.iter().filter(|(topic, _)| facts.has_retention(topic));
-    let sizes = sizes.map(|(topic, logs)| (logs.values().copied().fold(0, u64::saturating_add), logs.len(), topic));
-    Some(match sizes.max() {
-        Some((bytes, partitions, topic)) if bytes > 0 && bytes >= total / 20 => finding
+    let shrinkable = disk.logs.iter().filter_map(|(topic, logs)| {
+        let bytes = logs.values().copied().fold(0, u64::saturating_add);
+        Some((bytes, topic, smaller_limit(facts, topic, bytes.checked_div(logs.len() as u64)?)?))
+    });
+    Some(match shrinkable.max() {
+        Some((bytes, topic, limit)) if bytes >= total / 20 => finding
             .with_fix(format!(
-                "Enlarge the disk, or halve its largest topic, {topic} ({}). The command deletes the oldest segments.",
+                "Enlarge the disk, or shrink {topic} ({}). The command deletes its oldest segments.",
                 HumanBytes(bytes)
             ))
-            .with_command(limit_size(topic, bytes / 2 / partitions as u64)),
+            .with_command(limit_size(topic, limit)),
         _ => finding
             .with_fix("Enlarge the disk, or remove other files from it. On the broker's host, this lists the largest.")
             .with_command(format!(
@@ -108,7 +119,10 @@ pub(super) fn retention(facts: &Facts) -> Vec<Finding> {
     let finding = |(id, disk): (i32, &Disk)| {
         let (usable, growing) = (disk.usable_bytes?, growth(facts, disk));
         let bytes: f64 = growing.iter().map(|it| it.bytes).sum();
-        let largest = growing.iter().max_by(|one, other| one.bytes.total_cmp(&other.bytes));
+        let largest = growing
+            .iter()
+            .filter(|it| facts.may_shrink(it.topic))
+            .max_by(|one, other| one.bytes.total_cmp(&other.bytes));
         let largest = largest.filter(|_| bytes > usable as f64)?;
         let rate: f64 = growing.iter().map(|it| it.bytes_per_second).sum();
         // Its share of half of the free space.

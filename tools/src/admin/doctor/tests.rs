@@ -28,7 +28,7 @@ fn healthy() -> Facts {
     let stats = NodeStats { open_descriptors: Some(100), max_descriptors: Some(1024), ..NodeStats::default() };
     let node = |id| {
         let (disks, stats) = (Some(vec![disk.clone()]), Some(stats.clone()));
-        Node { id, broker: Some("active"), disks, stats, ..Node::default() }
+        Node { id, address: Some("[::1]:9092".to_owned()), broker: Some("active"), disks, stats, ..Node::default() }
     };
     let partition = |index: i32| {
         let replicas: Vec<i32> = (index..index + 3).map(|id| id % 3).collect();
@@ -57,6 +57,7 @@ fn healthy() -> Facts {
     set(&mut facts, "cleanup.policy", "delete");
     set(&mut facts, "retention.ms", 7 * DAY);
     set(&mut facts, "min.insync.replicas", 2);
+    set(&mut facts, "segment.bytes", GIB / 8);
     facts
 }
 
@@ -125,7 +126,8 @@ fn each_fault_has_one_finding_whose_command_parses() {
         assert_eq!(kinds(&facts), [*kind]);
         let finding = examine(&facts).findings.remove(0);
         assert!(![&finding.evidence, &finding.consequence, &finding.fix].iter().any(|text| text.is_empty()), "{kind}");
-        for command in finding.command.unwrap().split(" && ").filter(|command| command.starts_with("jackdaw")) {
+        let command = finding.command.unwrap();
+        if command.starts_with("jackdaw") {
             crate::Cli::try_parse_from(command.split(' ')).unwrap_or_else(|error| panic!("{command}: {error}"));
         }
     }
@@ -143,6 +145,35 @@ fn a_size_limit_keeps_a_fast_topic_within_its_disk() {
     let mut facts = healthy();
     facts.growth.values_mut().for_each(|rate| *rate = 1e6);
     set(&mut facts, "retention.bytes", 10 * GIB);
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn a_restart_names_its_host() {
+    let mut facts = healthy();
+    (disk(&mut facts).offline, disk(&mut facts).error) = (true, Some("error".to_owned()));
+    facts.status.nodes[1].broker = Some("fenced");
+    let commands: Vec<String> = examine(&facts).findings.into_iter().filter_map(|finding| finding.command).collect();
+    assert_eq!(commands, ["sudo systemctl start jackdaw", "ssh -t ::1 sudo systemctl restart jackdaw"]);
+}
+
+#[test]
+fn a_size_limit_is_suggested_only_if_it_deletes_a_segment() {
+    let command = |segment_bytes: u64| {
+        let mut facts = healthy();
+        disk(&mut facts).usable_bytes = Some(8 * GIB);
+        set(&mut facts, "segment.bytes", segment_bytes);
+        examine(&facts).findings.remove(0).command.unwrap()
+    };
+    assert!(command(GIB / 4 * 3).contains(&format!("retention.bytes={} ", GIB / 4)));
+    assert!(command(2 * GIB).starts_with("sudo du "));
+}
+
+#[test]
+fn a_transaction_marker_is_not_an_unread_record() {
+    let mut facts = healthy();
+    let position = &mut facts.groups[0].offsets[0];
+    (position.current_offset, position.lag, position.lag_seconds) = (Some(99), Some(1), Some(1e9));
     assert!(kinds(&facts).is_empty());
 }
 

@@ -107,7 +107,7 @@ pub(super) async fn of_records(survey: &Survey<'_>, topics: &Topics, positions: 
     if ages.len() < wanted {
         let what = format!("the lag in seconds at {} of {wanted} offsets", wanted - ages.len());
         let reason = "the lookups by time were too many, too slow or unsuccessful";
-        survey.note(Unknown::because(what, Cause::Unavailable, reason));
+        survey.note(Unknown::because(what, Cause::Limited, reason));
     }
     ages
 }

@@ -94,6 +94,7 @@ pub(super) async fn of_groups(
     survey: &Survey<'_>,
     found: Vec<Found>,
     patience: Duration,
+    with_seconds: bool,
 ) -> (Vec<GroupLag>, Vec<ClientError>) {
     let names: BTreeSet<String> = found.iter().flat_map(partitions_of).map(|(topic, _)| topic).collect();
     let mut logs = Logs::describe(survey, &names, patience).await;
@@ -103,6 +104,9 @@ pub(super) async fn of_groups(
         let offsets = logs.lags(&found);
         errors.extend(found.share.into_iter().flat_map(|share| share.errors));
         groups.push(GroupLag { group: found.group, offsets, unknown: Vec::new() });
+    }
+    if !with_seconds {
+        return (groups, errors);
     }
     let mut positions = age::Positions::new();
     for partition in groups.iter().flat_map(|group| &group.offsets) {
