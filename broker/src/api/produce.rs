@@ -27,6 +27,7 @@ use jackdaw_storage::{AppendError, Appended, Origin, Ticket, TxnCheck};
 use super::errors::{self, Failure};
 use super::shared::leader_hints::LeaderHints;
 use super::shared::throttle;
+use super::shared::topic_failures;
 use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
 use crate::clients::monitor;
@@ -506,7 +507,7 @@ fn is_verified(ctx: &Context<'_>) -> bool {
 }
 
 fn count_error(partition: &Partition, code: i16) {
-    partition.traffic().add_error(Flow::FailedProduceRequests, code);
+    topic_failures::count(partition.traffic(), Flow::FailedProduceRequests, code);
 }
 
 fn fail(outcome: &mut PartitionResponse, failure: Failure) {

@@ -26,6 +26,7 @@ use uuid::Uuid;
 use super::errors::Failure;
 use super::shared::share_session::{self, Member, Results, Status};
 use super::shared::throttle::{self, FetchQuota};
+use super::shared::topic_failures;
 use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::net::Outgoing;
@@ -386,7 +387,7 @@ fn count_traffic(broker: &Broker, topics: &[(Uuid, Vec<PartitionData>)]) {
             traffic.add(Flow::FetchRequests, 1);
             traffic.add(Flow::BytesOut, partition.records.as_ref().map_or(0, |records| records.len() as u64));
             if partition.error_code != 0 {
-                traffic.add_error(Flow::FailedFetchRequests, partition.error_code);
+                topic_failures::count(traffic, Flow::FailedFetchRequests, partition.error_code);
             }
         }
     }

@@ -3,7 +3,7 @@
 //! - `row`, `handler`: what the table of APIs is made of, and what an API implements.
 //! - `context`, `authorization`, `throttle`, `response_budget`: the state, ACL checks, quotas and size limits of a
 //!   request.
-//! - `error_codes`: the error codes of each response, for metrics.
+//! - `error_codes`, `topic_failures`: the errors of each response and of each topic, for metrics.
 //! - `forward`, `local_dispatch`: requests for the active controller, and requests without a connection.
 //! - `group_relay`: offset requests of version 0, which clients send to any broker.
 //! - `features`: the check that a kind of groups is enabled.
@@ -34,5 +34,6 @@ pub(super) mod share_state;
 pub(super) mod telemetry;
 pub(super) mod throttle;
 pub(super) mod token;
+pub(super) mod topic_failures;
 pub(super) mod topology;
 pub(super) mod txn;

@@ -4,8 +4,6 @@
 use std::ops::{AddAssign, Index};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use jackdaw_protocol::messages::ResponseError;
-
 /// What is counted. As in Kafka, a request counts once for each of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flow {
@@ -35,18 +33,6 @@ impl Traffic {
     #[inline]
     pub(crate) fn add(&self, flow: Flow, amount: u64) {
         self.0[flow as usize].fetch_add(amount, Ordering::Relaxed);
-    }
-
-    /// Counts a partition's error code as a failure, unless it belongs to normal operation: the client then only has to
-    /// refresh its metadata or reset its offset.
-    #[cold]
-    pub(crate) fn add_error(&self, failures: Flow, code: i16) {
-        use ResponseError::*;
-        let routine = [NotLeaderOrFollower, UnknownTopicOrPartition, UnknownTopicId];
-        let of_fetches = [FencedLeaderEpoch, UnknownLeaderEpoch, OffsetOutOfRange, OffsetNotAvailable];
-        if routine.iter().chain(&of_fetches).all(|error| error.code() != code) {
-            self.add(failures, 1);
-        }
     }
 
     pub(crate) fn read(&self) -> TrafficTotals {

@@ -11,6 +11,7 @@ use jackdaw_protocol::produce::Node;
 use uuid::Uuid;
 
 use crate::api::shared::leader_hints::LeaderHints;
+use crate::api::shared::topic_failures;
 use crate::api::{ConnectionInfo, errors};
 use crate::broker::Broker;
 use crate::metrics::requests::ErrorCounts;
@@ -105,7 +106,7 @@ impl Encoder<'_> {
                         let head = self.failed(index, &failure);
                         errors.add(head.error_code);
                         if let Some(partition) = set.partition(slot) {
-                            partition.traffic().add_error(Flow::FailedFetchRequests, head.error_code);
+                            topic_failures::count(partition.traffic(), Flow::FailedFetchRequests, head.error_code);
                         }
                         let mut body = PartitionBody::default();
                         if self.version >= LEADER_HINTS_SINCE && needs_leader(head.error_code) {
