@@ -22,9 +22,9 @@ function start(args, options) {
 function startTraffic() {
   run(["topic", "create", "orders", "notes", "-p", "3"]);
   const order = (id) => `customer-${id % 97}:${JSON.stringify({ id, items: ["tea", "cups"], total: (id % 50) + 0.5 })}\n`;
-  run(["produce", "orders", "-K", ":"], Array.from({ length: 200 }, (_, id) => order(id)).join(""));
+  run(["produce", "orders", "-K:"], Array.from({ length: 200 }, (_, id) => order(id)).join(""));
   run(["group", "reset", GROUP, "orders", "--offset", "5", "--yes"]);
-  const producer = start(["produce", "orders", "-K", ":"], { stdio: ["pipe", "ignore", "ignore"] });
+  const producer = start(["produce", "orders", "-K:"], { stdio: ["pipe", "ignore", "ignore"] });
   start(["consume", "orders", "--group", "billing"], { stdio: "ignore" });
   let id = 200;
   setInterval(() => producer.stdin.write(order(id++) + order(id++)), 200);
@@ -99,7 +99,7 @@ async function main() {
     await click("button", "Live tail");
     await page.locator(".record.new").first().waitFor();
     await page.getByLabel("Start from").selectOption("beginning");
-    await page.getByLabel("Key").fill("customer-7");
+    await page.getByLabel("Key", { exact: true }).fill("customer-7");
     await click("button", "Search");
     await page.waitForURL(/customer-7/);
     await page.locator(".record summary").first().click();
@@ -107,7 +107,7 @@ async function main() {
   });
   await check("produce", async () => {
     await page.goto("/topics/notes/produce");
-    await page.getByLabel(/^Key/).fill(MARKUP);
+    await page.getByLabel("Key", { exact: true }).fill(MARKUP);
     await page.getByLabel(/^Value/).fill(MARKUP);
     await page.getByLabel(/^Headers/).fill(`${MARKUP}: ${MARKUP}`);
     await click("button", "Produce record");
@@ -140,7 +140,7 @@ async function main() {
     await click("button", "Reset 3 partitions");
     await see("The offsets were reset");
     const [group] = JSON.parse(run(["group", "describe", GROUP, "--json"]));
-    assert.deepEqual(group.offsets.map((partition) => partition.committed), [0, 0, 0]);
+    assert.deepEqual(group.offsets.map((partition) => partition.current_offset), [0, 0, 0]);
   });
   await check("clients", async () => {
     await click("link", "Clients");

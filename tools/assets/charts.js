@@ -26,13 +26,16 @@ const binarySteps = Array.from({ length: 50 }, (_, power) => 2 ** power);
 const timeSteps = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 43200, ...decimalSteps.map((days) => days * 86400)];
 const UNITS = {
   count: { axis: compact.format, value: exact.format, steps: decimalSteps },
-  rate: { axis: compact.format, value: (rate) => `${(rate < 10 ? compact : exact).format(rate)}/s`, steps: decimalSteps },
+  rate: { axis: compact.format, value: (rate) => `${rate < 10 ? Number(rate.toFixed(1)) : exact.format(rate)}/s`, steps: decimalSteps },
   seconds: { axis: duration, value: duration, steps: timeSteps },
   bytes: { axis: bytes, value: (rate) => `${bytes(rate)}/s`, steps: binarySteps },
 };
 
 // A canvas needs resolved colours, so they are read from elements that the style sheet colours.
 const colorOf = (element, property = "color") => getComputedStyle(element)[property];
+
+// A label near the right edge would be clipped.
+const timeLabels = (chart, times) => times.map((time) => (chart.valToPos(time, "x") > chart.bbox.width / uPlot.pxRatio - 24 ? "" : clock(time)));
 
 function createChart(figure) {
   const unit = UNITS[figure.dataset.chart];
@@ -65,7 +68,7 @@ function createChart(figure) {
       y: { range: (_, __, max) => [0, Math.max((max ?? 0) * 1.15, 2)] },
     },
     axes: [
-      { ...axis, size: 26, space: 90, grid: { show: false }, values: (_, times) => times.map(clock) },
+      { ...axis, size: 26, space: 90, grid: { show: false }, values: timeLabels },
       {
         ...axis,
         size: figure.dataset.chart === "bytes" ? 60 : 44,

@@ -154,7 +154,7 @@ fn a_group_of_any_name_is_shown_and_reset_after_a_preview() {
         run(&broker, &["group", "reset", name, "orders", "--offset", "1", "--yes"], "");
         let committed = || {
             let described = run(&broker, &["group", "describe", name, "--json"], "").out;
-            serde_json::from_str::<serde_json::Value>(&described).unwrap()[0]["offsets"][0]["committed"].as_i64()
+            serde_json::from_str::<serde_json::Value>(&described).unwrap()[0]["offsets"][0]["current_offset"].as_i64()
         };
         let page = console.page(&format!("/groups/detail?name={}", encoded(name)));
         assert!(!page.contains('\u{202e}') && !page.contains("<i></h1>"), "{page}");

@@ -22,6 +22,7 @@ use super::visit::{Problem, Visit};
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const CONCURRENT_SIGN_INS: usize = 4;
 const CONCURRENT_SCANS: usize = 4;
+const CONCURRENT_DOWNLOADS: usize = 4;
 
 const SECURITY_HEADERS: [(&str, &str); 6] = [
     (
@@ -47,6 +48,8 @@ pub(super) struct Gate {
     pub(super) sign_ins: Arc<Semaphore>,
     /// Bounds the memory of scans for records.
     pub(super) scans: Semaphore,
+    /// Bounds the memory of values that are being downloaded.
+    pub(super) downloads: Arc<Semaphore>,
     hosts: Hosts,
     sessions: Mutex<Sessions<Arc<Viewer>>>,
     /// It includes the port, because browsers share cookies between the ports of a host.
@@ -66,6 +69,7 @@ impl Gate {
             shared,
             sign_ins: Arc::new(Semaphore::new(CONCURRENT_SIGN_INS)),
             scans: Semaphore::new(CONCURRENT_SCANS),
+            downloads: Arc::new(Semaphore::new(CONCURRENT_DOWNLOADS)),
             hosts,
             sessions: Mutex::new(Sessions::new()),
             cookie_name: format!("jackdaw_session_{port}"),

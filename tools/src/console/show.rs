@@ -116,6 +116,8 @@ pub(super) trait Text {
     fn shown(&self) -> String;
     /// As one segment or parameter of a URL.
     fn url(&self) -> String;
+    /// As the HTML of a form control's value, which must be submitted again unchanged.
+    fn editable(&self) -> String;
 }
 
 impl Text for str {
@@ -133,6 +135,20 @@ impl Text for str {
             }
         }
         encoded
+    }
+
+    fn editable(&self) -> String {
+        let mut html = String::with_capacity(self.len());
+        for character in self.chars() {
+            // HTML has no references for these, so they are shown as escapes.
+            let has_reference = !matches!(character, '\0' | '\u{80}'..='\u{9f}');
+            if "<>&\"'".contains(character) || needs_escape(character) && has_reference {
+                let _ = write!(html, "&#{};", u32::from(character));
+            } else {
+                html.push(character);
+            }
+        }
+        html
     }
 }
 

@@ -33,6 +33,7 @@ pub(super) struct Viewer {
     bootstrap: Vec<String>,
     entrance: Entrance,
     client: OnceCell<Arc<Client>>,
+    record_client: OnceCell<Arc<Client>>,
     status: Cached<Status>,
     topics: Cached<TopicList>,
     groups: Cached<Groups>,
@@ -79,6 +80,7 @@ impl Viewer {
             bootstrap: bootstrap.to_vec(),
             entrance,
             client: OnceCell::new(),
+            record_client: OnceCell::new(),
             status: Cached::new(),
             topics: Cached::new(),
             groups: Cached::new(),
@@ -98,8 +100,18 @@ impl Viewer {
 
     /// Connects on first use, so that a console can start before its cluster.
     pub(super) async fn client(&self) -> Shared<Client> {
+        self.connect(&self.client).await
+    }
+
+    /// The client for scans and writes. Responses arrive in order, so on a shared connection a write that waits for a
+    /// follower would make its leader seem dead.
+    pub(super) async fn record_client(&self) -> Shared<Client> {
+        self.connect(&self.record_client).await
+    }
+
+    async fn connect(&self, client: &OnceCell<Arc<Client>>) -> Shared<Client> {
         let connect = || async { Client::connect_by(&self.bootstrap, self.entrance.clone()).await.map(Arc::new) };
-        self.client.get_or_try_init(connect).await.cloned()
+        client.get_or_try_init(connect).await.cloned()
     }
 
     pub(super) async fn status(&self) -> Shared<Status> {

@@ -139,7 +139,16 @@ impl From<ClientError> for Problem {
             }
             _ => (StatusCode::BAD_GATEWAY, "The cluster returned an error"),
         };
-        Problem { status, title, detail: error.to_string() }
+        let detail = match &error {
+            // The usual hint names a command.
+            ClientError::Kafka { what, message: None, .. }
+                if error.is_unknown_topic() && what.starts_with("topic ") =>
+            {
+                format!("The cluster has no {what}.")
+            }
+            _ => error.to_string(),
+        };
+        Problem { status, title, detail }
     }
 }
 

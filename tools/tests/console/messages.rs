@@ -27,7 +27,7 @@ fn pages_neither_skip_nor_repeat_records_in_either_direction() {
     let broker = Broker::shared();
     run(&broker, &["topic", "create", "console-pages", "-p", "3"], "");
     let lines: String = (0..300).map(|number| format!("k{}:v{number:03}\n", number % 7)).collect();
-    run(&broker, &["produce", "console-pages", "-K", ":", "-z", "lz4", "--batch-bytes", "500"], &lines);
+    run(&broker, &["produce", "console-pages", "-K:", "-z", "lz4", "--batch-bytes", "500"], &lines);
     let console = Console::start(&broker, &[]);
     for query in ["", "?from=beginning", "?from=time&time=-1h"] {
         let mut all = all_values(&console, "console-pages", query);

@@ -159,6 +159,7 @@ fn on_a_secured_broker_each_session_has_its_users_permissions() {
         assert!(!bob.page(path).contains("salaries"), "{path}");
     }
     assert!(!knows_traffic(&bob));
+    assert!(bob.page("/").contains("Health partly unknown"));
     assert!(bob.page("/topics/news/messages").contains("public"));
     assert_eq!(bob.get("/topics/salaries/messages").status, 403);
     assert_eq!(bob.post("/topics/news/produce", &[("value", "x")]).status, 403);
@@ -179,6 +180,7 @@ fn markup_and_hidden_characters_in_records_stay_text() {
         console.post("/topics/console-markup/produce", &[("value", text), ("partition", text)]).body,
         console.get(&format!("/topics/{}", encoded(text))).body,
     ];
+    assert!(pages[2].contains("&#8238;&#27;</textarea>"), "a rejected form keeps its value: {}", pages[2]);
     for page in pages {
         assert!(page.contains("alert(1)") && page.contains("\\u{202e}\\u{1b}"), "{page}");
         assert!(!page.contains("<script>") && !page.contains(['\u{202e}', '\u{1b}']), "{page}");

@@ -19,6 +19,8 @@ const MAX_DECOMPRESSED: usize = 64 << 20;
 const MAX_EMPTY_RESPONSES: u32 = 3;
 /// What a header costs beyond its bytes, so that many empty ones are bounded too.
 const HEADER_OVERHEAD: usize = 64;
+/// The limit for the headers of one record, also in a scan that keeps complete values.
+const MAX_HEADER_BYTES: usize = 256 << 10;
 
 pub(super) struct Lane {
     pub(super) partition: i32,
@@ -202,7 +204,7 @@ impl Lane {
                 false => self.unscanned.start = offset + 1,
             }
             let (timestamp, limit) = (decoded.timestamp(&record), scan.max_field_bytes);
-            let (headers, omitted_headers) = headers(&record, limit);
+            let (headers, omitted_headers) = headers(&record, limit.min(MAX_HEADER_BYTES));
             let (key, value) = (record.key.map(|key| field(key, limit)), record.value.map(|value| field(value, limit)));
             let partition = self.partition;
             self.found.push_back(Record { partition, offset, timestamp, key, value, headers, omitted_headers });

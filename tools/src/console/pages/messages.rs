@@ -1,11 +1,15 @@
 //! The message browser, its live tail, and the page of one record.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::Extension;
 use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
+use bytes::Bytes;
 use serde::Deserialize;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::topics::Heading;
 use crate::admin::records::{self, Field, MAX_PARTITIONS, Page, Positions, Record, Scan};
@@ -179,7 +183,7 @@ fn views(selected: Encoding) -> Vec<Choice> {
 }
 
 async fn read(visit: &Visit, topic: &str, scan: &Scan) -> Result<Page, Problem> {
-    let client = visit.viewer.client().await?;
+    let client = visit.viewer.record_client().await?;
     let _permit = visit.gate.scans.acquire().await;
     Ok(records::read(&client, topic, scan).await?)
 }
@@ -267,11 +271,24 @@ pub(super) async fn one(
     visit.page(&format!("Offset {} of {}", path.2, path.0), &Detail { topic: &path.0, record, views: views(view) })
 }
 
+/// A response body that keeps its permit until it has been sent.
+struct Download {
+    value: Vec<u8>,
+    _permit: Option<OwnedSemaphorePermit>,
+}
+
+impl AsRef<[u8]> for Download {
+    fn as_ref(&self) -> &[u8] {
+        &self.value
+    }
+}
+
 /// The complete value, with headers that keep a browser from interpreting it.
 pub(super) async fn download(Extension(visit): Extension<Visit>, Path(path): Path<(String, i32, i64)>) -> Outcome {
+    let permit = Arc::clone(&visit.gate.downloads).acquire_owned().await.ok();
     let value = read_one(&visit, &path, usize::MAX).await?.value;
     let value = value.ok_or_else(|| Problem::not_found("The value of this record is null."))?;
     let disposition = format!("attachment; filename=\"{}-{}-{}.bin\"", path.0.url(), path.1, path.2);
     let headers = [(CONTENT_TYPE, "application/octet-stream".to_owned()), (CONTENT_DISPOSITION, disposition)];
-    Ok((headers, value.start).into_response())
+    Ok((headers, Bytes::from_owner(Download { value: value.start, _permit: permit })).into_response())
 }

@@ -24,6 +24,8 @@ struct Overview<'a> {
     problems: Vec<Problem>,
     /// Whether clients are affected.
     is_critical: bool,
+    /// Whether everything that decides the health is known.
+    is_known: bool,
     online: usize,
     groups: Option<usize>,
     stored_bytes: Option<u64>,
@@ -48,6 +50,7 @@ pub(super) async fn page(Extension(visit): Extension<Visit>) -> Outcome {
         status: &status,
         is_critical: problems.iter().any(is_critical),
         problems,
+        is_known: health::unknown(&status).is_empty(),
         online: brokers().filter(|node| node.is_serving()).count(),
         groups: Some(groups.groups.len()).filter(|count| *count > 0 || groups.unknown.is_empty()),
         stored_bytes: brokers().map(|node| node.log_bytes()).sum(),

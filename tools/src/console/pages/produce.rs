@@ -102,7 +102,7 @@ pub(super) async fn submit(
 
 async fn produce(visit: &Visit, topic: &str, draft: &Draft) -> Result<(i32, i64), Problem> {
     let record = draft.record().map_err(Problem::invalid)?;
-    let client = visit.viewer.client().await?;
+    let client = visit.viewer.record_client().await?;
     records::produce(&client, topic, &record).await.map_err(|error| {
         let is_uncertain = error.is_retriable() && !error.is_unknown_topic();
         let mut problem = Problem::from(error);
