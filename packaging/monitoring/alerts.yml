@@ -67,7 +67,8 @@ groups:
           description: A replica is down or lags, so these partitions tolerate fewer failures.
 
       - alert: JackdawUncleanLeaderElection
-        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m])) > 0
+        # The second part covers a broker that is elected right after its startup, before its first scrape.
+        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m])) > 0 or sum by (job) (kafka_controller_controllerstats_uncleanleaderelections_total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
         labels:
           severity: warning
         annotations:

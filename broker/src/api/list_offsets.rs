@@ -8,7 +8,8 @@
 //!
 //! An offset that is looked for and not found is -1 with timestamp -1 and no error.
 //!
-//! Other brokers add [`RECORD_TIMES_TAG`] to a partition, for the lag of their groups in seconds.
+//! Other brokers add [`RECORD_TIMES_TAG`] to a partition, for the lag of their groups in seconds. It reads
+//! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -61,6 +62,8 @@ struct Search {
     topic: TopicName,
     partition: Arc<Partition>,
     request: ListOffsetsPartition,
+    /// The offsets whose record times are requested.
+    timed_offsets: Option<Vec<i64>>,
 }
 
 /// The responses by topic and partition.
@@ -81,14 +84,20 @@ impl Handler for ListOffsetsRequest {
         let now_ms = ctx.broker.clock.now_ms();
         let searching = tokio::spawn(async move {
             let (mut found, mut times_left) = (Vec::with_capacity(searches.len()), MAX_RECORD_TIMES);
-            for Search { topic, partition, request } in searches {
+            for Search { topic, partition, request, timed_offsets } in searches {
                 // The leader may have changed while the lookup was queued.
                 let search = || {
-                    let result = check(&partition, &request, visible, version)
-                        .and_then(|()| look_up(&partition, &request, visible, version, now_ms));
-                    with_record_times(response(&request, result, version), &partition, &request, &mut times_left)
+                    check(&partition, &request, visible, version)
+                        .and_then(|()| look_up(&partition, &request, visible, version, now_ms))
                 };
-                found.push((topic, partition.on_disk_thread(search).await));
+                let mut response = response(&request, partition.on_disk_thread(search).await, version);
+                if let Some(mut offsets) = timed_offsets.filter(|_| response.error_code == 0) {
+                    offsets.truncate(times_left);
+                    times_left -= offsets.len();
+                    let times = record_times(&partition, offsets).await;
+                    response.unknown_tagged_fields.insert(RECORD_TIMES_TAG, write_longs(&times));
+                }
+                found.push((topic, response));
             }
             found
         });
@@ -133,11 +142,18 @@ fn respond_from_memory(
             } else {
                 find(&topic.name, &asked, ctx).and_then(|partition| {
                     check(&partition, &asked, visible, ctx.api_version)?;
-                    let wants_times = asked.unknown_tagged_fields.contains_key(&RECORD_TIMES_TAG);
-                    if !wants_times && !needs_disk(&partition, asked.timestamp) {
+                    let tag = asked.unknown_tagged_fields.get(&RECORD_TIMES_TAG);
+                    let timed_offsets =
+                        tag.filter(|_| ctx.check_cluster(Operation::ClusterAction).is_ok()).map(read_longs);
+                    if timed_offsets.is_none() && !needs_disk(&partition, asked.timestamp) {
                         return look_up(&partition, &asked, visible, version, now_ms);
                     }
-                    searches.push(Search { topic: topic.name.clone(), partition, request: asked.clone() });
+                    searches.push(Search {
+                        topic: topic.name.clone(),
+                        partition,
+                        request: asked.clone(),
+                        timed_offsets,
+                    });
                     Err(ResponseError::UnknownServerError)
                 })
             };
@@ -148,18 +164,13 @@ fn respond_from_memory(
     answers
 }
 
-/// Adds the record times that `request` names, as far as the request's budget `left` allows. Waits for the disk.
-fn with_record_times(
-    response: ListOffsetsPartitionResponse,
-    partition: &Partition,
-    request: &ListOffsetsPartition,
-    left: &mut usize,
-) -> ListOffsetsPartitionResponse {
-    let offsets = request.unknown_tagged_fields.get(&RECORD_TIMES_TAG).filter(|_| response.error_code == 0);
-    let Some(offsets) = offsets.map(read_longs) else { return response };
-    let times: Vec<i64> = offsets.into_iter().take(*left).map(|offset| record_time(partition, offset)).collect();
-    *left -= times.len();
-    response.with_unknown_tagged_field(RECORD_TIMES_TAG, write_longs(&times))
+/// Each lookup is a job of its own, so that other work for the disk gets its turn.
+async fn record_times(partition: &Partition, offsets: Vec<i64>) -> Vec<i64> {
+    let mut times = Vec::with_capacity(offsets.len());
+    for offset in offsets {
+        times.push(partition.on_disk_thread(|| record_time(partition, offset)).await);
+    }
+    times
 }
 
 fn assemble(responses: Responses) -> ListOffsetsResponse {

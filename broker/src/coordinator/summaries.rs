@@ -37,21 +37,23 @@ impl Groups {
         let (mut found, mut partitions_left) = (GroupSummaries::default(), limit);
         self.shards.each_available(|shard| {
             for (id, group_type, members, committed) in shard.summaries() {
-                let mut offsets = Vec::new();
-                for (topic, partitions) in committed.by_topic() {
-                    let Some(topic) = image.topic(topic) else { continue };
-                    let valid = partitions.filter(|(_, it)| it.offset >= 0 && !it.is_of_another(Some(topic.id)));
-                    offsets.extend(valid.map(|(index, value)| (topic.id, index, value.offset)));
-                }
                 let is_share_group = group_type == GroupType::Share;
                 let share_partitions = if is_share_group { shard.share_partitions(id) } else { Assignment::new() };
-                let count = offsets.len() + share_partitions.values().map(|indexes| indexes.len()).sum::<usize>();
+                // Requests wait for this lock, so the offsets of an omitted group are not visited.
+                let commits: usize = committed.by_topic().map(|(_, partitions)| partitions.size_hint().0).sum();
+                let count = commits + share_partitions.values().map(|indexes| indexes.len()).sum::<usize>();
                 if count > partitions_left || found.groups.len() >= limit || id.len() > MAX_ID_BYTES {
                     found.omitted_groups += 1;
                     found.omitted_partitions += count;
                     continue;
                 }
                 partitions_left -= count;
+                let mut offsets = Vec::with_capacity(commits);
+                for (topic, partitions) in committed.by_topic() {
+                    let Some(topic) = image.topic(topic) else { continue };
+                    let valid = partitions.filter(|(_, it)| it.offset >= 0 && !it.is_of_another(Some(topic.id)));
+                    offsets.extend(valid.map(|(index, value)| (topic.id, index, value.offset)));
+                }
                 found.groups.push(GroupSummary { id: id.clone(), is_share_group, members, offsets, share_partitions });
             }
         });

@@ -15,7 +15,7 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::table::METRICS_LISTENER;
 use jackdaw_broker_core::limits;
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
 use crate::broker::Broker;
@@ -29,6 +29,23 @@ const OPEN_METRICS: HeaderValue =
     HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
 const OLDER_TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 const PLAIN: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
+
+/// Open connections. Only [`limits::METRICS_CONNECTIONS`] of them scrape at a time, so health checks wait for no scrape.
+const MAX_CONNECTIONS: usize = 256;
+/// A connection that has sent no request by then is closed.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The body of a scrape, which holds its permit until it is sent.
+struct ScrapeBody {
+    text: String,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for ScrapeBody {
+    fn as_ref(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
+}
 
 /// The listener of one node. Dropping it closes its port.
 pub(crate) struct MetricsListener {
@@ -78,16 +95,17 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
 }
 
 async fn accept(bound: Bound, monitor: Arc<Monitor>) {
-    let places = Arc::new(Semaphore::new(limits::METRICS_CONNECTIONS));
+    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let scrapes = Arc::new(Semaphore::new(limits::METRICS_CONNECTIONS));
     loop {
         // Clients beyond the bound wait in the backlog.
         let Ok(place) = places.clone().acquire_owned().await else { return };
         match bound.accept().await {
             Ok((stream, _)) => {
-                let monitor = monitor.clone();
+                let (monitor, scrapes) = (monitor.clone(), scrapes.clone());
                 tokio::spawn(async move {
                     // A connection that takes longer holds a place that others need.
-                    let _ = tokio::time::timeout(limits::METRICS_DEADLINE, converse(stream, monitor)).await;
+                    let _ = tokio::time::timeout(limits::METRICS_DEADLINE, converse(stream, monitor, scrapes)).await;
                     drop(place);
                 });
             }
@@ -99,16 +117,17 @@ async fn accept(bound: Bound, monitor: Arc<Monitor>) {
     }
 }
 
-async fn converse(stream: TcpStream, monitor: Arc<Monitor>) {
+async fn converse(stream: TcpStream, monitor: Arc<Monitor>, scrapes: Arc<Semaphore>) {
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
         let accepted = request.headers().get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
         let accepted = accepted.collect::<Vec<_>>().join(",");
         let format = if prefers_older_text(&accepted) { Format::Text } else { Format::OpenMetrics };
         let (method, uri, monitor) = (request.method().clone(), request.uri().clone(), monitor.clone());
-        async move { Ok::<_, Infallible>(respond(&method, uri.path(), format, &monitor).await) }
+        let scrapes = scrapes.clone();
+        async move { Ok::<_, Infallible>(respond(&method, uri.path(), format, &monitor, scrapes).await) }
     });
     let mut http = hyper::server::conn::http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(limits::METRICS_DEADLINE).keep_alive(false);
+    http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).keep_alive(false);
     if let Err(error) = http.serve_connection(TokioIo::new(stream), service).await {
         tracing::debug!(%error, "metrics: a connection ended early");
     }
@@ -128,8 +147,19 @@ fn prefers_older_text(accepted: &str) -> bool {
     weight("text/plain") > weight("application/openmetrics-text")
 }
 
-async fn respond(method: &Method, path: &str, format: Format, monitor: &Monitor) -> Response<Full<Bytes>> {
-    let plain = |status, text: &str| (status, PLAIN, format!("{text}\n"));
+async fn scrape(monitor: &Monitor, format: Format, scrapes: Arc<Semaphore>) -> Result<Bytes, String> {
+    let permit = scrapes.acquire_owned().await.map_err(|error| error.to_string())?;
+    Ok(Bytes::from_owner(ScrapeBody { text: monitor.scrape(format).await?, _permit: permit }))
+}
+
+async fn respond(
+    method: &Method,
+    path: &str,
+    format: Format,
+    monitor: &Monitor,
+    scrapes: Arc<Semaphore>,
+) -> Response<Full<Bytes>> {
+    let plain = |status, text: &str| (status, PLAIN, Bytes::from(format!("{text}\n")));
     let health = |result: Result<String, String>, good: &str| match result {
         Ok(reason) => plain(StatusCode::OK, &format!("{good}: {reason}")),
         Err(reason) => plain(StatusCode::SERVICE_UNAVAILABLE, &format!("not {good}: {reason}")),
@@ -137,7 +167,7 @@ async fn respond(method: &Method, path: &str, format: Format, monitor: &Monitor)
     let is_read = matches!(*method, Method::GET | Method::HEAD);
     let (status, kind, body) = match path {
         "/metrics" | "/livez" | "/readyz" if !is_read => plain(StatusCode::METHOD_NOT_ALLOWED, "GET only"),
-        "/metrics" => match monitor.scrape(format).await {
+        "/metrics" => match scrape(monitor, format, scrapes).await {
             Ok(text) if format == Format::Text => (StatusCode::OK, OLDER_TEXT, text),
             Ok(text) => (StatusCode::OK, OPEN_METRICS, text),
             Err(error) => plain(StatusCode::INTERNAL_SERVER_ERROR, &error),
@@ -146,7 +176,7 @@ async fn respond(method: &Method, path: &str, format: Format, monitor: &Monitor)
         "/readyz" => health(monitor.readiness(), "ready"),
         _ => plain(StatusCode::NOT_FOUND, "not found: the paths are /metrics, /livez and /readyz"),
     };
-    let mut response = Response::new(Full::new(Bytes::from(body)));
+    let mut response = Response::new(Full::new(body));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, kind);
     if status == StatusCode::METHOD_NOT_ALLOWED {

@@ -65,10 +65,13 @@ impl Leaders<'_> {
         let (mut found, mut remote) = (ByPartition::new(), Vec::new());
         for (id, indexes) in partitions {
             for index in indexes {
-                if let Some(local) = led_here(self.broker, (*id, *index)) {
-                    found.insert((*id, *index), local.log().high_watermark());
-                } else {
+                let Some(local) = led_here(self.broker, (*id, *index)) else {
                     remote.push((*id, latest(*index)));
+                    continue;
+                };
+                // A new leader's high watermark may be below its predecessor's.
+                if local.check_high_watermark().is_ok() {
+                    found.insert((*id, *index), local.log().high_watermark());
                 }
             }
         }

@@ -94,13 +94,14 @@ fn a_node_is_live_but_not_ready_while_it_starts_and_stops() {
     let scrape = Scrape::of(&cluster.said(1));
     assert_eq!((scrape.get("jackdaw_ready"), scrape.get("jackdaw_partitions")), (Some(0.0), None));
     cluster.launch(2);
-    for id in [1, 2] {
+    cluster.launch(3);
+    for id in cluster.ids() {
         wait_health(&cluster, id, "/readyz", 200, &format!("ready: broker {id} is serving; the active controller is "));
     }
 
     // Without a majority, the broker still serves, and its controlled shutdown waits for a controller.
-    cluster.create_topic("led", 2, 2, &[]);
-    cluster.kill(2);
+    cluster.create_topic("led", 3, 3, &[]);
+    cluster.kill_all(&[2, 3]);
     wait_health(&cluster, 1, "/readyz", 200, "ready: broker 1 is serving; no active controller is known");
     assert_eq!(Scrape::of(&cluster.said(1)).get(&format!("{CONTROLLER}_offlinepartitionscount")), None);
     cluster.signal(1, rustix::process::Signal::TERM);

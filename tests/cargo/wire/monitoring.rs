@@ -1,7 +1,11 @@
 //! The metrics that one broker reads at scrape time, and its health endpoints.
 
+use std::net::TcpStream;
+
 use jackdaw_protocol::extensions::{RECORD_TIMES_TAG, read_longs, write_longs};
 use jackdaw_test_support::batch::{Batch, now_ms};
+use jackdaw_test_support::messages::CreateAclsRequest;
+use jackdaw_test_support::messages::create_acls_request::AclCreation;
 use jackdaw_test_support::scrape::{self, LISTENER, Scrape};
 use jackdaw_test_support::{Broker, Options, requests, transactions};
 
@@ -85,6 +89,40 @@ fn list_offsets_returns_a_bounded_number_of_record_times_for_any_offsets() {
 }
 
 #[test]
+fn record_times_need_cluster_action() {
+    const CLUSTER: i8 = 4;
+    const LITERAL: i8 = 3;
+    const CLUSTER_ACTION: i8 = 9;
+    const DENY: i8 = 2;
+    let options =
+        Options::new().set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let broker = options.set("allow.everyone.if.no.acl.found", true).start();
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "orders", 1);
+    let acl = AclCreation::default().with_resource_type(CLUSTER).with_resource_name(requests::text("kafka-cluster"));
+    let acl = acl.with_resource_pattern_type(LITERAL).with_principal(requests::text("User:*"));
+    let acl = acl.with_host(requests::text("*")).with_operation(CLUSTER_ACTION).with_permission_type(DENY);
+    assert_eq!(client.call(3, &CreateAclsRequest::default().with_creations(vec![acl])).results[0].error_code, 0);
+    let mut request = requests::list_offsets_request("orders", 0, -1);
+    request.topics[0].partitions[0].unknown_tagged_fields.insert(RECORD_TIMES_TAG, write_longs(&[0]));
+    let partition = client.call(6, &request).topics.remove(0).partitions.remove(0);
+    assert_eq!((partition.error_code, partition.offset, partition.unknown_tagged_fields.len()), (0, 0, 0));
+}
+
+#[test]
+fn idle_connections_do_not_delay_a_health_check() {
+    let broker = options().start();
+    let log = broker.said();
+    let address = scrape::address(&log).unwrap();
+    let idle: Vec<TcpStream> = (0..100).map(|_| TcpStream::connect(address).unwrap()).collect();
+    assert_eq!(scrape::get(address, "/livez").0, 200);
+    // The check did not wait for the last of them to time out.
+    let last = idle.last().unwrap();
+    last.set_nonblocking(true).unwrap();
+    assert_eq!(last.peek(&mut [0]).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+}
+
+#[test]
 fn a_scrape_opens_no_idle_log() {
     let mut broker = options().start();
     let mut client = broker.client();
@@ -106,7 +144,7 @@ fn a_scrape_opens_no_idle_log() {
 fn a_log_directory_that_cannot_be_opened_counts_as_offline() {
     let root = tempfile::tempdir().unwrap();
     let (good, bad) = (root.path().join("good"), root.path().join("bad"));
-    let mut broker = options().set("log.dirs", format!("{},{}", good.display(), bad.display())).start();
+    let mut broker = options().data_dir(format!("{},{}", good.display(), bad.display()).as_ref()).start();
     assert!(broker.stop().success());
     std::fs::remove_dir_all(&bad).unwrap();
     std::fs::write(&bad, "not a directory").unwrap();
