@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use jackdaw_protocol::extensions::OWN_SOFTWARE_NAME;
 use jackdaw_protocol::records::Batch;
-use uuid::Uuid;
 
 use super::activity::bounded;
 use super::observation::Observation;
@@ -34,8 +33,8 @@ pub(crate) struct Monitor {
     listings: Listings,
     commits: Commits,
     fetches: Fetches,
-    /// The client instance of the connection's last telemetry request.
-    pub(crate) telemetry_instance: Option<Uuid>,
+    /// Whether the connection has sent a telemetry request.
+    pub(crate) uses_telemetry: bool,
 }
 
 /// Runs the task of a connection with its monitor.
@@ -60,7 +59,7 @@ impl Monitor {
             listings: Listings::default(),
             commits: Commits::default(),
             fetches: Fetches::default(),
-            telemetry_instance: None,
+            uses_telemetry: false,
         }
     }
 
@@ -142,8 +141,8 @@ impl Monitor {
 impl Drop for Monitor {
     fn drop(&mut self) {
         let (activity, now_ms) = (&self.vitals.activity, self.clients.now_ms());
-        if let Some(instance) = self.telemetry_instance {
-            self.clients.telemetry.disconnected(instance, self.connection, now_ms);
+        if self.uses_telemetry {
+            self.clients.telemetry.disconnected(self.connection, now_ms);
         }
         if (1..=SHORT_CONNECTION_RECORDS).contains(&self.sampling.total_records())
             && activity.age_ms(now_ms) < SHORT_CONNECTION_MS

@@ -13,7 +13,7 @@ use super::observation::{Counted, Observation, Threshold, Window};
 /// Produce requests in a row with one small record each. With `linger.ms=0`, a producer that does not wait for each
 /// response still sends a larger batch after any delay, which ends the row.
 const SINGLE_RECORDS: Threshold = Threshold { count: 2_000, within_ms: 8_000 };
-/// Batches with fewer than two records on average.
+/// Produce requests with fewer than two records on average.
 const TINY_BATCHES: Threshold = Threshold { count: 50_000, within_ms: 10_000 };
 /// A batch of this size is worth its request, even with one record.
 const TINY_BATCH_BYTES: u64 = 1_024;
@@ -24,8 +24,6 @@ const ALL_TOPICS: Threshold = Threshold { count: 200, within_ms: 40_000 };
 const COMMITS: Threshold = Threshold { count: 500, within_ms: 25_000 };
 const SINGLE_COMMIT_PERCENT: u64 = 80;
 const BACKLOG_RECORDS: u64 = 100;
-/// Commits this fast are misuse even without a known backlog.
-const FAST_COMMITS_MS: u64 = 2_500;
 
 /// Fetches that each return the next batch of a partition, although it has twice the fetch size.
 const OVERSIZED_FETCHES: Threshold = Threshold { count: 100, within_ms: 60_000 };
@@ -43,8 +41,9 @@ const SAMPLE_MS: u64 = 2_000;
 #[derive(Default)]
 pub(crate) struct Batching {
     single_records: Window,
-    batches: Window,
-    /// The records and bytes in the window `batches`.
+    /// The requests with one batch. A request with several has at least two records, so it only adds to `sums`.
+    requests: Window,
+    /// The records and bytes in the window `requests`.
     sums: (u64, u64),
 }
 
@@ -59,12 +58,16 @@ impl Batching {
         now_ms: &impl Fn() -> u64,
     ) -> Option<Observation> {
         self.sums = (self.sums.0 + records, self.sums.1 + bytes);
-        match self.batches.add(TINY_BATCHES, now_ms) {
+        if !is_alone {
+            self.single_records.reset();
+            return None;
+        }
+        match self.requests.add(TINY_BATCHES, now_ms) {
             Counted::Open => {}
             Counted::Missed => self.sums = (0, 0),
             Counted::Reached(elapsed_ms) => return tiny_batches(std::mem::take(&mut self.sums), elapsed_ms),
         }
-        if !is_alone || records != 1 || bytes >= TINY_BATCH_BYTES {
+        if records != 1 || bytes >= TINY_BATCH_BYTES {
             self.single_records.reset();
             return None;
         }
@@ -78,7 +81,7 @@ impl Batching {
 fn tiny_batches((records, bytes): (u64, u64), elapsed_ms: u64) -> Option<Observation> {
     let count = TINY_BATCHES.count;
     (records < 2 * count && bytes < TINY_BATCH_BYTES * count).then(|| {
-        Observation::new(Misuse::TinyBatches, count, "small batches", elapsed_ms).with(
+        Observation::new(Misuse::TinyBatches, count, "small Produce requests", elapsed_ms).with(
             ", with {} records in all",
             "records",
             records,
@@ -166,9 +169,9 @@ impl Commits {
         let counted = self.window.add(COMMITS, now_ms);
         let singles = if matches!(counted, Counted::Open) { 0 } else { std::mem::take(&mut self.singles) };
         let Counted::Reached(elapsed_ms) = counted else { return None };
-        // A consumer that has caught up commits single records because no more have arrived.
-        let is_misuse = singles * 100 >= COMMITS.count * SINGLE_COMMIT_PERCENT
-            && (elapsed_ms <= FAST_COMMITS_MS || lag() >= BACKLOG_RECORDS);
+        // A consumer that has caught up commits single records because no more have arrived. At any rate of commits,
+        // only a backlog distinguishes the two.
+        let is_misuse = singles * 100 >= COMMITS.count * SINGLE_COMMIT_PERCENT && lag() >= BACKLOG_RECORDS;
         is_misuse.then(|| Observation::new(Misuse::CommitPerRecord, singles, "commits of one record each", elapsed_ms))
     }
 }

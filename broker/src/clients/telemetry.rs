@@ -15,7 +15,6 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::image::NamedConfigs;
 use jackdaw_protocol::records::{Codec, CompressionError};
 use parking_lot::Mutex;
-use uuid::Uuid;
 
 use crate::metrics::scrape::{Labels, Scrape};
 use instances::{Caller, Instances, Push, TelemetryError};
@@ -106,8 +105,8 @@ impl Telemetry {
     }
 
     /// Notes that a connection with telemetry requests has closed.
-    pub(crate) fn disconnected(&self, instance: Uuid, connection: u64, now_ms: u64) {
-        self.instances.lock().disconnected(instance, connection, now_ms);
+    pub(crate) fn disconnected(&self, connection: u64, now_ms: u64) {
+        self.instances.lock().disconnected(connection, now_ms);
     }
 
     pub(crate) fn collect(&self, scrape: &mut Scrape, now_ms: u64) {

@@ -24,14 +24,20 @@ fn set(client: &mut Client, key: &str, value: &str) {
 /// A broker that requests the metrics `app.` of the software `shop`, and a connection of that software.
 fn start() -> (Broker, Client) {
     let broker = Options::new().set(LISTENER.0, LISTENER.1).set("telemetry.max.bytes", 200).start();
-    let mut client = broker.client();
-    let hello = ApiVersionsRequest::default().with_client_software_name(text("shop"));
-    let apis = client.call(4, &hello.with_client_software_version(text("1"))).api_keys;
-    assert_eq!(apis.iter().filter(|api| [71, 72].contains(&api.api_key)).count(), 2);
+    let mut client = connect(&broker);
     for (key, value) in [("match", "client_software_name=sh.*"), ("metrics", "app."), ("interval.ms", "120000")] {
         set(&mut client, key, value);
     }
     (broker, client)
+}
+
+/// A connection of the software `shop`.
+fn connect(broker: &Broker) -> Client {
+    let mut client = broker.client();
+    let hello = ApiVersionsRequest::default().with_client_software_name(text("shop"));
+    let apis = client.call(4, &hello.with_client_software_version(text("1"))).api_keys;
+    assert_eq!(apis.iter().filter(|api| [71, 72].contains(&api.api_key)).count(), 2);
+    client
 }
 
 fn subscribe(client: &mut Client, instance: Uuid) -> GetTelemetrySubscriptionsResponse {
@@ -70,8 +76,9 @@ fn a_matching_client_gets_the_subscription_and_any_other_gets_no_metrics() {
 
 #[test]
 fn metrics_in_every_codec_are_exposed_and_their_names_stay_text() {
-    let (broker, mut client) = start();
+    let (broker, _client) = start();
     for codec in Codec::ALL {
+        let mut client = connect(&broker);
         let request = push(&mut client, codec, &gauge(&format!("app.\"{codec}\"\n"), 2.5));
         assert_eq!(client.call(0, &request).error_code, 0, "{codec}");
     }
@@ -87,7 +94,7 @@ fn metrics_in_every_codec_are_exposed_and_their_names_stay_text() {
 
 #[test]
 fn invalid_pushes_get_kafkas_errors() {
-    let (_broker, mut client) = start();
+    let (broker, mut client) = start();
     let valid = gauge("app.x", 1.0);
     let cases = [
         (push(&mut client, Codec::None, &valid).with_client_instance_id(Uuid::nil()), INVALID_REQUEST),
@@ -98,12 +105,13 @@ fn invalid_pushes_get_kafkas_errors() {
         (push(&mut client, Codec::None, &valid).with_compression_type(1), INVALID_RECORD),
     ];
     for (number, (request, code)) in cases.iter().enumerate() {
-        assert_eq!(client.call(0, request).error_code, *code, "case {number}");
+        assert_eq!(connect(&broker).call(0, request).error_code, *code, "case {number}");
     }
     let request = push(&mut client, Codec::None, &valid);
     let codes =
         [false, false, true, true].map(|last| client.call(0, &request.clone().with_terminating(last)).error_code);
     assert_eq!(codes, [0, THROTTLING_QUOTA_EXCEEDED, 0, INVALID_REQUEST]);
+    assert_eq!(subscribe(&mut client, Uuid::nil()).error_code, THROTTLING_QUOTA_EXCEEDED, "a new id after a push");
 }
 
 #[test]

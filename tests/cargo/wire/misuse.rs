@@ -4,7 +4,7 @@
 use jackdaw_protocol::messages::DescribeClientsRequest;
 use jackdaw_protocol::messages::describe_clients_response::MisuseFinding;
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::messages::{ConsumerGroupHeartbeatRequest, GroupId, MetadataRequest};
+use jackdaw_test_support::messages::{ApiVersionsRequest, ConsumerGroupHeartbeatRequest, GroupId, MetadataRequest};
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Broker, Client, Options};
@@ -55,6 +55,16 @@ fn a_metadata_loop_is_a_finding_and_a_metric_and_is_logged_once() {
     assert_eq!(scrape.count(r#"jackdaw_client_misuse_findings{kind="metadata-loop"}"#), 1);
     assert_eq!(scrape.count(r#"jackdaw_client_misuse_findings{kind="hot-key"}"#), 0);
     assert!(scrape.0.contains(r#"jackdaw_client_misuse{kind="metadata-loop",client_id="test","#), "{}", scrape.0);
+}
+
+#[test]
+fn our_own_tools_may_list_all_topics_in_a_loop() {
+    let (broker, _client) = start(1);
+    let mut top = broker.client();
+    let hello = ApiVersionsRequest::default().with_client_software_name(text("jackdaw"));
+    assert_eq!(top.call(3, &hello.with_client_software_version(text("1"))).error_code, 0);
+    (0..450).for_each(|_| drop(top.call(4, &MetadataRequest::default().with_topics(None))));
+    assert_eq!(findings(&broker), []);
 }
 
 #[test]

@@ -8,9 +8,9 @@ use crate::clients::monitor;
 use crate::clients::telemetry::Request;
 use crate::clients::telemetry::subscriptions::Client;
 
-/// Copies what the handling of a request needs on another thread, and ties the instance to the connection.
+/// Copies what the handling of a request needs on another thread, and notes that the connection uses telemetry.
 pub(crate) fn request(ctx: &Context<'_>, instance_id: Uuid) -> Request {
-    monitor::with(|monitor| monitor.telemetry_instance = Some(instance_id));
+    monitor::with(|monitor| monitor.uses_telemetry = true);
     Request {
         client: Client {
             instance_id,

@@ -21,7 +21,7 @@ fn a_fast_producer_that_never_batches_is_reported() {
 #[test]
 fn a_flood_of_almost_empty_batches_is_reported() {
     let found = produce(10_000, 100, |number| 1 + u64::from(number % 10 == 0));
-    assert_eq!(found[0].evidence, "50000 small batches in 5.0 s, with 55000 records in all");
+    assert_eq!(found[0].evidence, "50000 small Produce requests in 5.0 s, with 55000 records in all");
 }
 
 #[test]
@@ -30,6 +30,13 @@ fn slow_latency_sensitive_and_batching_producers_are_not_reported() {
     assert_eq!(produce(2_000, 100, |number| 1 + u64::from(number % 500 == 0)), []);
     assert_eq!(produce(10_000, 5_000, |_| 1), []);
     assert_eq!(produce(10_000, 500, |_| 5), []);
+}
+
+#[test]
+fn a_producer_whose_requests_have_small_batches_for_many_partitions_is_not_reported() {
+    let mut batching = Batching::default();
+    let request = |_, now_ms| (0..39).find_map(|_| batching.batch(1, 100, false, &|| now_ms));
+    assert_eq!(run(200, request), []);
 }
 
 #[test]
@@ -63,14 +70,15 @@ fn commit(per_second: u64, step: i64, lag: u64) -> Vec<Observation> {
 }
 
 #[test]
-fn a_commit_for_each_record_is_reported_with_a_backlog_or_at_a_high_rate() {
+fn a_commit_for_each_record_is_reported_with_a_backlog() {
     assert_eq!(commit(50, 1, 10_000)[1].evidence, "500 commits of one record each in 10.0 s");
-    assert_eq!(commit(500, 1, 0)[0].kind, Misuse::CommitPerRecord);
+    assert_eq!(commit(500, 1, 100)[0].kind, Misuse::CommitPerRecord);
 }
 
 #[test]
 fn a_commit_after_each_poll_is_not_reported() {
     assert_eq!(commit(100, 1, 2), [], "it has caught up");
+    assert_eq!(commit(500, 1, 0), [], "it has caught up, and its commits are fast");
     assert_eq!(commit(10, 1, 10_000), [], "each record takes long to process");
     assert_eq!(commit(500, 0, 0), [], "the topic is quiet");
     assert_eq!(commit(500, 100, 10_000), [], "each poll returns many records");

@@ -68,6 +68,8 @@ struct Instance {
     connection: u64,
     subscription_id: i32,
     last: Last,
+    /// The end of the interval of its last push. Until then, its connection cannot change to another instance.
+    replaceable_ms: u64,
     expires_ms: u64,
     report: Option<Arc<Report>>,
 }
@@ -81,6 +83,8 @@ impl Instance {
 #[derive(Default)]
 pub(super) struct Instances {
     by_id: HashMap<Uuid, Instance>,
+    /// The one instance of each connection. It may since have been removed, or have moved to another connection.
+    by_connection: HashMap<u64, Uuid>,
     /// The series of all reports.
     series: usize,
     next_expiry_ms: u64,
@@ -127,6 +131,7 @@ impl Instances {
             Err(_) => Last::Nothing,
         };
         let codec = codec?;
+        instance.replaceable_ms = caller.now_ms + caller.interval_ms;
         if push.metrics.len() > max_bytes { Err(TelemetryError::TooLarge) } else { Ok(codec) }
     }
 
@@ -137,6 +142,13 @@ impl Instances {
             return Err(TelemetryError::InvalidInstance);
         }
         self.expire(caller.now_ms);
+        // One instance for each connection: otherwise new ids would evade the interval, and fill the table.
+        if let Some((id, previous)) = self.of_connection(caller.connection).filter(|(id, _)| *id != caller.instance) {
+            if caller.now_ms < previous.replaceable_ms {
+                return Err(TelemetryError::TooEarly);
+            }
+            self.remove(id);
+        }
         if self.by_id.len() >= MAX_INSTANCES && !self.by_id.contains_key(&caller.instance) {
             let least_useful = self.by_id.iter().min_by_key(|(_, other)| (other.report.is_some(), other.expires_ms));
             if let Some(id) = least_useful.map(|(id, _)| *id) {
@@ -148,6 +160,7 @@ impl Instances {
             connection: caller.connection,
             subscription_id: caller.subscription_id,
             last: Last::Nothing,
+            replaceable_ms: 0,
             expires_ms: 0,
             report: None,
         });
@@ -159,8 +172,15 @@ impl Instances {
             (instance.subscription_id, instance.last, instance.report) = (caller.subscription_id, Last::Nothing, None);
         }
         instance.connection = caller.connection;
+        self.by_connection.insert(caller.connection, caller.instance);
         instance.expires_ms = caller.now_ms + GRACE_MS.max(3 * caller.interval_ms);
         Ok(instance)
+    }
+
+    /// The instance whose last request came from this connection.
+    fn of_connection(&mut self, connection: u64) -> Option<(Uuid, &mut Instance)> {
+        let id = *self.by_connection.get(&connection)?;
+        Some((id, self.by_id.get_mut(&id).filter(|instance| instance.connection == connection)?))
     }
 
     /// The last report of an instance.
@@ -178,14 +198,14 @@ impl Instances {
     }
 
     /// Notes that a connection has closed. The instance is not affected if it has moved to another.
-    pub(super) fn disconnected(&mut self, id: Uuid, connection: u64, now_ms: u64) {
-        let Some(instance) = self.by_id.get_mut(&id).filter(|instance| instance.connection == connection) else {
-            return;
-        };
-        instance.expires_ms = instance.expires_ms.min(now_ms + GRACE_MS);
-        if instance.report.is_none() {
-            self.remove(id);
+    pub(super) fn disconnected(&mut self, connection: u64, now_ms: u64) {
+        if let Some((id, instance)) = self.of_connection(connection) {
+            instance.expires_ms = instance.expires_ms.min(now_ms + GRACE_MS);
+            if instance.report.is_none() {
+                self.remove(id);
+            }
         }
+        self.by_connection.remove(&connection);
     }
 
     fn remove(&mut self, id: Uuid) {
@@ -198,6 +218,7 @@ impl Instances {
             self.next_expiry_ms = now_ms + 1_000;
             let expired = self.by_id.extract_if(|_, instance| instance.expires_ms <= now_ms);
             self.series -= expired.map(|(_, instance)| instance.series()).sum::<usize>();
+            self.by_connection.retain(|_, id| self.by_id.contains_key(id));
         }
     }
 
