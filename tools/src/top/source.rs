@@ -51,7 +51,9 @@ impl Source {
         let rates_error = sample.as_ref().err().map(|error| Unknown::new("the rates", error));
         let rates_unknown = if rates_error.is_some() { rates_error.as_slice() } else { &rates.unknown };
         self.previous = sample.ok();
-        let problems = status.as_ref().ok().map(health::problems);
+        let problems = status.as_ref().ok().and_then(|status| {
+            Some(health::problems(status)).filter(|found| !found.is_empty() || health::unknown(status).is_empty())
+        });
         let Traffic { messages_in, bytes_in, bytes_out } = rates.total;
         Snapshot {
             time_ms,
