@@ -505,6 +505,9 @@ impl LedPartition {
         };
         let undeliverable = if may_archive { active.state.undeliverable().collect() } else { Vec::new() };
         let wakes_at_ms = active.wakes_at_ms;
+        if matches!(call, Some(Call::Verify(_))) {
+            inner.turns.begin_verification();
+        }
         inner.offer();
         Some(Work { call, undeliverable, wakes_at_ms, has_sessions })
     }
@@ -532,11 +535,12 @@ impl LedPartition {
 
     pub(crate) fn end_verification(&self) {
         let mut inner = self.inner.lock();
+        // If a session has attached during the call, another verification stays due.
         if let Some(active) = inner.active().filter(|active| active.verification == Verification::InFlight) {
             active.verification = Verification::Done;
-            inner.turns.admit_held();
-            inner.offer();
         }
+        inner.turns.admit_verified();
+        inner.offer();
     }
 
     pub(crate) fn dead_letters_written(&self, written: &[Undeliverable]) {

@@ -57,8 +57,10 @@ impl Inbox {
 pub(super) struct Turns {
     queue: VecDeque<Arc<Inbox>>,
     turn: Option<Owner>,
-    /// New sessions. They join the queue when the share partition's state is verified.
+    /// New sessions that wait for the next verification of the share partition's state.
     held: Vec<Arc<Inbox>>,
+    /// New sessions that join the queue when the verification in flight ends.
+    verifying: Vec<Arc<Inbox>>,
 }
 
 impl Turns {
@@ -82,15 +84,21 @@ impl Turns {
     }
 
     pub(super) fn is_held(&self, owner: Owner) -> bool {
-        self.held.iter().any(|held| held.owner == owner)
+        self.held.iter().chain(&self.verifying).any(|held| held.owner == owner)
     }
 
-    pub(super) fn admit_held(&mut self) {
-        self.queue.extend(self.held.drain(..));
+    /// A verification covers only the sessions that were held before it began.
+    pub(super) fn begin_verification(&mut self) {
+        self.verifying.append(&mut self.held);
+    }
+
+    pub(super) fn admit_verified(&mut self) {
+        self.queue.extend(self.verifying.drain(..));
     }
 
     pub(super) fn leave(&mut self, owner: Owner) {
         self.held.retain(|held| held.owner != owner);
+        self.verifying.retain(|held| held.owner != owner);
         self.queue.retain(|queued| queued.owner != owner);
         self.end_turn(owner);
     }
@@ -110,9 +118,11 @@ impl Turns {
     }
 
     pub(super) fn notify_all(&mut self, partition: PartitionId) {
-        self.admit_held();
-        for inbox in self.queue.drain(..) {
+        for inbox in self.queue.drain(..).chain(self.verifying.drain(..)).chain(self.held.drain(..)) {
             inbox.notify(partition);
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -15,6 +15,11 @@ use crate::partition::Partition;
 /// A read with this leader epoch leaves the stored one unchanged.
 const NO_LEADER_EPOCH: i32 = -1;
 
+/// The error that makes the leader load the share partition again.
+fn concurrent_reset() -> StateError {
+    StateError::NotAvailable("the group's offsets were reset while the share partition was loading".into())
+}
+
 /// Discards the state of offsets that `partition` has lost. A leader calls it before its first read, which replaces the stored
 /// leader epoch.
 pub(crate) async fn discard_lost_offsets(
@@ -23,13 +28,17 @@ pub(crate) async fn discard_lost_offsets(
     partition: &Partition,
     leader_epoch: i32,
 ) -> Result<(), StateError> {
-    let last_epoch = call(broker, key, Command::Summary).await?.leader_epoch;
+    let summary = call(broker, key, Command::Summary).await?;
+    let last_epoch = summary.leader_epoch;
     let Some((_, end)) = partition.epoch_end_offset(last_epoch).filter(|_| last_epoch < leader_epoch) else {
         return Ok(());
     };
     // Kafka stores epoch 0 when it resets the offsets, so imported state of that epoch may be of any later one.
     let end = if last_epoch == 0 { partition.log().log_end_offset() } else { end };
     let stored = read(broker, key, NO_LEADER_EPOCH).await?;
+    if stored.state_epoch != summary.state_epoch {
+        return Err(concurrent_reset());
+    }
     let is_intact = stored.start_offset <= end && stored.batches.iter().all(|batch| batch.last_offset < end);
     // If this broker has become a follower, its log proves nothing.
     if is_intact || partition.check_leader(leader_epoch).is_err() {
@@ -43,6 +52,13 @@ pub(crate) async fn discard_lost_offsets(
     // Only a new state epoch can lower the start offset. If the write below fails, finished records are delivered again.
     let (state_epoch, start_offset) = (stored.state_epoch.saturating_add(1), stored.start_offset.min(end));
     call(broker, key, Command::Initialize { state_epoch, start_offset }).await?;
+    // A concurrent reset can take the same state epoch, and then Initialize succeeds without effect. The response of a remote
+    // coordinator has no state, so this needs another call.
+    let current = call(broker, key, Command::Summary).await?;
+    if (current.state_epoch, current.start_offset, current.leader_epoch) != (state_epoch, start_offset, NO_LEADER_EPOCH)
+    {
+        return Err(concurrent_reset());
+    }
     let kept = stored.batches.into_iter().filter(|batch| batch.first_offset < end);
     let batches: Vec<_> =
         kept.map(|batch| StateBatch { last_offset: batch.last_offset.min(end - 1), ..batch }).collect();
