@@ -35,7 +35,10 @@ const UNITS = {
 const colorOf = (element, property = "color") => getComputedStyle(element)[property];
 
 // A label near the right edge would be clipped.
-const timeLabels = (chart, times) => times.map((time) => (chart.valToPos(time, "x") > chart.bbox.width / uPlot.pxRatio - 24 ? "" : clock(time)));
+function timeLabels(chart, times) {
+  const { min, max } = chart.scales.x;
+  return times.map((time) => (time > max - (max - min) * 0.08 ? "" : clock(time)));
+}
 
 function createChart(figure) {
   const unit = UNITS[figure.dataset.chart];
