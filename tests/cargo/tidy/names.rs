@@ -87,7 +87,7 @@ const RULES: &[Rule] = &[
         example: ("storage/src/segment.rs", "let file = File::open(path)?;"),
     },
     Rule {
-        rule: "sockets belong to net, server, peer and http in the broker, and to the client and benchmarks of the tools",
+        rule: "sockets belong to net, server, peer and http in the broker, and to the client, benchmarks and console of the tools",
         words: &["TcpStream", "TcpListener", "TcpSocket", "UdpSocket", "UnixStream", "UnixListener", "socket2"],
         within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "tools/src/"],
         except: &[
@@ -98,6 +98,8 @@ const RULES: &[Rule] = &[
             "tools/src/client/",
             "tools/src/bench/",
             "tools/src/chaos/run/",
+            "tools/src/console.rs",
+            "tools/src/console/server.rs",
         ],
         tests_too: false,
         example: ("broker/src/api/metadata.rs", "let peer: TcpStream;"),
