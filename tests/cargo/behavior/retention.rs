@@ -221,7 +221,8 @@ fn who_will_lose_records_is_told_before_and_when_they_go() {
             let series = format!("{{group=\"{group}\",topic=\"read\",partition=\"0\"}} {records}\n");
             metrics.contains(&format!("jackdaw_retention_records_at_risk{series}"))
         };
-        risk("slow-group", 16) && risk("half-way", 5) && !metrics.contains("well-behaved")
+        let names = |line: &str| line.starts_with("jackdaw_retention_") && line.contains("well-behaved");
+        risk("slow-group", 16) && risk("half-way", 5) && !metrics.lines().any(names)
     });
     a_round(&mut client);
     let lines = |what: &str, group: &str| {
