@@ -16,6 +16,7 @@ mod doctor;
 mod escape;
 mod group;
 mod human;
+mod kafka_tools;
 mod log;
 mod log_facts;
 mod output;
@@ -73,7 +74,11 @@ enum Command {
 
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
-    match Cli::parse_from(produce::like_kcat(std::env::args_os())).command {
+    let arguments: Vec<_> = std::env::args_os().collect();
+    if let Some(code) = kafka_tools::dispatch(&arguments) {
+        return code;
+    }
+    match Cli::parse_from(produce::like_kcat(arguments.into_iter())).command {
         Command::Serve(args) => {
             init_log();
             serve::run(args)
@@ -114,8 +119,12 @@ pub fn run() -> ExitCode {
 
 /// Runs a command that talks to a cluster as a client.
 fn talk(command: impl Future<Output = Result<(), CliError>>) -> ExitCode {
+    output::finish(block_on(command))
+}
+
+fn block_on(command: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    let result = match runtime {
+    match runtime {
         Ok(runtime) => {
             let result = runtime.block_on(command);
             // A thread may still wait for a line of standard input; the process need not.
@@ -123,8 +132,7 @@ fn talk(command: impl Future<Output = Result<(), CliError>>) -> ExitCode {
             result
         }
         Err(error) => Err(CliError::io("cannot start the runtime")(error)),
-    };
-    output::finish(result)
+    }
 }
 
 fn init_log() {

@@ -50,7 +50,8 @@ impl ConnectArgs {
     }
 }
 
-fn address(text: &str) -> Result<String, String> {
+/// Parses `HOST[:PORT]`.
+pub(crate) fn address(text: &str) -> Result<String, String> {
     let text = text.trim();
     let (host, port) = text.rsplit_once(':').filter(|_| !text.ends_with(']')).unzip();
     // Of an address without brackets, the last part is a port only if what stands before is whole.

@@ -1,0 +1,93 @@
+//! Kafka's command-line tools, for scripts that call them: their flags, their output and their exit codes.
+//!
+//! A tool is selected by the name of a link to this binary or by the first argument, with or without `.sh`. Each is a
+//! [`Tool`] in a file of its own, and a front end to the code of the other commands. `docs/kafka-tools.md` lists the
+//! intended differences.
+
+mod options;
+
+use std::ffi::{OsStr, OsString};
+use std::io::{self, Write};
+use std::path::Path;
+use std::process::ExitCode;
+
+use crate::output::{self, CliError};
+use options::{Flag, Options, Syntax};
+
+/// Every emulated tool. `packaging/kafka-tools` lists the same names for the links.
+const TOOLS: &[&Tool] = &[];
+
+/// An emulated tool.
+struct Tool {
+    /// The name of Kafka's script, without `.sh`.
+    name: &'static str,
+    /// One sentence for `--help`.
+    about: &'static str,
+    syntax: Syntax,
+    /// The supported flags, in groups, so that tools can share some. `--help` and `--version` are implied.
+    flags: &'static [&'static [Flag]],
+    run: fn(&Options) -> ExitCode,
+}
+
+/// Runs the tool that the process's arguments select, or returns `None` if they select none.
+pub(crate) fn dispatch(arguments: &[OsString]) -> Option<ExitCode> {
+    let (tool, arguments) = select(arguments)?;
+    let options = match Options::parse(tool, arguments) {
+        Ok(options) => options,
+        Err(error) => return Some(finish(Err(error))),
+    };
+    Some(if options.has("help") {
+        finish(options::help(tool).iter().try_for_each(|text| output::line(text)))
+    } else if options.has("version") {
+        finish(output::line(&format!("{KAFKA_VERSION} (jackdaw {})", env!("CARGO_PKG_VERSION"))))
+    } else {
+        (tool.run)(&options)
+    })
+}
+
+/// The release of Kafka whose tools are emulated.
+const KAFKA_VERSION: &str = "4.3.1";
+
+fn select(arguments: &[OsString]) -> Option<(&'static Tool, &[OsString])> {
+    let find = |name: &OsStr| {
+        let name = name.to_str()?;
+        TOOLS.iter().copied().find(|tool| tool.name == name.strip_suffix(".sh").unwrap_or(name))
+    };
+    let (program, rest) = arguments.split_first()?;
+    if let Some(tool) = Path::new(program).file_name().and_then(find) {
+        return Some((tool, rest));
+    }
+    let (command, rest) = rest.split_first()?;
+    Some((find(command)?, rest))
+}
+
+/// Runs a tool that is a client of a cluster, and ends as [`finish`] does.
+fn talk(tool: impl Future<Output = Result<(), CliError>>) -> ExitCode {
+    finish(crate::block_on(tool))
+}
+
+/// Prints the error, if any. Kafka's tools exit with 1 after every kind of failure.
+fn finish(result: Result<(), CliError>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(CliError::Io { error, .. }) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        Err(CliError::Reported) => ExitCode::FAILURE,
+        Err(error) => {
+            print_error(&error.to_string());
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Prints one line to standard output. Tabs pass, because Kafka's formats contain them; other unsafe characters are
+/// escaped.
+fn print(text: &str) -> Result<(), CliError> {
+    let cells: Vec<String> = text.split('\t').map(output::visible).collect();
+    writeln!(io::stdout(), "{}", cells.join("\t")).map_err(CliError::stdout)
+}
+
+/// Prints one escaped line to standard error, without a prefix.
+fn print_error(text: &str) {
+    // There is nowhere to report that standard error is closed.
+    let _ = writeln!(io::stderr(), "{}", output::visible(text));
+}
