@@ -10,8 +10,8 @@
 //! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], `clients`, [`cluster`],
 //!    [`coordinator`], [`metrics`], `share_leader`
 //! 3. [`broker`]: the state that all parts share
-//! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `share_state`, `tasks`, `http`; [`errors`] has the wire
-//!    codes
+//! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `share_state`, `mirror`, `tasks`, `http`;
+//!    [`errors`] has the wire codes
 //! 5. [`api`]: the request handlers
 //! 6. `server`: listeners and connections
 //! 7. [`start`]: the order of startup and shutdown
@@ -31,6 +31,7 @@ pub mod coordinator;
 pub mod errors;
 mod http;
 pub mod metrics;
+mod mirror;
 pub mod net;
 pub mod partition;
 pub mod peer;

@@ -16,11 +16,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::limits;
-use jackdaw_protocol::guard;
-use jackdaw_protocol::messages::{Decodable, Request};
+use jackdaw_protocol::messages::Request;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
 use tokio::sync::Mutex;
@@ -200,16 +199,9 @@ impl Peer {
         version: i16,
         within: Duration,
     ) -> Result<R::Response, PeerError> {
-        let mut body = BytesMut::new();
-        request.encode(&mut body, version).map_err(|error| PeerError::Request {
-            key: R::KEY,
-            version,
-            reason: error.to_string(),
-        })?;
-        let mut answer = self.call_raw(R::KEY, version, body.freeze(), within).await?;
-        let malformed = |reason: String| PeerError::Malformed { address: self.address(), reason };
-        guard::check_response(R::KEY, version, &answer).map_err(|error| malformed(error.to_string()))?;
-        R::Response::decode(&mut answer, version).map_err(|error| malformed(error.to_string()))
+        let response = self.call_raw(R::KEY, version, connection::encode(request, version)?, within).await?;
+        connection::decode::<R>(response, version)
+            .map_err(|reason| PeerError::Malformed { address: self.address(), reason })
     }
 
     /// Sends the body of a request and waits for the body of its answer.
@@ -263,8 +255,8 @@ impl Peer {
         self.link.lock().as_ref().filter(|link| link.is_open()).cloned()
     }
 
-    /// The connection, made if it is not there. Others wait meanwhile, each up to its own deadline.
-    async fn link(&self) -> Result<Arc<Link>, PeerError> {
+    /// The open connection, or a new one. Other callers wait meanwhile, each up to its own deadline.
+    pub(crate) async fn link(&self) -> Result<Arc<Link>, PeerError> {
         if let Some(link) = self.open_link() {
             return Ok(link);
         }

@@ -17,7 +17,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::limits;
 use jackdaw_security::Principal;
 use jackdaw_security::tls::reload::Usage;
-use jackdaw_security::tls::{Server, TlsError, explain};
+use jackdaw_security::tls::{Dialer, Server, TlsError, explain};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
@@ -69,10 +69,14 @@ pub struct Tls {
     greeters: Option<Greeters>,
 }
 
-/// How listeners of other nodes are dialled.
-pub struct Dial {
-    endpoint: Arc<Endpoint>,
-    complaints: Arc<Complaints>,
+/// The TLS settings of outgoing connections.
+pub struct Dial(Target);
+
+enum Target {
+    /// A node of this cluster, with the current settings of a listener name.
+    Node { endpoint: Arc<Endpoint>, complaints: Arc<Complaints> },
+    /// Another cluster, with a client's settings.
+    OtherCluster(Dialer),
 }
 
 impl fmt::Debug for Dial {
@@ -141,7 +145,7 @@ impl Tls {
             config.tls_of(&name)?;
             let (name, usage) = (Arc::<str>::from(name), Usage { accepts: false, connects: true });
             let endpoint = endpoints.entry(name.clone()).or_insert_with(|| Arc::new(Endpoint::new(name, usage, None)));
-            Some(Arc::new(Dial { endpoint: endpoint.clone(), complaints: complaints.clone() }))
+            Some(Arc::new(Dial(Target::Node { endpoint: endpoint.clone(), complaints: complaints.clone() })))
         });
         let tls = Tls { endpoints, brokers, controllers, complaints, greeters: greeters.transpose()? };
         tls.restore(config, required)?;
@@ -288,6 +292,11 @@ impl Tls {
 }
 
 impl Dial {
+    /// For the source of a mirror, which reports failed handshakes itself.
+    pub(crate) fn to_other_cluster(dialer: Dialer) -> Dial {
+        Dial(Target::OtherCluster(dialer))
+    }
+
     /// Shakes hands with the listener of another node.
     ///
     /// # Errors
@@ -295,7 +304,10 @@ impl Dial {
     pub(crate) async fn connect(&self, host: &str, stream: TcpStream) -> Result<Stream, Failure> {
         let unnamed = |_| Failure::Refused(format!("{host:?} is not a valid host name"));
         let name = ServerName::try_from(host.to_owned()).map_err(unnamed)?;
-        let config = self.endpoint.active().and_then(|active| Some(active.dialer()?.config.clone()));
+        let config = match &self.0 {
+            Target::Node { endpoint, .. } => endpoint.active().and_then(|active| Some(active.dialer()?.config.clone())),
+            Target::OtherCluster(dialer) => Some(dialer.config.clone()),
+        };
         let connector = TlsConnector::from(config.ok_or_else(|| Failure::Ended(NOT_LOADED.to_owned()))?);
         let limit = |session: &mut rustls::ClientConnection| session.set_buffer_limit(Some(limits::TLS_BUFFER_BYTES));
         let connected = connector.connect_with(name, ReadAhead::called(stream), limit).await;
@@ -304,7 +316,7 @@ impl Dial {
 
     /// Says once what keeps this node from another one.
     pub(crate) fn complain(&self, address: &str, reason: &str) {
-        if self.complaints.is_new(address, reason) {
+        if matches!(&self.0, Target::Node { complaints, .. } if complaints.is_new(address, reason)) {
             tracing::warn!(address, reason, "TLS handshake with another node failed");
         }
     }

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use jackdaw_protocol::frame::{Next, Splitter};
-use jackdaw_protocol::{messages, wire};
+use jackdaw_protocol::messages::{self, Decodable, Request};
+use jackdaw_protocol::{guard, wire};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
@@ -93,6 +94,12 @@ impl Link {
         answered.await.map_err(|_| self.why())
     }
 
+    /// Like [`Link::call`], with encoding and guarded decoding.
+    pub(crate) async fn request<R: Request>(&self, request: &R, version: i16) -> Result<R::Response, PeerError> {
+        let response = self.call(R::KEY, version, encode(request, version)?).await?;
+        decode::<R>(response, version).map_err(|reason| PeerError::Malformed { address: self.address.clone(), reason })
+    }
+
     /// Ends it.
     pub(crate) fn close(&self) {
         self.close.notify_one();
@@ -168,6 +175,20 @@ impl Flight {
         let _ = pending.answer.send(frame);
         Ok(())
     }
+}
+
+/// The body of a request.
+pub(super) fn encode<R: Request>(request: &R, version: i16) -> Result<Bytes, PeerError> {
+    let mut body = BytesMut::new();
+    let encoded = request.encode(&mut body, version);
+    encoded.map_err(|error| PeerError::Request { key: R::KEY, version, reason: error.to_string() })?;
+    Ok(body.freeze())
+}
+
+/// Decodes the body of a response after the guard has checked it.
+pub(super) fn decode<R: Request>(mut body: Bytes, version: i16) -> Result<R::Response, String> {
+    guard::check_response(R::KEY, version, &body).map_err(|error| error.to_string())?;
+    R::Response::decode(&mut body, version).map_err(|error| error.to_string())
 }
 
 async fn write_requests(

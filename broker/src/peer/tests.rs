@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
+use bytes::BytesMut;
 use jackdaw_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, MetadataResponse};
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::client::Credentials;

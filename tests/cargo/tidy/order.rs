@@ -21,7 +21,7 @@ const LAYERS: &[&[&str]] = &[
         "share_leader",
     ],
     &["broker"],
-    &["control_plane", "errors", "http", "replication", "share_state", "tasks", "transactions"],
+    &["control_plane", "errors", "http", "mirror", "replication", "share_state", "tasks", "transactions"],
     &["api"],
     &["server"],
     &["lib", "start"],

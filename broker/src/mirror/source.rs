@@ -1,0 +1,132 @@
+//! The client for the source of a mirror: any cluster of Kafka 2.8 or later, or of Jackdaw.
+//!
+//! - `connection`: one connection, with version negotiation, the cluster id check and the source's throttle.
+//! - `settings`: addresses, TLS and SASL from Kafka's client properties.
+//! - `metadata`: the source's topics and leaders.
+//! - `error`: why a call failed.
+
+mod connection;
+mod error;
+mod metadata;
+mod settings;
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
+use jackdaw_protocol::messages::{MetadataRequest, StrBytes, TopicName};
+use parking_lot::Mutex;
+
+use crate::peer::PeerConfig;
+use connection::Identity;
+pub(crate) use connection::{SourceConnection, SourceRequest};
+pub(crate) use error::SourceError;
+pub(crate) use metadata::{SourceMetadata, SourceTopic};
+
+/// The time that the source has to respond to a request that does not wait for records.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// A request that any broker can serve also goes to the next broker after this time without a response.
+const NEXT_BROKER_AFTER: Duration = Duration::from_secs(2);
+
+/// The source cluster of one mirror. Dropping it closes its connections.
+pub(crate) struct Source {
+    config: PeerConfig,
+    identity: Arc<Identity>,
+    bootstrap: Vec<Arc<SourceConnection>>,
+    /// The brokers of the latest Metadata response, by node id.
+    brokers: Mutex<HashMap<i32, Arc<SourceConnection>>>,
+    /// The connection that served the latest request for any broker.
+    preferred: Mutex<Option<Arc<SourceConnection>>>,
+}
+
+impl Source {
+    /// Prepares a client without connecting. `servers` is a list of `host:port`, separated by commas. Without a
+    /// `cluster_id`, the client takes that of the first broker that responds.
+    ///
+    /// # Errors
+    /// [`SourceError::Settings`]: an address or a property is invalid.
+    pub(crate) fn new(
+        mirror: &str,
+        servers: &str,
+        properties: &BTreeMap<String, String>,
+        cluster_id: Option<&str>,
+    ) -> Result<Source, SourceError> {
+        let config = settings::peer_config(mirror, properties)?;
+        let cluster_id = cluster_id.map_or_else(OnceLock::new, |id| OnceLock::from(id.to_owned()));
+        let identity = Arc::new(Identity { cluster_id });
+        let connect = |(host, port)| Arc::new(SourceConnection::new(host, port, config.clone(), identity.clone()));
+        let bootstrap = settings::addresses(servers)?.into_iter().map(connect).collect();
+        Ok(Source { config, identity, bootstrap, brokers: Mutex::default(), preferred: Mutex::default() })
+    }
+
+    /// Reads the metadata of `topics`, or of all topics that the principal may describe. It creates no topic.
+    pub(crate) async fn metadata(&self, topics: Option<&[Arc<str>]>) -> Result<SourceMetadata, SourceError> {
+        let named = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
+        let request = MetadataRequest::default()
+            .with_topics(topics.map(|names| names.iter().map(named).collect()))
+            .with_allow_auto_topic_creation(false);
+        let metadata = SourceMetadata::new(self.call_any(&request).await?)?;
+        let mut brokers = self.brokers.lock();
+        brokers.retain(|id, known| metadata.brokers.get(id).is_some_and(|(host, port)| known.is_at(host, *port)));
+        for (id, (host, port)) in &metadata.brokers {
+            brokers.entry(*id).or_insert_with(|| Arc::new(self.connect(host, *port)));
+        }
+        Ok(metadata)
+    }
+
+    /// The shared connection to a broker of the latest [`Source::metadata`], for requests that do not wait.
+    pub(crate) fn broker(&self, id: i32) -> Option<Arc<SourceConnection>> {
+        self.brokers.lock().get(&id).cloned()
+    }
+
+    /// A connection of the caller's own, as a Fetch that waits needs. The first call opens it.
+    pub(crate) fn connect(&self, host: &str, port: u16) -> SourceConnection {
+        SourceConnection::new(host.to_owned(), port, self.config.clone(), self.identity.clone())
+    }
+
+    /// Sends a request that any broker can serve, and returns the first response. It tries the broker that responded
+    /// last, then the bootstrap servers, then the other known brokers.
+    pub(crate) async fn call_any<R: SourceRequest>(&self, request: &R) -> Result<R::Response, SourceError> {
+        let mut candidates = self.candidates().into_iter();
+        let mut in_flight = FuturesUnordered::new();
+        let mut failure: Option<SourceError> = None;
+        loop {
+            if let Some(connection) = candidates.next() {
+                in_flight.push(async move {
+                    let result = connection.call(request).await;
+                    (result, connection)
+                });
+            }
+            match tokio::time::timeout(NEXT_BROKER_AFTER, in_flight.next()).await {
+                Ok(Some((Ok(response), connection))) => {
+                    *self.preferred.lock() = Some(connection);
+                    return Ok(response);
+                }
+                Ok(Some((Err(error), _))) => {
+                    failure = Some(match failure {
+                        Some(earlier) if earlier.rank() >= error.rank() => earlier,
+                        _ => error,
+                    });
+                }
+                Ok(None) => return Err(failure.unwrap_or_else(settings::no_servers)),
+                Err(_) => {}
+            }
+        }
+    }
+
+    fn candidates(&self) -> Vec<Arc<SourceConnection>> {
+        let preferred = self.preferred.lock().clone();
+        let brokers = self.brokers.lock();
+        let mut seen = HashSet::new();
+        let all = preferred.iter().chain(&self.bootstrap).chain(brokers.values());
+        all.filter(|connection| seen.insert(connection.address())).cloned().collect()
+    }
+}
+
+/// A topic's name as requests carry it.
+pub(crate) fn topic_name(name: &str) -> TopicName {
+    TopicName(StrBytes::from_string(name.to_owned()))
+}

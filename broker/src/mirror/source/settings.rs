@@ -1,0 +1,69 @@
+//! Turns a mirror's bootstrap servers and client properties into the settings of its connections.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::config::sasl::NodeLogin;
+use jackdaw_security::client::{Entrance, Login};
+
+use super::SourceError;
+use crate::net::tls::Dial;
+use crate::peer::PeerConfig;
+
+/// For each of TCP, TLS and SASL; SCRAM takes three round trips.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A connection is closed after this time without a byte while a response is due. A source that throttles reads no
+/// request for as long as its throttle time.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The TCP user timeout, which must outlast the packet loss of a wide area network.
+const UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(20);
+/// The largest response. The source sends the first batch of a Fetch response whatever its size.
+const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
+
+/// The settings of a mirror's connections. The properties come from a request, so they may name no file of this broker.
+pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -> Result<PeerConfig, SourceError> {
+    let no_files = |_: &str| Err("a mirror reads no files on the brokers; give the store inline, in PEM".to_owned());
+    let entrance = Entrance::new(properties, no_files).map_err(|error| SourceError::Settings(error.to_string()))?;
+    let login = match entrance.login {
+        None => None,
+        Some(Login::With(credentials)) => Some(NodeLogin::With(credentials)),
+        Some(Login::TokenFile(_)) => {
+            return Err(SourceError::Settings(
+                "sasl.oauthbearer.token.endpoint.url names a file, but a mirror reads no files on the brokers; \
+                 set it to the URL of the identity provider"
+                    .to_owned(),
+            ));
+        }
+    };
+    let client_id = properties.get("client.id").map(|id| id.trim()).filter(|id| !id.is_empty());
+    Ok(PeerConfig {
+        connect_timeout: CONNECT_TIMEOUT,
+        request_timeout: SILENCE_TIMEOUT,
+        unheard: UNACKNOWLEDGED_TIMEOUT,
+        max_answer_bytes: MAX_RESPONSE_BYTES,
+        max_in_flight: 1024,
+        backoff: Duration::from_millis(50),
+        login,
+        tls: entrance.tls.map(|dialer| Arc::new(Dial::to_other_cluster(dialer))),
+        ..PeerConfig::new(client_id.map_or_else(|| format!("jackdaw-mirror-{mirror}"), str::to_owned))
+    })
+}
+
+/// Parses `host:port,host:port`. An IPv6 address is in brackets.
+pub(super) fn addresses(servers: &str) -> Result<Vec<(String, u16)>, SourceError> {
+    let parse = |server: &str| {
+        let address = server.rsplit_once(':').and_then(|(host, port)| {
+            let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>().ok()?);
+            (!host.is_empty() && port != 0).then(|| (host.to_owned(), port))
+        });
+        address.ok_or_else(|| SourceError::Settings(format!("the source address {server:?} is not HOST:PORT")))
+    };
+    let servers = servers.split(',').map(str::trim).filter(|server| !server.is_empty());
+    let addresses = servers.map(parse).collect::<Result<Vec<_>, _>>()?;
+    if addresses.is_empty() { Err(no_servers()) } else { Ok(addresses) }
+}
+
+pub(super) fn no_servers() -> SourceError {
+    SourceError::Settings("the mirror has no source address; give at least one HOST:PORT".to_owned())
+}
