@@ -25,7 +25,7 @@ pub use batch::{
 };
 pub use builder::BatchBuilder;
 pub use compression::{Codec, CompressionError};
-pub use control::{ControlError, ControlRecord, ControlType, EndTransactionMarker};
+pub use control::{ControlError, ControlRecord, ControlType, EndTransactionMarker, producer_reset};
 pub use decode::{DecodeError, Decoded, DecodedIter, records};
 pub use record::{Record, RecordError, RecordHeader, RecordHeaders, RecordIter};
 pub use remains::{Remains, filler};

@@ -2,6 +2,7 @@
 //! batch is new, repeated, out of order or fenced, and the first offset that is not stable yet.
 
 mod eviction;
+mod reset;
 mod rollback;
 mod snapshot;
 mod types;
@@ -14,6 +15,7 @@ use jackdaw_protocol::records::Header;
 use crate::error::AppendError;
 use crate::index::AbortedTxn;
 
+pub(crate) use reset::is_producer_reset;
 pub(crate) use rollback::{Rollback, Traces};
 pub(crate) use snapshot::{decode_snapshot, encode_snapshot, encode_snapshot_for_kafka};
 pub(crate) use types::{LastBatch, transaction_marker};

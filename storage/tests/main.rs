@@ -17,6 +17,7 @@ mod log;
 mod lookup;
 mod model;
 mod moves;
+mod producer_reset;
 mod quarantine;
 mod rebuild;
 mod recovery;

@@ -40,6 +40,6 @@ pub use load::Loaded;
 pub use memory::MemoryLimits;
 pub use quorum::Voter;
 pub use sources::{ConfigSources, read_file};
-pub use topic::{CompressionType, TopicConfig};
+pub use topic::{CompressionType, MirrorMode, TopicConfig};
 pub use transactions::TransactionSettings;
 pub use values::{Given, Origin, Values};

@@ -29,6 +29,8 @@ pub enum ControlType {
     KraftVersion = 5,
     /// Voters of the quorum.
     KraftVoters = 6,
+    /// Jackdaw's own: the producers of the records before it belong to another cluster. See [`producer_reset`].
+    ProducerReset = 20_000,
 }
 
 /// Why a control record cannot be read.
@@ -66,8 +68,14 @@ impl ControlType {
             4 => ControlType::SnapshotFooter,
             5 => ControlType::KraftVersion,
             6 => ControlType::KraftVoters,
+            20_000 => ControlType::ProducerReset,
             _ => return None,
         })
+    }
+
+    fn key(self) -> [u8; 4] {
+        let ([v0, v1], [t0, t1]) = (VERSION.to_be_bytes(), (self as i16).to_be_bytes());
+        [v0, v1, t0, t1]
     }
 }
 
@@ -114,9 +122,6 @@ impl EndTransactionMarker {
     #[must_use]
     pub fn to_batch(&self, timestamp_ms: i64) -> Bytes {
         let kind = if self.committed { ControlType::Commit } else { ControlType::Abort };
-        let mut key = [0; 4];
-        key[..2].copy_from_slice(&VERSION.to_be_bytes());
-        key[2..].copy_from_slice(&(kind as i16).to_be_bytes());
         let mut value = [0; 6];
         value[..2].copy_from_slice(&VERSION.to_be_bytes());
         value[2..].copy_from_slice(&self.coordinator_epoch.to_be_bytes());
@@ -124,7 +129,17 @@ impl EndTransactionMarker {
             .producer(self.producer_id, self.producer_epoch, -1)
             .transactional(true)
             .control(true);
-        batch.push(timestamp_ms, Some(&key), Some(&value), &[]);
+        batch.push(timestamp_ms, Some(&kind.key()), Some(&value), &[]);
         batch.build()
     }
+}
+
+/// The control batch that ends the mirrored part of a log, and clears the log's producer state: two clusters assign the same
+/// producer ids. It has no producer id and takes one offset. Consumers skip it, as they do every control batch.
+#[must_use]
+pub fn producer_reset(timestamp_ms: i64) -> Bytes {
+    let mut batch = BatchBuilder::new(Codec::None).control(true);
+    // Some clients read every value as that of a transaction marker, so it has the same length.
+    batch.push(timestamp_ms, Some(&ControlType::ProducerReset.key()), Some(&[0; 6]), &[]);
+    batch.build()
 }

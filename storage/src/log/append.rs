@@ -12,7 +12,7 @@ use super::{Append, Appended, Log, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::error::{AppendError, StorageError};
 use crate::index::{AbortedTxn, Place};
-use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, transaction_marker};
+use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, is_producer_reset, transaction_marker};
 use crate::times::newest_of;
 
 /// More sealed segments than this that nobody has synced, and the appender syncs them itself, after the lock.
@@ -73,6 +73,16 @@ pub(super) struct Staged {
 impl Writer {
     pub(super) fn has_many_unsynced(&self) -> bool {
         self.sealed.len() > UNSYNCED_MAX
+    }
+
+    /// Clears the producer state if this control batch is a reset.
+    #[cold]
+    pub(super) fn stage_reset(&mut self, batch: &Batch) {
+        if is_producer_reset(batch.bytes()) {
+            for before in self.producers.reset() {
+                self.scratch.undo.keep_producer(before);
+            }
+        }
     }
 }
 
@@ -234,6 +244,8 @@ impl Log {
             writer.scratch.undo.keep_producer(writer.producers.remember(header.producer_id()));
             let aborted = writer.producers.apply(&header, base_offset, max_timestamp, marker);
             writer.scratch.aborted.extend(aborted);
+        } else if header.is_control() {
+            writer.stage_reset(append.batch);
         }
         if writer.epochs.latest() != Some(append.leader_epoch) {
             writer.scratch.undo.keep_epochs(&writer.epochs, writer.epochs_dirty);

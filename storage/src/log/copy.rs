@@ -90,6 +90,8 @@ impl Log {
                 writer.scratch.undo.keep_producer(writer.producers.remember(header.producer_id()));
                 let aborted = writer.producers.apply(&header, base_offset, max_timestamp, marker);
                 writer.scratch.aborted.extend(aborted);
+            } else if header.is_control() {
+                writer.stage_reset(batch);
             }
             if writer.epochs.latest() != Some(header.leader_epoch()) {
                 writer.scratch.undo.keep_epochs(&writer.epochs, writer.epochs_dirty);

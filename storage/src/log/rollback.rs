@@ -24,6 +24,9 @@ pub(super) fn producers_at(
     for segment in later {
         walk(segment, 0, segment.end().size, |step| removed.add(&step.header))?;
     }
+    if removed.may_have_reset() {
+        return Ok(None);
+    }
     let mut rollback = Rollback::new(current.clone(), offset, removed);
     let (mut offsets, mut scanned_from) = (WINDOW, position);
     while !rollback.is_complete() && scanned_from > 0 {

@@ -38,15 +38,19 @@ struct Pending {
 
 /// The producers in a range of batches.
 #[derive(Default)]
-pub(crate) struct Traces(HashMap<i64, Trace>);
+pub(crate) struct Traces {
+    by_id: HashMap<i64, Trace>,
+    may_have_reset: bool,
+}
 
 impl Traces {
     /// Adds the next batch of the range.
     pub(crate) fn add(&mut self, header: &Header<'_>) {
         if header.producer_id() < 0 {
+            self.may_have_reset |= header.is_control();
             return;
         }
-        let trace = self.0.entry(header.producer_id()).or_insert(Trace {
+        let trace = self.by_id.entry(header.producer_id()).or_insert(Trace {
             first_offset: header.base_offset(),
             first_epoch: header.producer_epoch(),
             first_sequence: if header.is_control() { -1 } else { header.base_sequence() },
@@ -55,6 +59,11 @@ impl Traces {
         });
         trace.is_transactional |= header.is_transactional();
         trace.marker = trace.marker.or(header.is_control().then(|| header.last_offset()));
+    }
+
+    /// Whether the range may include a producer reset. Only a replay from a snapshot restores what that has cleared.
+    pub(crate) fn may_have_reset(&self) -> bool {
+        self.may_have_reset
     }
 }
 
@@ -71,7 +80,7 @@ impl Rollback {
         let mut pending = HashMap::new();
         let txn_starts: HashMap<i64, i64> =
             producers.unreplicated.iter().map(|(first, marker)| (*marker, *first)).collect();
-        for (id, trace) in removed.0 {
+        for (id, trace) in removed.by_id {
             let current = producers.by_id.remove(&id);
             let txn_start = match trace.marker {
                 Some(marker) => txn_starts.get(&marker).copied(),
@@ -95,7 +104,7 @@ impl Rollback {
     /// Takes the states that a window determines. The window ends at the offset; `replayed` is its replay from nothing.
     pub(crate) fn apply_window(&mut self, window: &Traces, mut replayed: Producers) {
         self.pending.retain(|id, removed| {
-            let (Some(trace), Some(producer)) = (window.0.get(id), replayed.by_id.remove(id)) else { return true };
+            let (Some(trace), Some(producer)) = (window.by_id.get(id), replayed.by_id.remove(id)) else { return true };
             let knows_batches = producer.batches().count() == BATCHES_MAX
                 || trace.first_sequence == 0
                 || trace.first_epoch != producer.epoch;

@@ -8,7 +8,7 @@ use crate::disk::DataFile;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex, is_time_entry_due};
-use crate::producers::{Marker, Producers, transaction_marker};
+use crate::producers::{Marker, Producers, is_producer_reset, transaction_marker};
 use crate::times::{newest_known, newest_of};
 use crate::walk::{Step, WalkError, Walker, Want};
 
@@ -51,6 +51,8 @@ impl Replay {
         if header.producer_id() >= 0 {
             let marker = marker_of(step);
             self.aborted.extend(self.producers.apply(header, header.base_offset(), newest_known(header), marker));
+        } else if header.is_control() && is_producer_reset(step.bytes) {
+            self.producers.reset();
         }
     }
 }

@@ -25,6 +25,19 @@ pub enum CompressionType {
     Zstd,
 }
 
+/// How a mirror restricts the replicas of a topic.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[repr(u8)]
+pub enum MirrorMode {
+    /// An ordinary topic, or one whose mirror has stopped.
+    #[default]
+    Writable,
+    /// Only the source's batches are appended, and the source may have more of them.
+    Following,
+    /// No more batches come from the source, and local writes are not accepted yet.
+    Stopping,
+}
+
 /// The settings in force for one topic. Times are milliseconds, sizes bytes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicConfig {
@@ -76,6 +89,8 @@ pub struct TopicConfig {
     pub check_compressed_records: bool,
     /// From the broker: how long a producer's sequence state outlives its last write.
     pub producer_id_expiration_ms: i64,
+    /// From the metadata. Retention applies only to a writable topic: a mirror's log start offset follows the source's.
+    pub mirror: MirrorMode,
     shared_log: Derived,
 }
 
@@ -111,6 +126,7 @@ impl TopicConfig {
     /// What the log itself needs to know.
     #[must_use]
     pub fn log(&self) -> LogConfig {
+        let retention = |bound| if self.mirror == MirrorMode::Writable { bound } else { -1 };
         LogConfig {
             segment_bytes: self.segment_bytes,
             segment_ms: self.segment_ms,
@@ -125,8 +141,8 @@ impl TopicConfig {
             preallocate: self.preallocate,
             delete: self.delete,
             compact: self.compact,
-            retention_ms: self.retention_ms,
-            retention_bytes: self.retention_bytes,
+            retention_ms: retention(self.retention_ms),
+            retention_bytes: retention(self.retention_bytes),
             file_delete_delay_ms: self.file_delete_delay_ms,
             delete_retention_ms: self.delete_retention_ms,
             min_compaction_lag_ms: self.min_compaction_lag_ms,
@@ -195,6 +211,7 @@ impl TopicConfig {
             write_caching: flag(table::WRITE_CACHING),
             check_compressed_records: broker.flag(table::CHECK_COMPRESSED_RECORDS),
             producer_id_expiration_ms: broker.long("producer.id.expiration.ms"),
+            mirror: MirrorMode::Writable,
             shared_log: Derived::default(),
         }
     }

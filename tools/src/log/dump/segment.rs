@@ -169,6 +169,7 @@ fn control_name(record: &Record<'_>) -> String {
         Some(ControlType::SnapshotFooter) => "snapshot footer",
         Some(ControlType::KraftVersion) => "kraft version",
         Some(ControlType::KraftVoters) => "kraft voters",
+        Some(ControlType::ProducerReset) => "producer reset",
         None => return format!("type {}", control.type_id),
     };
     name.to_owned()
