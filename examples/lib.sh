@@ -36,11 +36,15 @@ start() { # COMMAND [ARGUMENT...]: runs a jackdaw command in the background, and
   done
 }
 
-use_broker() { # [BOOTSTRAP]: starts a broker if none is given; exports the address as $JACKDAW_BOOTSTRAP_SERVER
+find_binary() { # sets $JACKDAW_BIN
   if [[ -z ${JACKDAW_BIN:-} ]] && ! JACKDAW_BIN=$(type -P jackdaw); then
     (cd "$repository" && cargo build --release)
     JACKDAW_BIN=${CARGO_TARGET_DIR:-$repository/target}/release/jackdaw
   fi
+}
+
+use_broker() { # [BOOTSTRAP]: starts a broker if none is given; exports the address as $JACKDAW_BOOTSTRAP_SERVER
+  find_binary
   export JACKDAW_BOOTSTRAP_SERVER=${1:-}
   [[ -z $JACKDAW_BOOTSTRAP_SERVER ]] || return 0
   start serve --data-dir "$scratch/data" --listen 127.0.0.1:0 --override group.initial.rebalance.delay.ms=0

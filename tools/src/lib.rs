@@ -12,6 +12,7 @@ mod cluster;
 mod config;
 mod console;
 mod consume;
+mod dev;
 mod doctor;
 mod escape;
 mod group;
@@ -26,6 +27,7 @@ mod produce;
 mod quota;
 mod report;
 mod serve;
+mod shell;
 mod stop;
 mod timestamp;
 mod top;
@@ -36,7 +38,7 @@ mod zookeeper_bridge;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use output::CliError;
 use serve::log_dedup;
 
@@ -51,6 +53,7 @@ struct Cli {
 #[derive(Subcommand, Debug)]
 enum Command {
     Serve(serve::ServeArgs),
+    Dev(dev::DevArgs),
     Console(console::ConsoleArgs),
     Topic(topic::TopicArgs),
     Produce(produce::ProduceArgs),
@@ -70,6 +73,8 @@ enum Command {
     ZookeeperBridge(zookeeper_bridge::BridgeArgs),
     Bench(bench::BenchArgs),
     Chaos(chaos::ChaosArgs),
+    Completion(shell::CompletionArgs),
+    Man(shell::ManArgs),
 }
 
 /// Runs the command that the arguments of this process name.
@@ -83,6 +88,7 @@ pub fn run() -> ExitCode {
             init_log();
             serve::run(args)
         }
+        Command::Dev(args) => dev::run(&args),
         Command::Console(args) => {
             init_log();
             talk(console::run(args))
@@ -107,6 +113,8 @@ pub fn run() -> ExitCode {
             talk(zookeeper_bridge::run(args))
         }
         Command::Chaos(args) => chaos::run(args),
+        Command::Completion(args) => output::finish(shell::completion(&args, Cli::command())),
+        Command::Man(args) => output::finish(shell::man(&args, Cli::command())),
         Command::Bench(args) => match bench::run(&args) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {

@@ -19,6 +19,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::console::embedded::{self, Embedded, EmbeddedArgs};
 use crate::human;
+use crate::stop::is_hangup_ignored;
 
 /// Start a broker
 ///
@@ -45,6 +46,9 @@ pub(crate) struct ServeArgs {
     /// Other users of this machine can see the arguments of a process, but not its environment.
     #[arg(long, value_name = "USER", env = "JACKDAW_ADD_SCRAM", hide_env_values = true)]
     add_scram: Vec<String>,
+    /// Exit at once when standard input closes, so that the nodes of `jackdaw dev` do not outlive it
+    #[arg(long, hide = true)]
+    exit_with_stdin: bool,
     #[command(flatten)]
     console: EmbeddedArgs,
 }
@@ -57,6 +61,12 @@ const BLOCKING_THREADS: usize = 512;
 
 /// Runs a broker until SIGTERM, SIGINT or SIGHUP.
 pub(crate) fn run(args: ServeArgs) -> ExitCode {
+    if args.exit_with_stdin {
+        std::thread::spawn(|| {
+            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            std::process::exit(0);
+        });
+    }
     let sources = ConfigSources {
         file: args.config,
         env: ConfigSources::process_env(),
@@ -161,13 +171,6 @@ impl Stop {
             _ = hung_up => {}
         }
     }
-}
-
-fn is_hangup_ignored() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // SIGHUP is the first signal.
-    ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)
 }
 
 async fn serve(config: Config, console: Option<Embedded>) -> ExitCode {

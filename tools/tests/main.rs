@@ -6,6 +6,7 @@ mod bench;
 mod chaos;
 mod cli;
 mod console;
+mod dev;
 mod faults;
 mod log;
 mod pipe;

@@ -32,6 +32,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ),
     ("jackdaw console ", "", "serves until it is stopped: tools/tests/console.rs and tests/scenarios/console run it"),
     ("jackdaw serve --console ", "", "the same"),
+    ("jackdaw dev --port 0 --topic orders:3 -- ", "", "needs a test suite: examples/test-suites/run runs each"),
     ("connect-mirror-maker.sh", "", "needs Apache Kafka: tests/scenarios/mirror-maker runs it with this file"),
     ("cargo test", "", "builds the tests: tests/run types it, for all of them"),
     ("cargo bench", "", "measures: tests/benchmarks/run types it, with little to do"),
@@ -186,6 +187,7 @@ const ASKING: &[&str] = &[
     "jackdaw log export",
     "jackdaw group reset",
     "jackdaw group delete",
+    "jackdaw group import",
     "jackdaw topic trim",
     "jackdaw topic reassign",
     "jackdaw topic delete",
@@ -363,6 +365,10 @@ fn instead(command: &str) -> Option<&'static str> {
 
 /// The data directory of the broker that a command starts, if it starts one.
 fn serves(command: &str) -> Option<&str> {
+    // It takes the default port, so the next broker with the default directory replaces it.
+    if command.trim_start_matches("target/release/").starts_with("jackdaw dev") && !command.contains(" -- ") {
+        return Some("jackdaw-data");
+    }
     let (before, arguments) = command.split_once("jackdaw serve")?;
     if !before.is_empty() && before != "target/release/" && !before.starts_with("KAFKA_") {
         return None;

@@ -100,6 +100,7 @@ const RULES: &[Rule] = &[
             "tools/src/chaos/run/",
             "tools/src/console.rs",
             "tools/src/console/server.rs",
+            "tools/src/dev/ports.rs", // binds, and never listens or connects
         ],
         tests_too: false,
         example: ("broker/src/api/metadata.rs", "let peer: TcpStream;"),

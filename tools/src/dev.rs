@@ -1,0 +1,165 @@
+//! `jackdaw dev`: brokers with throw-away data, for development and tests.
+//!
+//! Each node is a `jackdaw serve` process (`nodes`) with its data in a temporary directory (`scratch`). This process
+//! serves the console, and runs the user's command (`child`).
+
+mod child;
+mod nodes;
+mod ports;
+mod scratch;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use jackdaw_protocol::messages::CreateTopicsRequest;
+use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
+
+use self::child::Signals;
+use self::nodes::Nodes;
+use self::scratch::Scratch;
+use crate::client::{Client, ClientError, READ_UNCOMMITTED, topic_name};
+use crate::console::{Console, Options};
+use crate::consume::start::Bounds;
+use crate::output::{self, CliError};
+use crate::topic;
+
+/// Not 8080, which the application under development may need.
+const CONSOLE_PORT: u16 = 9080;
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const READY_POLL: Duration = Duration::from_millis(5);
+
+/// Start a broker with throw-away data, for development and tests
+///
+/// The broker listens on 127.0.0.1, serves the web console, and rebalances groups without delay. It ignores KAFKA_*
+/// environment variables. Its data is deleted when it stops.
+///
+/// With a command, as in `jackdaw dev -- pytest`, runs the command with KAFKA_BOOTSTRAP_SERVERS set, stops the broker,
+/// and returns the command's exit code.
+#[derive(Args, Debug)]
+pub(crate) struct DevArgs {
+    /// Create a topic, with one partition unless a number is given; may be repeated
+    #[arg(short, long = "topic", value_name = "NAME[:PARTITIONS]", value_delimiter = ',', value_parser = new_topic)]
+    topics: Vec<(String, i32)>,
+    /// Number of nodes; topics get up to three replicas
+    #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
+    nodes: u16,
+    /// Port of the first node; the others take the next ports. 0 selects free ports
+    #[arg(short, long, default_value_t = 9092)]
+    port: u16,
+    /// Override one broker setting; may be repeated
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = nodes::setting)]
+    overrides: Vec<(String, String)>,
+    /// Port of the web console [default: 9080, or a free port if that is taken or --port is 0]
+    #[arg(long, value_name = "PORT")]
+    console_port: Option<u16>,
+    /// Do not serve the web console
+    #[arg(long, conflicts_with = "console_port")]
+    no_console: bool,
+    /// The command to run, with its arguments
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+}
+
+fn new_topic(text: &str) -> Result<(String, i32), String> {
+    let (name, count) = text.split_once(':').unwrap_or((text, "1"));
+    match count.parse() {
+        Ok(partitions) if partitions > 0 => Ok((name.to_owned(), partitions)),
+        _ => Err(format!("{count:?} is not a number of partitions: write it as in orders:3")),
+    }
+}
+
+/// Runs the brokers until a signal arrives or the command exits.
+pub(crate) fn run(args: &DevArgs) -> ExitCode {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(CliError::io("cannot start the runtime"));
+    runtime.and_then(|runtime| runtime.block_on(supervise(args))).unwrap_or_else(|error| output::finish(Err(error)))
+}
+
+async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
+    let mut signals = Signals::listen().map_err(CliError::io("cannot handle signals"))?;
+    let console = bind_console(args)?;
+    // Declared before the nodes, so that it is deleted after they have exited.
+    let scratch = Scratch::create()?;
+    let mut nodes = Nodes::start(args.nodes, args.port, &args.overrides, scratch.path())?;
+    let ready = tokio::time::timeout(READY_TIMEOUT, prepare(&mut nodes, &args.topics));
+    tokio::select! {
+        ready = ready => ready.map_err(|_| not_ready())??,
+        signal = signals.next() => {
+            return Ok(if args.command.is_empty() { ExitCode::SUCCESS } else { child::code_of_signal(signal.as_raw()) });
+        }
+    }
+    let console_url = console.as_ref().map(Console::url);
+    console.map(|console| console.spawn(nodes.addresses())).transpose()?;
+    let bootstrap = nodes.addresses().join(",");
+    if let Some((program, arguments)) = args.command.split_first() {
+        // Standard output belongs to the command.
+        let console = console_url.map(|url| format!(", console at {url}")).unwrap_or_default();
+        output::complain(&format_args!("{}={bootstrap}{console}", child::BOOTSTRAP_VARIABLE));
+        return child::run(program, arguments, &bootstrap, &mut signals, &mut nodes).await;
+    }
+    output::line(&format!("jackdaw {}, throw-away data in {}", env!("CARGO_PKG_VERSION"), scratch.path().display()))?;
+    nodes.describe().iter().try_for_each(|line| output::line(line))?;
+    console_url.map(|url| output::line(&format!("console: {url}"))).transpose()?;
+    output::line(&format!("ready: {}={bootstrap}", child::BOOTSTRAP_VARIABLE))?;
+    tokio::select! {
+        _ = signals.next() => Ok(ExitCode::SUCCESS),
+        () = nodes.all_exited() => Err(CliError::Reported),
+    }
+}
+
+fn not_ready() -> CliError {
+    let limit = READY_TIMEOUT.as_secs();
+    CliError::Failed(format!("the brokers were not ready within {limit} s: set JACKDAW_LOG=info to see why"))
+}
+
+fn bind_console(args: &DevArgs) -> Result<Option<Console>, CliError> {
+    let bind = |port: u16| Console::bind(&Options { listen: format!("127.0.0.1:{port}"), ..Options::default() });
+    match args.console_port {
+        _ if args.no_console => Ok(None),
+        Some(port) => bind(port).map(Some),
+        None if args.port == 0 => bind(0).map(Some),
+        None => bind(CONSOLE_PORT).or_else(|_| bind(0)).map(Some),
+    }
+}
+
+/// Creates the topics, and returns when a client's first request succeeds, whichever node it goes to.
+async fn prepare(nodes: &mut Nodes, topics: &[(String, i32)]) -> Result<(), CliError> {
+    nodes.listening().await?;
+    let addresses = nodes.addresses();
+    let mut clients = Vec::new();
+    for address in &addresses {
+        let client = Client::connect(std::slice::from_ref(address)).await?;
+        while client.nodes().await?.len() < addresses.len() {
+            tokio::time::sleep(READY_POLL).await;
+        }
+        clients.push(client);
+    }
+    let Some(first) = clients.first().filter(|_| !topics.is_empty()) else { return Ok(()) };
+    create_topics(first, topics).await?;
+    for (name, partitions) in topics {
+        for client in &clients {
+            client.ready_topic(name, false).await?;
+        }
+        // Leaders respond once they have created their logs.
+        Bounds::fetch(first, name, &(0..*partitions).collect::<Vec<_>>(), READ_UNCOMMITTED).await?;
+    }
+    Ok(())
+}
+
+async fn create_topics(client: &Client, topics: &[(String, i32)]) -> Result<(), ClientError> {
+    let topic = |(name, partitions): &(String, i32)| {
+        CreatableTopic::default()
+            .with_name(topic_name(name))
+            .with_num_partitions(*partitions)
+            .with_replication_factor(-1)
+    };
+    let request = CreateTopicsRequest::default()
+        .with_topics(topics.iter().map(topic).collect())
+        .with_timeout_ms(topic::TIMEOUT_MS);
+    let response = client.controller().await?.send(&request).await?;
+    response.topics.iter().try_for_each(|topic| {
+        ClientError::check(format!("topic {}", topic.name.as_str()), topic.error_code, topic.error_message.as_deref())
+    })
+}

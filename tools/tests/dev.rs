@@ -1,0 +1,150 @@
+//! `jackdaw dev`, with a temporary directory of the test's own as TMPDIR.
+
+use std::io::{BufRead, BufReader};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::commands::{self, Ended};
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+
+struct Dev(TempDir);
+
+impl Dev {
+    fn new() -> Dev {
+        Dev(tempfile::tempdir().unwrap())
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new("setsid");
+        command.arg("--wait").arg(binary()).arg("dev").args(arguments);
+        command.env("TMPDIR", self.0.path()).env("JACKDAW", binary());
+        command
+    }
+
+    /// Runs a shell script under `jackdaw dev`.
+    fn script(&self, arguments: &[&str], script: &str) -> Ended {
+        commands::run(self.command(arguments).args(["--port", "0", "--", "sh", "-ec", script]), "")
+    }
+
+    /// Starts it, and returns its output up to the line that begins with `ready`.
+    fn start(&self, arguments: &[&str]) -> (Child, Vec<String>) {
+        let mut child = self.command(arguments).stdout(Stdio::piped()).spawn().unwrap();
+        let (mut lines, mut seen) = (BufReader::new(child.stdout.as_mut().unwrap()).lines(), Vec::<String>::new());
+        while !seen.last().is_some_and(|line| line.starts_with("ready")) {
+            seen.push(lines.next().expect("it exited before it was ready").unwrap());
+        }
+        (child, seen)
+    }
+
+    fn files_left(&self) -> usize {
+        std::fs::read_dir(self.0.path()).unwrap().count()
+    }
+}
+
+fn send(child: &Child, signal: Signal) {
+    kill_process(Pid::from_child(child), signal).unwrap();
+}
+
+fn after<'a>(lines: &'a [String], prefix: &str) -> &'a str {
+    lines.iter().find_map(|line| line.strip_prefix(prefix)).unwrap_or_else(|| panic!("no {prefix:?} in {lines:?}"))
+}
+
+#[test]
+fn a_command_gets_a_broker_with_its_topics_and_its_exit_code_is_returned() {
+    let dev = Dev::new();
+    let script = r#"echo one | "$JACKDAW" produce orders -p 2 -b "$KAFKA_BOOTSTRAP_SERVERS"
+        "$JACKDAW" consume orders --group billing --from-beginning --exit; "$JACKDAW" topic list; exit 7"#;
+    let ended = dev.script(&["--topic", "orders:3", "--topic", "payments"], script).expect(7);
+    assert_eq!(ended.out, "one\nNAME      PARTITIONS  REPLICAS\norders    3           1\npayments  1           1\n");
+    assert_eq!(ended.err.lines().count(), 1, "{}", ended.err);
+    assert_eq!(dev.files_left(), 0);
+}
+
+#[test]
+fn a_cluster_replicates_its_topics_and_survives_a_killed_node() {
+    let dev = Dev::new();
+    let (mut child, lines) = dev.start(&["--nodes", "3", "--port", "0", "--topic", "orders:3"]);
+    let bootstrap = after(&lines, "ready: KAFKA_BOOTSTRAP_SERVERS=");
+    let run = |arguments: &[&str], input| {
+        commands::run(Command::new(binary()).args(arguments).args(["-b", bootstrap]), input).expect(0).out
+    };
+    assert!(run(&["topic", "list"], "").ends_with("orders  3           3\n"));
+    run(&["produce", "orders"], "a\nb\n");
+    let node = after(&lines, "node 2: ").rsplit(' ').next().unwrap();
+    kill_process(Pid::from_raw(node.parse().unwrap()).unwrap(), Signal::KILL).unwrap();
+    run(&["produce", "orders"], "c\n");
+    assert_eq!(run(&["consume", "orders", "--from-beginning", "-c", "3"], "").lines().count(), 3);
+    TcpStream::connect(after(&lines, "console: http://")).unwrap();
+    send(&child, Signal::INT);
+    assert!(child.wait().unwrap().success());
+    assert_eq!(dev.files_left(), 0);
+}
+
+#[test]
+fn an_interrupted_command_can_use_the_broker_while_it_cleans_up() {
+    let dev = Dev::new();
+    let script =
+        r#"trap '"$JACKDAW" topic delete orders --yes && exit 42' INT; echo ready; while :; do sleep 0.05; done"#;
+    let (mut child, _) = dev.start(&["--port", "0", "--topic", "orders", "--", "sh", "-c", script]);
+    send(&child, Signal::INT);
+    assert_eq!(child.wait().unwrap().code(), Some(42));
+    assert_eq!(dev.files_left(), 0);
+}
+
+#[test]
+fn a_second_signal_kills_a_command_that_ignores_the_first() {
+    let dev = Dev::new();
+    let (mut child, _) = dev.start(&["--port", "0", "--", "sh", "-c", "trap '' INT TERM; echo ready; sleep 600"]);
+    send(&child, Signal::INT);
+    send(&child, Signal::TERM);
+    assert_eq!(child.wait().unwrap().code(), Some(128 + 9));
+    assert_eq!(dev.files_left(), 0);
+}
+
+#[test]
+fn after_sigkill_the_broker_exits_and_the_next_run_deletes_its_data() {
+    let dev = Dev::new();
+    let (mut child, lines) = dev.start(&["--port", "0"]);
+    dev.script(&[], "true").expect(0);
+    assert_eq!(dev.files_left(), 1, "the directory of a running broker stays");
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let status = format!("/proc/{}/status", after(&lines, "node 1: ").rsplit(' ').next().unwrap());
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while std::fs::read_to_string(&status).is_ok_and(|status| !status.contains("(zombie)")) {
+        assert!(Instant::now() < deadline, "the broker still runs");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    dev.script(&[], "true").expect(0);
+    assert_eq!(dev.files_left(), 0);
+}
+
+#[test]
+fn kafka_variables_are_ignored_and_overrides_apply() {
+    let dev = Dev::new();
+    let mut command = dev.command(&["--port", "0", "--override", "num.partitions=4", "--"]);
+    command.arg(binary()).args(["topic", "create", "orders"]).env("KAFKA_DEFAULT_REPLICATION_FACTOR", "3");
+    assert!(commands::run(&mut command, "").expect(0).out.contains("4 partitions, replication factor 1"));
+}
+
+#[test]
+fn mistakes_are_explained_and_leave_nothing_behind() {
+    let dev = Dev::new();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    for (arguments, code, message) in [
+        (&["--port", &port][..], 1, "pass --port 0"),
+        (&["--port", "0", "--topic", "orders:many"], 2, "\"many\" is not a number of partitions"),
+        (&["--port", "0", "--topic", "no spaces"], 1, "topic no spaces"),
+        (&["--port", "0", "--override", "log.dirs=/data"], 2, "sets log.dirs itself"),
+        (&["--port", "0", "--override", "num.partitions=many"], 1, "num.partitions"),
+        (&["--port", "0", "--", "no-such-program"], 127, "cannot run no-such-program"),
+    ] {
+        let ended = commands::run(&mut dev.command(arguments), "").expect(code);
+        assert!(ended.err.contains(message), "{arguments:?}: {}", ended.err);
+        assert_eq!(dev.files_left(), 0, "{arguments:?}");
+    }
+}
