@@ -225,15 +225,18 @@ fn show(layout: &Layout, moves: &[Move], args: &MovingArgs, report: &Report) -> 
     report.say(format!("{verb}: {} partitions, {} to copy", moves.len(), moves::total_size(moves)))
 }
 
-/// Gives up what is moving, of all topics or of some partitions of one.
+/// A topic name or pattern, and which partitions it selects.
+type Selection<'a> = (&'a str, &'a dyn Fn(&str, i32) -> bool);
+
+/// Cancels the reassignments in progress, of all partitions or of the selected ones.
 pub(crate) async fn cancel(
     client: &Client,
     args: &MovingArgs,
-    of: Option<(&str, &dyn Fn(i32) -> bool)>,
+    of: Option<Selection<'_>>,
     report: &mut Report,
 ) -> Result<(), CliError> {
     let ongoing = members::reassignments(client).await?;
-    let is_meant = |(topic, index): &(String, i32)| of.is_none_or(|(name, wanted)| topic == name && wanted(*index));
+    let is_meant = |(topic, index): &(String, i32)| of.is_none_or(|(_, wanted)| wanted(topic, *index));
     let reassignments: Vec<moves::Reassignment> =
         members::named(&ongoing).filter(is_meant).map(|(topic, index)| (topic, index, None)).collect();
     if reassignments.is_empty() {

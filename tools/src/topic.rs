@@ -58,7 +58,7 @@ enum TopicCommand {
     },
     /// Add partitions or change topic configs
     Alter(AlterArgs),
-    /// Reassign a topic's partitions to other brokers, or change its replication factor
+    /// Reassign the partitions of topics to other brokers, or change their replication factor
     Reassign(cluster::topic::ReassignArgs),
     /// Run a preferred or unclean leader election
     Elect(cluster::topic::ElectArgs),

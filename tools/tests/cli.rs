@@ -3,9 +3,11 @@
 mod access;
 mod admin;
 mod escaping;
+mod group_files;
 mod group_types;
 mod health;
 mod share_groups;
+mod shell;
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};

@@ -85,6 +85,21 @@ fn a_preferred_leader_leads_again_when_it_is_asked_for_and_the_replicas_of_a_top
 }
 
 #[test]
+fn reassign_with_a_pattern_changes_only_the_matching_topics() {
+    let mut cluster = Cluster::start(3);
+    for topic in ["orders-eu", "orders-us", "payments"] {
+        cluster.create_topic(topic, 1, 1, &[]);
+    }
+    cluster.jackdaw(&["topic", "reassign", "orders-*", "-r", "2", "--yes"]);
+    cluster.wait_for("two replicas of the matching topics", |cluster| {
+        let count = |topic| replicas(cluster, topic, 0).map(|replicas| replicas.len());
+        (["orders-eu", "orders-us", "payments"].map(count) == [Some(2), Some(2), Some(1)]).then_some(())
+    });
+    let rejected = cluster.try_jackdaw(&["topic", "reassign", "none-*", "-r", "2", "--yes"]).unwrap_err();
+    assert!(rejected.contains("no topic matches"), "{rejected}");
+}
+
+#[test]
 fn a_preferred_leader_leads_again_unasked_unless_the_brokers_are_told_not_to_look_for_it() {
     for looks in [true, false] {
         let options = ClusterOptions::nodes(3).set("leader.imbalance.check.interval.seconds", 1);

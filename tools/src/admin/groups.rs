@@ -98,9 +98,20 @@ pub(crate) async fn describe_all(client: &Client) -> Result<Groups, ClientError>
 }
 
 pub(super) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
+    let groups = describe_listed(survey, &listed(survey).await?, true).await;
+    Ok(Groups { groups, unknown: survey.take_unknown() })
+}
+
+/// Those of the listed groups that can be described, by name, with their lag in records.
+pub(crate) async fn with_lag(client: &Client, listed: &[ListedGroup]) -> BTreeMap<String, GroupLag> {
+    let groups = describe_listed(&Survey::new(client), listed, false).await;
+    groups.into_iter().map(|group| (group.group.group.clone(), group)).collect()
+}
+
+async fn describe_listed(survey: &Survey<'_>, listed: &[ListedGroup], with_seconds: bool) -> Vec<GroupLag> {
     let mut by_coordinator: BTreeMap<i32, Vec<String>> = BTreeMap::new();
-    for group in listed(survey).await? {
-        by_coordinator.entry(group.coordinator).or_default().push(group.group);
+    for group in listed {
+        by_coordinator.entry(group.coordinator).or_default().push(group.group.clone());
     }
     let described = join_all(by_coordinator.iter().map(|(node, names)| find::find_at(survey, *node, names))).await;
     let (mut found, mut errors) = (Vec::new(), Vec::new());
@@ -114,9 +125,9 @@ pub(super) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
     }
     survey.failed_many("the state of some groups", &errors);
     found.sort_by(|one: &Found, other: &Found| one.group.group.cmp(&other.group.group));
-    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, true).await;
+    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, with_seconds).await;
     survey.failed_many("the lag in some partitions", &errors);
-    Ok(Groups { groups, unknown: survey.take_unknown() })
+    groups
 }
 
 /// One group, with its lag in records and seconds. Fails with GROUP_ID_NOT_FOUND if it does not exist.

@@ -125,10 +125,15 @@ pub(crate) fn drain(nodes: &[Node], parts: &[Part], leaving: i32) -> (Vec<Move>,
     (board.moves(parts), stuck)
 }
 
-/// Moves that give each partition of the topic so many replicas; none if there are not so many brokers.
-pub(crate) fn resize(nodes: &[Node], parts: &[Part], topic: &str, factor: usize) -> Option<Vec<Move>> {
+/// Moves that give each partition of the chosen topics `factor` replicas; `None` if there are too few brokers.
+pub(crate) fn resize(
+    nodes: &[Node],
+    parts: &[Part],
+    is_chosen: &dyn Fn(&str) -> bool,
+    factor: usize,
+) -> Option<Vec<Move>> {
     let mut board = Board::new(nodes, parts);
-    for part in (0..parts.len()).filter(|part| &*parts[*part].topic == topic) {
+    for part in (0..parts.len()).filter(|part| is_chosen(&parts[*part].topic)) {
         while board.replicas[part].len() > factor.max(1) {
             board.drop_one(part);
         }

@@ -1,12 +1,15 @@
 //! `jackdaw topic reassign` and `jackdaw topic elect`.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use clap::{ArgGroup, Args};
 use serde_json::json;
 
 use super::plan::{self, Move, Part};
 use super::{MovingArgs, cordon, follow, moves, state};
-use crate::client::Client;
+use crate::client::{Client, Topic};
 use crate::output::{self, CliError};
+use crate::pattern;
 use crate::report::Report;
 
 const PREFERRED: i8 = 0;
@@ -15,6 +18,7 @@ const UNCLEAN: i8 = 1;
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("what").required(true).args(["replicas", "replication_factor", "cancel"])))]
 pub(crate) struct ReassignArgs {
+    /// A topic name or pattern; patterns never match internal topics
     #[arg(value_name = "TOPIC")]
     name: String,
     /// Only these partitions; may be repeated
@@ -35,7 +39,7 @@ pub(crate) struct ReassignArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ElectArgs {
-    /// Topics [default: all]
+    /// Topic names or patterns [default: all]
     #[arg(value_name = "TOPIC")]
     names: Vec<String>,
     /// Only these partitions; may be repeated
@@ -53,43 +57,48 @@ pub(crate) struct ElectArgs {
     dry_run: bool,
 }
 
+/// The topics that these names and patterns select. Each must select one at least.
+fn choose<'a>(names: &'a [String], known: &'a BTreeMap<String, Topic>) -> Result<BTreeSet<&'a str>, CliError> {
+    let (chosen, missing) = pattern::choose(names, known);
+    let Some(name) = missing.first() else { return Ok(chosen.into_iter().collect()) };
+    let reason = if pattern::is_pattern(name) { "no topic matches" } else { "it does not exist" };
+    Err(CliError::Failed(format!("topic {name}: {reason}; `jackdaw topic list` shows the existing topics")))
+}
+
 pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut Report) -> Result<(), CliError> {
     let mut layout = state::to_plan(client).await?;
     if args.replication_factor.is_some() {
         cordon::close(client, &mut layout).await;
     }
-    let known = layout.topics.get(&args.name);
-    let Some(topic) = known else {
-        return Err(CliError::Failed(format!(
-            "topic {}: it does not exist; `jackdaw topic list` shows the existing topics",
-            args.name
-        )));
-    };
-    if let Some(missing) = args.partitions.iter().find(|index| !topic.partitions.contains_key(index)) {
-        return Err(CliError::Failed(format!("topic {} has no partition {missing}", args.name)));
+    let chosen = choose(std::slice::from_ref(&args.name), &layout.topics)?;
+    for topic in layout.topics.values().filter(|topic| chosen.contains(&*topic.name)) {
+        topic.select(&args.partitions).map_err(CliError::Failed)?;
     }
-    let wanted = |index: i32| args.partitions.is_empty() || args.partitions.contains(&index);
+    let wanted = |topic: &str, index: i32| {
+        chosen.contains(topic) && (args.partitions.is_empty() || args.partitions.contains(&index))
+    };
     if args.cancel {
         return super::cancel(client, &args.moving, Some((&args.name, &wanted)), report).await;
     }
     let moves = match args.replication_factor {
         Some(factor) => {
-            let moves = plan::resize(&layout.nodes, &layout.parts, &args.name, usize::from(factor));
+            let moves =
+                plan::resize(&layout.nodes, &layout.parts, &|topic| chosen.contains(topic), usize::from(factor));
             let mut moves = moves.ok_or_else(|| {
                 let open = layout.nodes.iter().filter(|node| node.open).count();
                 CliError::Failed(format!(
                     "replication factor {factor} exceeds the number of active, undrained brokers ({open})"
                 ))
             })?;
-            moves.retain(|m| wanted(m.index));
+            moves.retain(|m| wanted(&m.topic, m.index));
             moves
         }
         None => {
-            let own = layout.parts.iter().filter(|part| *part.topic == *args.name && wanted(part.index));
+            let own = layout.parts.iter().filter(|part| wanted(&part.topic, part.index));
             own.filter_map(|part| to_replicas(part, &args.replicas)).collect()
         }
     };
-    let concerns = |m: &Move| *m.topic == *args.name && wanted(m.index);
+    let concerns = |m: &Move| wanted(&m.topic, m.index);
     follow(client, &layout, &moves, &concerns, "the assignment is unchanged: nothing to reassign", &args.moving, report)
         .await
 }
@@ -107,12 +116,8 @@ fn to_replicas(part: &Part, replicas: &[i32]) -> Option<Move> {
 
 pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report) -> Result<(), CliError> {
     let topics = client.topics().await?;
-    if let Some(missing) = args.names.iter().find(|name| !topics.contains_key(*name)) {
-        return Err(CliError::Failed(format!(
-            "topic {missing}: it does not exist; `jackdaw topic list` shows the existing topics"
-        )));
-    }
-    let named = topics.values().filter(|topic| args.names.is_empty() || args.names.contains(&topic.name));
+    let chosen = choose(&args.names, &topics)?;
+    let named = topics.values().filter(|topic| args.names.is_empty() || chosen.contains(&*topic.name));
     let due: Vec<(String, i32)> = named
         .flat_map(|topic| topic.partitions.iter().map(move |(index, partition)| (topic, *index, partition)))
         .filter(|(_, index, _)| args.partitions.is_empty() || args.partitions.contains(index))

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 
-use crate::admin::groups::reset::{self, Change, ResetError, ResetRequest};
+use crate::admin::groups::reset::{self, Change, Plan, ResetError, ResetRequest};
 use crate::client::Client;
 use crate::output::{self, CliError};
 use crate::position::Place;
@@ -21,9 +21,16 @@ pub(super) struct ResetArgs {
     partitions: Vec<i32>,
     #[command(flatten)]
     place: Place,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+/// The options that `group reset` and `group import` share.
+#[derive(Debug, Args)]
+pub(super) struct Confirmation {
     /// If the group does not exist, create it as a share group
     #[arg(long)]
-    share: bool,
+    pub(super) share: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -47,9 +54,19 @@ pub(super) async fn reset(client: &Client, args: &ResetArgs, report: &mut Report
         topics: args.topics.clone(),
         partitions: args.partitions.clone(),
         to: args.place.start(),
-        share: args.share,
+        share: args.confirmation.share,
     };
-    let plan = reset::plan(client, &request).await.map_err(|error| match error {
+    confirm_and_apply(client, reset::plan(client, &request).await, &args.confirmation, report).await
+}
+
+/// Shows a plan, asks for confirmation, and carries it out.
+pub(super) async fn confirm_and_apply(
+    client: &Client,
+    plan: Result<Plan, ResetError>,
+    args: &Confirmation,
+    report: &mut Report,
+) -> Result<(), CliError> {
+    let plan = plan.map_err(|error| match error {
         ResetError::Rejected(message) => CliError::Failed(message),
         ResetError::Client(error) => error.into(),
     })?;
@@ -63,22 +80,22 @@ pub(super) async fn reset(client: &Client, args: &ResetArgs, report: &mut Report
     report.table(&["TOPIC", "PARTITION", "BEFORE", "AFTER", "LAG"], &rows)?;
     if args.dry_run {
         for change in &plan.changes {
-            report.entry(Entry { group: &args.name, change, result: "would reset" })?;
+            report.entry(Entry { group: &plan.group, change, result: "would reset" })?;
         }
         return report.say(format!("would reset {} partitions", plan.changes.len()));
     }
     if plan.changes.is_empty() {
         return Ok(());
     }
-    if !args.yes && !output::confirmed(&format!("Reset group {}? [y/N] ", args.name))? {
+    if !args.yes && !output::confirmed(&format!("Reset group {}? [y/N] ", plan.group))? {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }
     let results = reset::apply(client, &plan).await?;
     for (change, result) in plan.changes.iter().zip(&results) {
         match result {
-            Ok(()) => report.entry(Entry { group: &args.name, change, result: "reset" })?,
+            Ok(()) => report.entry(Entry { group: &plan.group, change, result: "reset" })?,
             Err(error) => report.failed(error),
         }
     }
-    report.say(format!("reset {} partitions of group {}", results.iter().flatten().count(), args.name))
+    report.say(format!("reset {} partitions of group {}", results.iter().flatten().count(), plan.group))
 }

@@ -39,7 +39,7 @@ pub(crate) struct Plan {
     pub(crate) changes: Vec<Change>,
     /// The errors of topics that are left out because they were deleted.
     pub(crate) skipped: Vec<String>,
-    /// Messages about partitions that are left out because they have no committed offset.
+    /// Messages about partitions that are left out because they have no committed offset, or get another offset than requested.
     pub(crate) notes: Vec<String>,
 }
 
@@ -55,6 +55,18 @@ pub(crate) struct Change {
     pub(crate) lag: i64,
 }
 
+impl Change {
+    fn new(topic: &str, partition: i32, after: i64, committed: &Offsets, bounds: &start::Bounds) -> Change {
+        Change {
+            topic: topic.to_owned(),
+            partition,
+            before: committed.get(&(topic.to_owned(), partition)).copied(),
+            after,
+            lag: bounds.ends.get(&partition).map_or(0, |end| (end - after).max(0)),
+        }
+    }
+}
+
 /// Why a reset cannot be planned.
 #[derive(Debug, Error)]
 pub(crate) enum ResetError {
@@ -65,27 +77,59 @@ pub(crate) enum ResetError {
     Client(#[from] ClientError),
 }
 
-/// Computes the new offsets. It changes nothing.
-pub(crate) async fn plan(client: &Client, request: &ResetRequest) -> Result<Plan, ResetError> {
-    let (name, all_topics) = (&request.group, request.topics.is_empty());
+/// An empty plan for a group without members, and the group's offsets. With `all_topics`, the group must exist and all of its
+/// offsets must be known.
+async fn inactive(
+    client: &Client,
+    name: &str,
+    as_share: bool,
+    all_topics: bool,
+) -> Result<(Plan, Offsets), ResetError> {
     let Found { group, committed, share } = match find::find(client, name).await {
         // Offsets may be set before the first member joins.
         Err(error) if find::is_missing(&error) && !all_topics => Found::default(),
-        Ok(found) if request.share && found.share.is_none() => {
+        Ok(found) if as_share && found.share.is_none() => {
             let kind = found.group.kind.name();
             let message = format!("group {name} is a {kind} group: omit --share, or use another name");
             return Err(ResetError::Rejected(message));
         }
         found => found?,
     };
-    let mut plan = Plan { group: name.clone(), is_share_group: request.share || share.is_some(), ..Plan::default() };
+    let plan = Plan { group: name.to_owned(), is_share_group: as_share || share.is_some(), ..Plan::default() };
     // Otherwise partitions whose state is unavailable would be left out as if they had no offset.
     if let Some(error) = share.and_then(|share| share.errors.into_iter().next()).filter(|_| all_topics) {
         return Err(error.into());
     }
-    if let Some(message) = find::has_members(&group) {
-        return Err(ResetError::Rejected(message));
+    match find::has_members(&group) {
+        Some(message) => Err(ResetError::Rejected(message)),
+        None => Ok((plan, committed)),
     }
+}
+
+/// Plans a reset to the given offsets. One outside its log is replaced by the nearest, with a note. It changes nothing.
+pub(crate) async fn plan_offsets(client: &Client, name: &str, share: bool, to: &Offsets) -> Result<Plan, ResetError> {
+    let (mut plan, committed) = inactive(client, name, share, false).await?;
+    let wanted: Vec<(&str, i32, i64)> = to.iter().map(|((topic, index), offset)| (&**topic, *index, *offset)).collect();
+    for of_topic in wanted.chunk_by(|one, other| one.0 == other.0) {
+        let topic = of_topic[0].0;
+        let named: Vec<i32> = of_topic.iter().map(|(_, partition, _)| *partition).collect();
+        let partitions = client.topic(topic).await?.select(&named).map_err(ResetError::Rejected)?;
+        let bounds = start::Bounds::fetch(client, topic, &partitions, READ_UNCOMMITTED).await?;
+        for &(_, partition, offset) in of_topic {
+            let after = bounds.place(partition, Start::Offset(offset));
+            if after != offset {
+                plan.notes.push(format!("offset {offset} is outside the log of {topic}[{partition}]: using {after}"));
+            }
+            plan.changes.push(Change::new(topic, partition, after, &committed, &bounds));
+        }
+    }
+    Ok(plan)
+}
+
+/// Computes the new offsets. It changes nothing.
+pub(crate) async fn plan(client: &Client, request: &ResetRequest) -> Result<Plan, ResetError> {
+    let (name, all_topics) = (&request.group, request.topics.is_empty());
+    let (mut plan, committed) = inactive(client, name, request.share, all_topics).await?;
     if all_topics && committed.is_empty() {
         return Err(ResetError::Rejected(format!(
             "group {name} has no committed offsets: specify the topics to reset"
@@ -109,13 +153,8 @@ pub(crate) async fn plan(client: &Client, request: &ResetRequest) -> Result<Plan
                 ));
             }
         }
-        plan.changes.extend(offsets.into_iter().map(|(partition, after)| Change {
-            topic: topic.clone(),
-            partition,
-            before: committed.get(&(topic.clone(), partition)).copied(),
-            after,
-            lag: bounds.ends.get(&partition).map_or(0, |end| (end - after).max(0)),
-        }));
+        let change = |(partition, after)| Change::new(&topic, partition, after, &committed, &bounds);
+        plan.changes.extend(offsets.into_iter().map(change));
     }
     Ok(plan)
 }

@@ -116,11 +116,11 @@ fn a_drain_without_enough_brokers_names_what_cannot_leave() {
 fn a_topic_gets_more_replicas_in_new_racks_first_and_fewer_where_they_are_missed_least() {
     let nodes = [node(1, "a"), node(2, "a"), node(3, "b"), node(4, "c")];
     let parts = [part(0, &[1], 10), part(1, &[2, 1], 10), part(2, &[3, 1, 2], 10)];
-    let to = |factor| resize(&nodes, &parts, "t", factor).map(|moves| after(&parts, &moves));
+    let to = |factor| resize(&nodes, &parts, &|topic| topic == "t", factor).map(|moves| after(&parts, &moves));
     let replicas = |parts: Vec<Part>| parts.into_iter().map(|part| part.replicas).collect::<Vec<_>>();
     assert_eq!(replicas(to(2).unwrap()), [vec![1, 4], vec![2, 1], vec![3, 2]]);
     assert!(to(4).is_some() && to(5).is_none());
-    assert_eq!(resize(&nodes, &parts, "u", 3), Some(Vec::new()));
+    assert_eq!(resize(&nodes, &parts, &|topic| topic == "u", 3), Some(Vec::new()));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn a_topic_that_gets_fewer_replicas_gives_up_those_on_a_broker_that_is_away_also
     let mut nodes = nodes(3);
     nodes[0].open = false;
     let parts = [part(0, &[1, 2, 3], 10), part(1, &[2, 3, 1], 10)];
-    let moves = resize(&nodes, &parts, "t", 2).unwrap();
+    let moves = resize(&nodes, &parts, &|topic| topic == "t", 2).unwrap();
     assert_eq!(moves.iter().map(|m| m.to.clone()).collect::<Vec<_>>(), [[2, 3], [2, 3]]);
 }
 

@@ -1,0 +1,25 @@
+//! Shell completion and man pages.
+
+use std::process::Command;
+
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::commands;
+
+#[test]
+fn bash_completes_subcommands_and_options() {
+    let script = r#"source <("$0" completion bash)
+        COMP_WORDS=(jackdaw group exp) COMP_CWORD=2; _jackdaw jackdaw exp group; echo "${COMPREPLY[*]}"
+        COMP_WORDS=(jackdaw dev --nod) COMP_CWORD=2; _jackdaw jackdaw --nod dev; echo "${COMPREPLY[*]}""#;
+    let ended = commands::run(Command::new("bash").args(["-c", script]).arg(binary()), "").expect(0);
+    assert_eq!(ended.out, "export\n--nodes\n");
+}
+
+#[test]
+fn each_command_gets_a_man_page() {
+    let scratch = tempfile::tempdir().unwrap();
+    let directory = scratch.path().join("man1");
+    commands::run(Command::new(binary()).arg("man").arg(&directory), "").expect(0);
+    let page = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();
+    assert!(page("jackdaw.1").contains("jackdaw\\-topic(1)"));
+    assert!(page("jackdaw-topic-create.1").contains("\\-\\-replication\\-factor"));
+}
