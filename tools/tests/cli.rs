@@ -2,6 +2,7 @@
 
 mod access;
 mod admin;
+mod consume;
 mod escaping;
 mod group_files;
 mod group_types;

@@ -3,7 +3,7 @@
 //! One task gives each partition to the task that reads from its leader ([`super::leader`]). A partition that cannot be read
 //! comes back and is tried again, at whoever leads it then; the others go on meanwhile.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ use tokio::time::Instant;
 use super::leader::{self, Place, Places, Report};
 use super::range::Range;
 use super::start::Start;
-use crate::client::{Client, ClientError};
+use super::subscription::{Subscription, TopicPartition, partitions_of};
+use crate::client::{Client, ClientError, Topic};
 
 /// Answers read ahead of the printer.
 const READ_AHEAD: usize = 2;
@@ -28,17 +29,17 @@ pub(super) const REFRESH: Duration = Duration::from_secs(5);
 /// What is heard of partitions.
 pub(super) enum News {
     /// Reading begins.
-    Began(i32, Range),
+    Began(TopicPartition, Range),
     Fetched(Fetched),
     /// It could not be read for a while; it is still tried.
-    Stuck(i32, ClientError),
+    Stuck(TopicPartition, ClientError),
     /// It can be read again.
-    Freed(i32),
+    Freed(TopicPartition),
 }
 
 /// What came of one partition.
 pub(super) struct Fetched {
-    pub(super) partition: i32,
+    pub(super) partition: TopicPartition,
     pub(super) broker: i32,
     pub(super) batches: Vec<Batch>,
     /// Where the records that were asked for begin; the first batch may begin before.
@@ -49,16 +50,16 @@ pub(super) struct Fetched {
     pub(super) aborted: Vec<(i64, i64)>,
 }
 
-/// What is read, and for whom.
+/// How the partitions are read.
 #[derive(Clone)]
 pub(super) struct Scope {
     pub(super) client: Arc<Client>,
-    pub(super) topic: Arc<str>,
     pub(super) isolation: i8,
-    /// Whether reading ends with the records that are there now.
-    pub(super) until_end: bool,
-    /// Whether partitions that are added later are read too.
-    pub(super) grows: bool,
+    pub(super) partition_max_bytes: i32,
+    /// The exclusive end of each partition, if reading ends.
+    pub(super) end: Option<Start>,
+    /// The topics whose new partitions are read too.
+    pub(super) follows: Option<Subscription>,
 }
 
 /// News, or an error that ends it all.
@@ -78,14 +79,14 @@ impl Drop for Fetcher {
 
 impl Fetcher {
     /// Reads these partitions.
-    pub(super) fn start(scope: Scope, starts: &BTreeMap<i32, Start>) -> Fetcher {
+    pub(super) fn start(scope: Scope, starts: BTreeMap<TopicPartition, Start>) -> Fetcher {
         let (sender, results) = mpsc::channel(READ_AHEAD);
         let (reports, reported) = mpsc::unbounded_channel();
-        let waiting: Places = starts.iter().map(|(&index, &start)| (index, Place::Start(start))).collect();
+        let waiting: Places = starts.into_iter().map(|(partition, start)| (partition, Place::Start(start))).collect();
         let driver = Driver {
             scope,
             results: sender,
-            known: waiting.keys().copied().max().map_or(0, |last| last + 1),
+            known: waiting.keys().cloned().collect(),
             waiting,
             leaders: HashMap::new(),
             tasks: JoinSet::new(),
@@ -107,12 +108,12 @@ struct Driver {
     results: Results,
     /// Partitions that have no leader now.
     waiting: Places,
-    /// How many partitions there were when it was last looked.
-    known: i32,
+    /// All partitions that are read.
+    known: BTreeSet<TopicPartition>,
     leaders: HashMap<i32, mpsc::UnboundedSender<Places>>,
     tasks: JoinSet<()>,
     reports: mpsc::UnboundedSender<Report>,
-    failing: BTreeMap<i32, Failing>,
+    failing: BTreeMap<TopicPartition, Failing>,
 }
 
 impl Driver {
@@ -121,8 +122,9 @@ impl Driver {
             if let Err(error) = self.place().await {
                 break error;
             }
-            let pause = match (self.waiting.is_empty(), self.scope.grows) {
+            let pause = match (self.waiting.is_empty(), self.scope.follows.is_some()) {
                 (false, _) => RETRY_BACKOFF,
+                (true, true) if self.known.is_empty() => RETRY_BACKOFF,
                 (true, true) => REFRESH,
                 (true, false) => Duration::MAX,
             };
@@ -139,34 +141,27 @@ impl Driver {
         let _ = self.results.send(Err(ended)).await;
     }
 
-    /// Gives the partitions that wait to their leaders, and finds new ones.
+    /// Finds new partitions, and passes the waiting ones to the tasks of their leaders.
     async fn place(&mut self) -> Result<(), ClientError> {
-        if self.waiting.is_empty() && !self.scope.grows {
-            return Ok(());
-        }
-        let topic = match self.scope.client.topic(&self.scope.topic).await {
-            Ok(topic) => topic,
-            Err(error) => {
-                let waiting: Vec<i32> = self.waiting.keys().copied().collect();
-                for index in waiting {
-                    self.fail(index, error.clone()).await?;
+        if let Some(subscription) = &self.scope.follows
+            && let Ok(topics) = subscription.topics(&self.scope.client).await
+        {
+            for partition in partitions_of(&topics) {
+                if self.known.insert(partition.clone()) {
+                    self.waiting.insert(partition, Place::Start(Start::Beginning));
                 }
-                return Ok(());
             }
-        };
-        if self.scope.grows {
-            // Nobody has seen any of their records.
-            let added = topic.partitions.keys().filter(|&&index| index >= self.known);
-            self.waiting.extend(added.map(|&index| (index, Place::Start(Start::Beginning))));
-            self.known = self.known.max(topic.partitions.len() as i32);
         }
+        let waiting = std::mem::take(&mut self.waiting);
+        let topics = describe(&self.scope.client, &waiting).await;
         let mut by_leader: HashMap<i32, Places> = HashMap::new();
-        for (index, place) in std::mem::take(&mut self.waiting) {
-            match topic.leader(index) {
-                Ok(leader) => drop(by_leader.entry(leader).or_default().insert(index, place)),
+        for (partition, place) in waiting {
+            let topic = topics[&partition.0].as_ref().map_err(ClientError::clone);
+            match topic.and_then(|topic| topic.leader(partition.1)) {
+                Ok(leader) => drop(by_leader.entry(leader).or_default().insert(partition, place)),
                 Err(error) => {
-                    self.waiting.insert(index, place);
-                    self.fail(index, error).await?;
+                    self.waiting.insert(partition.clone(), place);
+                    self.fail(partition, error).await?;
                 }
             }
         }
@@ -186,16 +181,16 @@ impl Driver {
     async fn hear(&mut self, report: Report) -> Result<(), ClientError> {
         match report {
             Report::Read(partitions) => {
-                for index in partitions {
-                    if self.failing.remove(&index).is_some_and(|failing| failing.is_told) {
-                        self.tell(News::Freed(index)).await;
+                for partition in partitions {
+                    if self.failing.remove(&partition).is_some_and(|failing| failing.is_told) {
+                        self.tell(News::Freed(partition)).await;
                     }
                 }
             }
             Report::Failed(places, error) => {
-                for (index, place) in places {
-                    self.waiting.insert(index, place);
-                    self.fail(index, error.clone()).await?;
+                for (partition, place) in places {
+                    self.waiting.insert(partition.clone(), place);
+                    self.fail(partition, error.clone()).await?;
                 }
                 // Another leader is known only a moment later.
                 tokio::time::sleep(RETRY_BACKOFF).await;
@@ -204,14 +199,15 @@ impl Driver {
         Ok(())
     }
 
-    async fn fail(&mut self, index: i32, error: ClientError) -> Result<(), ClientError> {
+    async fn fail(&mut self, partition: TopicPartition, error: ClientError) -> Result<(), ClientError> {
         if !error.is_retriable() {
             return Err(error);
         }
-        let failing = self.failing.entry(index).or_insert_with(|| Failing { since: Instant::now(), is_told: false });
+        let failing =
+            self.failing.entry(partition.clone()).or_insert_with(|| Failing { since: Instant::now(), is_told: false });
         if !failing.is_told && failing.since.elapsed() > PATIENCE {
             failing.is_told = true;
-            self.tell(News::Stuck(index, error)).await;
+            self.tell(News::Stuck(partition, error)).await;
         }
         Ok(())
     }
@@ -220,4 +216,22 @@ impl Driver {
         // Nobody may listen any more.
         let _ = self.results.send(Ok(news)).await;
     }
+}
+
+/// The metadata of each topic in `places`, or why it is not available.
+async fn describe(client: &Client, places: &Places) -> BTreeMap<String, Result<Topic, ClientError>> {
+    let mut names: Vec<&str> = places.keys().map(|(name, _)| name.as_str()).collect();
+    names.dedup();
+    // The combined request does not attribute its errors, so the missing topics are requested again one by one.
+    let mut found = if names.len() > 1 { client.topics_named(&names).await } else { Ok(Default::default()) };
+    let mut topics = BTreeMap::new();
+    for name in names {
+        let topic = match found.as_mut().map(|(found, _)| found.remove(name)) {
+            Ok(Some(topic)) => Ok(topic),
+            Ok(None) => client.topic(name).await,
+            Err(error) => Err(error.clone()),
+        };
+        topics.insert(name.to_owned(), topic);
+    }
+    topics
 }

@@ -3,22 +3,27 @@
 use std::io::{self, Write};
 
 use base64::Engine;
+use jiff::Timestamp;
 use serde::Serialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::escape;
 
 /// A record with all that can be printed of it.
 #[derive(Debug, Clone)]
-pub(super) struct Message<'a> {
-    pub(super) topic: &'a str,
-    pub(super) partition: i32,
-    pub(super) offset: i64,
-    pub(super) timestamp: i64,
-    pub(super) log_append_time: bool,
-    pub(super) broker: i32,
-    pub(super) key: Option<&'a [u8]>,
-    pub(super) value: Option<&'a [u8]>,
-    pub(super) headers: Vec<(&'a [u8], Option<&'a [u8]>)>,
+pub(crate) struct Message<'a> {
+    pub(crate) topic: &'a str,
+    pub(crate) partition: i32,
+    pub(crate) offset: i64,
+    pub(crate) timestamp: i64,
+    pub(crate) log_append_time: bool,
+    /// Of the record's batch; negative if it has none.
+    pub(crate) leader_epoch: i32,
+    pub(crate) broker: i32,
+    pub(crate) key: Option<&'a [u8]>,
+    pub(crate) value: Option<&'a [u8]>,
+    pub(crate) headers: Vec<(&'a [u8], Option<&'a [u8]>)>,
 }
 
 /// How records are printed.
@@ -27,7 +32,16 @@ pub(super) enum Printer {
     /// Pieces of a format, one after another.
     Pieces(Vec<Piece>),
     /// One JSON object a line.
-    Json,
+    Json(JsonStyle),
+}
+
+/// Departures from kcat's JSON envelope. `jackdaw produce --json` reads each of them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct JsonStyle {
+    /// Keys and values that are JSON objects or arrays are not quoted.
+    pub(super) is_nested: bool,
+    /// `ts` is a UTC time instead of a number.
+    pub(super) has_iso_time: bool,
 }
 
 /// A piece of a format.
@@ -45,6 +59,7 @@ pub(super) enum Piece {
     Partition,
     Offset,
     Timestamp,
+    IsoTime,
     Headers,
 }
 
@@ -113,11 +128,19 @@ fn escape(letters: &mut std::str::Chars<'_>) -> Result<u8, String> {
 }
 
 impl Printer {
+    /// The same format, with `%T` as a UTC time.
+    pub(super) fn with_iso_time(mut self) -> Printer {
+        if let Printer::Pieces(pieces) = &mut self {
+            pieces.iter_mut().filter(|piece| **piece == Piece::Timestamp).for_each(|piece| *piece = Piece::IsoTime);
+        }
+        self
+    }
+
     /// Prints one record, byte for byte.
     pub(super) fn print(&self, message: &Message<'_>, out: &mut impl Write) -> io::Result<()> {
         match self {
-            Printer::Json => {
-                serde_json::to_writer(&mut *out, &Envelope::from(message))?;
+            Printer::Json(style) => {
+                serde_json::to_writer(&mut *out, &Envelope::new(message, *style))?;
                 out.write_all(b"\n")
             }
             Printer::Pieces(pieces) => pieces.iter().try_for_each(|piece| piece.print(message, out)),
@@ -126,8 +149,11 @@ impl Printer {
 
     /// Prints one record to a terminal: the record's data is escaped, and the text of the format is not.
     pub(super) fn print_escaped(&self, message: &Message<'_>, out: &mut impl Write) -> io::Result<()> {
-        let Printer::Pieces(pieces) = self else {
-            return writeln!(out, "{}", escape::json(&serde_json::to_string(&Envelope::from(message))?));
+        let pieces = match self {
+            Printer::Pieces(pieces) => pieces,
+            Printer::Json(style) => {
+                return writeln!(out, "{}", escape::json(&serde_json::to_string(&Envelope::new(message, *style))?));
+            }
         };
         for piece in pieces {
             if let Piece::Text(text) = piece {
@@ -155,9 +181,18 @@ impl Piece {
             Piece::Partition => write!(out, "{}", message.partition),
             Piece::Offset => write!(out, "{}", message.offset),
             Piece::Timestamp => write!(out, "{}", message.timestamp),
+            Piece::IsoTime => match iso_time(message.timestamp) {
+                Some(time) => out.write_all(time.as_bytes()),
+                None => write!(out, "{}", message.timestamp),
+            },
             Piece::Headers => print_headers(message, out),
         }
     }
+}
+
+/// `None` for a record without a timestamp, or with one after the year 9999.
+fn iso_time(ms: i64) -> Option<String> {
+    Timestamp::from_millisecond(ms).ok().filter(|_| ms >= 0).map(|time| format!("{time:.3}"))
 }
 
 fn length(field: Option<&[u8]>) -> i32 {
@@ -185,7 +220,7 @@ struct Envelope<'a> {
     partition: i32,
     offset: i64,
     tstype: &'static str,
-    ts: i64,
+    ts: Value,
     broker: i32,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     headers: Vec<Option<String>>,
@@ -205,22 +240,26 @@ struct Envelope<'a> {
 enum Field<'a> {
     Null,
     Text(&'a str),
+    Nested(Box<RawValue>),
     Binary(&'a [u8]),
 }
 
-impl<'a> From<&Message<'a>> for Envelope<'a> {
-    fn from(message: &Message<'a>) -> Envelope<'a> {
+impl<'a> Envelope<'a> {
+    fn new(message: &Message<'a>, style: JsonStyle) -> Envelope<'a> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let pair = |(key, value): &(&[u8], Option<&[u8]>)| [Some(text(key)), value.map(text)];
         let binary_pair = |(key, value): &(&[u8], Option<&[u8]>)| [Some(text(key)), value.map(base64)];
         let has_binary = message.headers.iter().any(|(_, value)| Field::from(*value).is_binary());
-        let (key, payload) = (Field::from(message.key), Field::from(message.value));
+        let field =
+            |bytes: Option<&'a [u8]>| if style.is_nested { Field::from(bytes).nested() } else { Field::from(bytes) };
+        let (key, payload) = (field(message.key), field(message.value));
+        let time = if style.has_iso_time { iso_time(message.timestamp) } else { None };
         Envelope {
             topic: message.topic,
             partition: message.partition,
             offset: message.offset,
             tstype: if message.log_append_time { "logappend" } else { "create" },
-            ts: message.timestamp,
+            ts: time.map_or(Value::from(message.timestamp), Value::String),
             broker: message.broker,
             headers: message.headers.iter().flat_map(pair).collect(),
             headers_base64: has_binary.then(|| message.headers.iter().flat_map(binary_pair).collect()),
@@ -246,6 +285,17 @@ impl<'a> From<Option<&'a [u8]>> for Field<'a> {
 }
 
 impl Field<'_> {
+    /// Scalars stay quoted, so that a string in the output always is the record's text.
+    fn nested(self) -> Self {
+        let Field::Text(text) = self else { return self };
+        if !text.trim_start().starts_with(['{', '[']) {
+            return self;
+        }
+        // In valid JSON a line break can only be white space, and the envelope must stay on one line.
+        let valid = serde_json::from_str::<&RawValue>(text);
+        valid.and_then(|raw| RawValue::from_string(raw.get().replace(['\n', '\r'], " "))).map_or(self, Field::Nested)
+    }
+
     fn is_binary(&self) -> bool {
         matches!(self, Field::Binary(_))
     }
@@ -253,7 +303,7 @@ impl Field<'_> {
     fn base64(&self) -> Option<String> {
         match self {
             Field::Binary(bytes) => Some(base64(bytes)),
-            Field::Null | Field::Text(_) => None,
+            Field::Null | Field::Text(_) | Field::Nested(_) => None,
         }
     }
 }
@@ -262,6 +312,7 @@ impl Serialize for Field<'_> {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Field::Text(text) => serializer.serialize_str(text),
+            Field::Nested(json) => json.serialize(serializer),
             Field::Null | Field::Binary(_) => serializer.serialize_none(),
         }
     }

@@ -11,15 +11,15 @@ use jackdaw_protocol::records::Batch;
 use tokio::sync::mpsc;
 
 use super::fetcher::{Fetched, News, Results, Scope};
-use super::range;
+use super::range::{self, Range};
 use super::start::Start;
-use crate::client::{ClientError, EARLIEST, LATEST, READ_COMMITTED, READ_UNCOMMITTED, topic_name};
+use super::subscription::{TopicPartition, by_topic, label};
+use crate::client::{ClientError, EARLIEST, LATEST, Offsets, READ_COMMITTED, READ_UNCOMMITTED, topic_name};
 use crate::output;
 
 const MAX_WAIT_MS: i32 = 500;
 /// Enough to keep a connection busy, little enough to hold a few of them in memory.
 const MAX_BYTES: i32 = 8 << 20;
-const PARTITION_MAX_BYTES: i32 = 1 << 20;
 /// After so long without an answer, it is looked whether another broker leads.
 const SILENCE: Duration = Duration::from_secs(2);
 /// After so many answers in a row without any record, there is none up to the end: cleaning took the last ones.
@@ -33,12 +33,12 @@ pub(super) enum Place {
 }
 
 /// By partition.
-pub(super) type Places = BTreeMap<i32, Place>;
+pub(super) type Places = BTreeMap<TopicPartition, Place>;
 
 /// What the driver learns.
 pub(super) enum Report {
     /// These can be read here.
-    Read(BTreeSet<i32>),
+    Read(BTreeSet<TopicPartition>),
     /// These cannot, now or ever.
     Failed(Places, ClientError),
 }
@@ -50,9 +50,9 @@ struct Reader {
     reports: mpsc::UnboundedSender<Report>,
     places: Places,
     /// Where reading ends, if it does.
-    ends: BTreeMap<i32, i64>,
+    ends: Offsets,
     /// Of which nothing was heard yet.
-    fresh: BTreeSet<i32>,
+    fresh: BTreeSet<TopicPartition>,
     empty_answers: u32,
 }
 
@@ -83,29 +83,29 @@ pub(super) async fn read(
 
 impl Reader {
     fn take(&mut self, more: Places) {
-        self.fresh.extend(more.keys());
+        self.fresh.extend(more.keys().cloned());
         self.places.extend(more);
     }
 
     fn give_back(&mut self, places: Places, error: ClientError) {
-        self.fresh.retain(|index| !places.contains_key(index));
+        self.fresh.retain(|partition| !places.contains_key(partition));
         // The driver ends this task with itself.
         let _ = self.reports.send(Report::Failed(places, error));
     }
 
-    fn give_back_one(&mut self, index: i32, error: ClientError) {
-        if let Some(place) = self.places.remove(&index) {
-            self.give_back(Places::from([(index, place)]), error);
+    fn give_back_one(&mut self, partition: &TopicPartition, error: ClientError) {
+        if let Some(entry) = self.places.remove_entry(partition) {
+            self.give_back(Places::from([entry]), error);
         }
     }
 
     async fn step(&mut self) -> Result<(), ClientError> {
         self.begin().await?;
-        let offsets: BTreeMap<i32, i64> = self
-            .places
-            .iter()
-            .filter_map(|(&index, place)| if let Place::Offset(offset) = place { Some((index, *offset)) } else { None })
-            .collect();
+        let offsets = self.places.iter().filter_map(|(partition, place)| match place {
+            Place::Offset(offset) => Some((partition.clone(), *offset)),
+            Place::Start(_) => None,
+        });
+        let offsets: Offsets = offsets.collect();
         if offsets.is_empty() {
             return Ok(());
         }
@@ -114,50 +114,71 @@ impl Reader {
         self.settle(answer, &offsets).await
     }
 
-    /// Finds out where new partitions begin.
+    /// Resolves the first offsets of new partitions.
     async fn begin(&mut self) -> Result<(), ClientError> {
-        let starts: BTreeMap<i32, Start> = self
-            .places
-            .iter()
-            .filter_map(|(&index, place)| if let Place::Start(start) = place { Some((index, *start)) } else { None })
-            .collect();
-        if starts.is_empty() {
-            return Ok(());
-        }
-        let Scope { client, topic, isolation, .. } = &self.scope;
-        let resolving = async { Ok(range::find(client, self.leader, topic, &starts, *isolation).await) };
-        let (found, result) = self.while_leading(resolving).await?;
-        for (&index, &range) in &found {
-            self.places.insert(index, Place::Offset(range.offset));
-            if self.scope.until_end {
-                self.ends.insert(index, range.end);
+        let starts = self.places.iter().filter_map(|(partition, place)| match place {
+            Place::Start(start) => Some((partition.clone(), *start)),
+            Place::Offset(_) => None,
+        });
+        let starts: BTreeMap<TopicPartition, Start> = starts.collect();
+        for (topic, starts) in by_topic(&starts) {
+            let (found, result) = self.while_leading(async { Ok(self.ranges(topic, &starts).await) }).await?;
+            let mut missing = Places::new();
+            for &index in starts.keys() {
+                let partition = (topic.to_owned(), index);
+                let Some(&range) = found.get(&index) else {
+                    missing.extend(self.places.remove_entry(&partition));
+                    continue;
+                };
+                self.places.insert(partition.clone(), Place::Offset(range.offset));
+                if self.scope.end.is_some() {
+                    self.ends.insert(partition.clone(), range.end);
+                }
+                self.tell(News::Began(partition, range)).await;
             }
-            self.tell(News::Began(index, range)).await;
-        }
-        if found.len() < starts.len() {
-            let what = || format!("offsets of {}", self.scope.topic);
-            let error = result.err().unwrap_or_else(|| ClientError::NoLeader { what: what() });
-            let missing = starts.keys().filter(|index| !found.contains_key(index));
-            let places: Places = missing.filter_map(|index| self.places.remove_entry(index)).collect();
-            self.give_back(places, error);
+            if !missing.is_empty() {
+                let error = result.err().unwrap_or(ClientError::NoLeader { what: format!("offsets of {topic}") });
+                self.give_back(missing, error);
+            }
         }
         Ok(())
     }
 
-    async fn fetch(&self, offsets: &BTreeMap<i32, i64>) -> Result<FetchResponse, ClientError> {
-        let wanted = offsets.iter().map(|(&index, &offset)| {
+    /// The range to read of each partition that can be resolved, and the error of the others.
+    async fn ranges(
+        &self,
+        topic: &str,
+        starts: &BTreeMap<i32, Start>,
+    ) -> (BTreeMap<i32, Range>, Result<(), ClientError>) {
+        let Scope { client, isolation, end, .. } = &self.scope;
+        let (found, result) = range::find(client, self.leader, topic, starts, *isolation).await;
+        let Some(end) = end.filter(|end| *end != Start::End) else { return (found, result) };
+        let ends: BTreeMap<i32, Start> = starts.keys().map(|&index| (index, end)).collect();
+        let (ends, end_result) = range::find(client, self.leader, topic, &ends, *isolation).await;
+        let bounded = |(index, range): (i32, Range)| {
+            Some((index, Range { end: range.end.min(ends.get(&index)?.offset), ..range }))
+        };
+        (found.into_iter().filter_map(bounded).collect(), result.and(end_result))
+    }
+
+    async fn fetch(&self, offsets: &Offsets) -> Result<FetchResponse, ClientError> {
+        let partition = |(index, offset): (i32, i64)| {
             FetchPartition::default()
                 .with_partition(index)
                 .with_fetch_offset(offset)
-                .with_partition_max_bytes(PARTITION_MAX_BYTES)
+                .with_partition_max_bytes(self.scope.partition_max_bytes)
+        };
+        let topics = by_topic(offsets).into_iter().map(|(name, offsets)| {
+            FetchTopic::default()
+                .with_topic(topic_name(name))
+                .with_partitions(offsets.into_iter().map(partition).collect())
         });
-        let topic = FetchTopic::default().with_topic(topic_name(&self.scope.topic)).with_partitions(wanted.collect());
         let request = FetchRequest::default()
             .with_max_wait_ms(MAX_WAIT_MS)
             .with_min_bytes(1)
-            .with_max_bytes(MAX_BYTES)
+            .with_max_bytes(MAX_BYTES.max(self.scope.partition_max_bytes))
             .with_isolation_level(self.scope.isolation)
-            .with_topics(vec![topic]);
+            .with_topics(topics.collect());
         let connection = self.scope.client.broker(self.leader).await?;
         let answer = connection.send(&request).await;
         if matches!(answer, Err(ClientError::Timeout { .. })) {
@@ -174,41 +195,46 @@ impl Reader {
                 answer = &mut asked => return answer,
                 () = tokio::time::sleep(SILENCE) => {}
             }
-            let Ok(topic) = self.scope.client.topic(&self.scope.topic).await else { continue };
-            if self.places.keys().any(|&index| topic.leader(index).is_ok_and(|leader| leader != self.leader)) {
-                return Err(ClientError::NoLeader { what: format!("{} at broker {}", self.scope.topic, self.leader) });
+            let names: Vec<&str> = by_topic(&self.places).into_keys().collect();
+            let Ok((topics, _)) = self.scope.client.topics_named(&names).await else { continue };
+            for (name, index) in self.places.keys() {
+                if topics.get(name).is_some_and(|topic| topic.leader(*index).is_ok_and(|now| now != self.leader)) {
+                    return Err(ClientError::NoLeader { what: format!("{name} at broker {}", self.leader) });
+                }
             }
         }
     }
 
-    /// Hands on what came, partition by partition.
-    async fn settle(&mut self, answer: FetchResponse, offsets: &BTreeMap<i32, i64>) -> Result<(), ClientError> {
+    /// Passes a response on, partition by partition.
+    async fn settle(&mut self, answer: FetchResponse, offsets: &Offsets) -> Result<(), ClientError> {
         let parts = || answer.responses.iter().flat_map(|topic| &topic.partitions);
         let is_empty =
             answer.throttle_time_ms == 0 && parts().all(|data| data.records.as_ref().is_none_or(|r| r.is_empty()));
         self.empty_answers = if is_empty { self.empty_answers + 1 } else { 0 };
-        let has_no_more = self.scope.until_end && self.empty_answers >= EMPTY_ANSWERS;
+        let has_no_more = self.scope.end.is_some() && self.empty_answers >= EMPTY_ANSWERS;
         let mut read = BTreeSet::new();
-        for data in answer.responses.into_iter().flat_map(|topic| topic.partitions) {
-            let index = data.partition_index;
-            let Some(&from) = offsets.get(&index) else { continue };
+        let mut partitions = Vec::new();
+        for topic in answer.responses {
+            let name = topic.topic.to_string();
+            partitions.extend(topic.partitions.into_iter().map(|data| ((name.clone(), data.partition_index), data)));
+        }
+        for (partition, data) in partitions {
+            let Some(&from) = offsets.get(&partition) else { continue };
             if data.error_code == ResponseError::OffsetOutOfRange.code() {
-                match self.nearest(index, from).await {
-                    Ok(next) => self.go_on(Fetched::nothing(index, self.leader, from, next)).await,
-                    Err(error) => self.give_back_one(index, error),
+                match self.nearest(&partition.0, partition.1, from).await {
+                    Ok(next) => self.go_on(Fetched::nothing(partition, self.leader, from, next)).await,
+                    Err(error) => self.give_back_one(&partition, error),
                 }
                 continue;
             }
-            if let Err(error) = ClientError::check(format!("{}[{index}]", self.scope.topic), data.error_code, None) {
-                self.give_back_one(index, error);
+            if let Err(error) = ClientError::check(label(&partition), data.error_code, None) {
+                self.give_back_one(&partition, error);
                 continue;
             }
-            if self.fresh.remove(&index) {
-                read.insert(index);
-            }
+            read.extend(self.fresh.take(&partition));
             let end =
                 if self.scope.isolation == READ_COMMITTED { data.last_stable_offset } else { data.high_watermark };
-            let mut fetched = self.checked(from, data)?;
+            let mut fetched = self.checked(partition, from, data)?;
             if has_no_more {
                 fetched.next = fetched.next.max(end);
             }
@@ -228,7 +254,7 @@ impl Reader {
             // What comes there from now on would hide that the others have no more records.
             self.places.remove(&fetched.partition);
         } else {
-            self.places.insert(fetched.partition, Place::Offset(fetched.next));
+            self.places.insert(fetched.partition.clone(), Place::Offset(fetched.next));
         }
         self.tell(News::Fetched(fetched)).await;
     }
@@ -241,8 +267,8 @@ impl Reader {
     }
 
     /// Where reading goes on when there is no record at an offset.
-    async fn nearest(&self, index: i32, from: i64) -> Result<i64, ClientError> {
-        let Scope { client, topic, .. } = &self.scope;
+    async fn nearest(&self, topic: &str, index: i32, from: i64) -> Result<i64, ClientError> {
+        let client = &self.scope.client;
         let (mut starts, mut ends) = (BTreeMap::new(), BTreeMap::new());
         client.list_offsets_at(self.leader, topic, &[(index, EARLIEST)], READ_UNCOMMITTED, &mut starts).await?;
         client.list_offsets_at(self.leader, topic, &[(index, LATEST)], READ_UNCOMMITTED, &mut ends).await?;
@@ -265,13 +291,13 @@ impl Reader {
         Err(unknown())
     }
 
-    fn checked(&self, from: i64, data: PartitionData) -> Result<Fetched, ClientError> {
-        let mut fetched = Fetched::nothing(data.partition_index, self.leader, from, from);
+    fn checked(&self, partition: TopicPartition, from: i64, data: PartitionData) -> Result<Fetched, ClientError> {
+        let mut fetched = Fetched::nothing(partition, self.leader, from, from);
         for batch in Batch::split_all(data.records.unwrap_or_default()) {
             let batch = batch.map_err(|error| ClientError::Garbled {
                 address: format!("broker {}", self.leader),
                 api: "Fetch",
-                reason: format!("{}[{}] after offset {}: {error}", self.scope.topic, fetched.partition, fetched.next),
+                reason: format!("{} after offset {}: {error}", label(&fetched.partition), fetched.next),
             })?;
             fetched.next = fetched.next.max(batch.header().last_offset().saturating_add(1));
             fetched.batches.push(batch);
@@ -283,7 +309,7 @@ impl Reader {
 }
 
 impl Fetched {
-    fn nothing(partition: i32, broker: i32, from: i64, next: i64) -> Fetched {
+    fn nothing(partition: TopicPartition, broker: i32, from: i64, next: i64) -> Fetched {
         Fetched { partition, broker, batches: Vec::new(), from, next, aborted: Vec::new() }
     }
 }

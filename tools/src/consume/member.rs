@@ -17,7 +17,8 @@ use jackdaw_protocol::messages::{
 use tokio::time::Instant;
 
 use super::assignor;
-use crate::client::{ANSWER_TIMEOUT, Client, ClientError, Connection, committed, group_id, text, topic_name};
+use super::subscription::{Subscription, TopicPartition, by_topic};
+use crate::client::{ANSWER_TIMEOUT, Client, ClientError, Connection, Offsets, committed, group_id, text, topic_name};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 const REBALANCE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,12 +37,14 @@ const PROTOCOL: &str = "range";
 pub(crate) struct Member {
     client: Arc<Client>,
     group: String,
-    topic: String,
+    topics: BTreeSet<String>,
     member_id: StrBytes,
     generation: i32,
     coordinator: Option<Coordinator>,
     /// As the leader: how many partitions the topics of the group had when they were given out.
     counts: BTreeMap<String, i32>,
+    /// The offsets of the last successful commit.
+    last_committed: Offsets,
 }
 
 /// The broker that coordinates the group. The connection is ours alone: a late answer there, as to a join, holds up
@@ -62,20 +65,21 @@ pub(crate) enum MemberState {
 }
 
 impl Member {
-    pub(crate) fn new(client: &Arc<Client>, group: &str, topic: &str) -> Member {
+    pub(crate) fn new(client: &Arc<Client>, group: &str, topics: BTreeSet<String>) -> Member {
         Member {
             client: Arc::clone(client),
             group: group.to_owned(),
-            topic: topic.to_owned(),
+            topics,
             member_id: StrBytes::default(),
             generation: -1,
             coordinator: None,
             counts: BTreeMap::new(),
+            last_committed: Offsets::new(),
         }
     }
 
     /// Joins the group, or joins it again; returns the partitions that are ours.
-    pub(crate) async fn join(&mut self) -> Result<Vec<i32>, ClientError> {
+    pub(crate) async fn join(&mut self) -> Result<Vec<TopicPartition>, ClientError> {
         let mut deadline = Instant::now() + JOIN_PATIENCE;
         loop {
             let error = match self.try_join().await {
@@ -101,8 +105,9 @@ impl Member {
         }
     }
 
-    async fn try_join(&mut self) -> Result<Vec<i32>, ClientError> {
-        let metadata = assignor::subscription(&[&self.topic]).map_err(encode_error)?;
+    async fn try_join(&mut self) -> Result<Vec<TopicPartition>, ClientError> {
+        let topics: Vec<&str> = self.topics.iter().map(String::as_str).collect();
+        let metadata = assignor::subscription(&topics).map_err(encode_error)?;
         let protocol = JoinGroupRequestProtocol::default().with_name(text(PROTOCOL)).with_metadata(metadata);
         let request = JoinGroupRequest::default()
             .with_group_id(group_id(&self.group))
@@ -148,8 +153,17 @@ impl Member {
         Ok(encoded)
     }
 
-    /// As the leader, whom the group relies on for it: joins again when topics have got more partitions, or are there now.
-    pub(super) async fn look_for_partitions(&self) -> MemberState {
+    /// Requests a rebalance if a pattern matches other topics now, or, as the leader, if the group's topics have grown.
+    pub(super) async fn check_topics(&mut self, subscription: &Subscription) -> MemberState {
+        if subscription.matcher.is_some()
+            && let Ok(existing) = subscription.topics(&self.client).await
+        {
+            let topics: BTreeSet<String> = existing.into_keys().chain(subscription.names.iter().cloned()).collect();
+            if topics != self.topics {
+                self.topics = topics;
+                return MemberState::JoinAgain;
+            }
+        }
         if self.counts.is_empty() {
             return MemberState::Member;
         }
@@ -163,7 +177,7 @@ impl Member {
         &self,
         coordinator: &Coordinator,
         assignments: BTreeMap<String, Bytes>,
-    ) -> Result<Vec<i32>, ClientError> {
+    ) -> Result<Vec<TopicPartition>, ClientError> {
         let one = |(member, bytes): (String, Bytes)| {
             SyncGroupRequestAssignment::default().with_member_id(StrBytes::from_string(member)).with_assignment(bytes)
         };
@@ -177,10 +191,13 @@ impl Member {
         let syncing = coordinator.connection.send_within(&request, REBALANCE_TIMEOUT + ANSWER_TIMEOUT);
         let answer = self.while_coordinating(coordinator, syncing).await?;
         ClientError::check(self.what(), answer.error_code, None)?;
-        let mut assigned = assignor::assigned_partitions(&answer.assignment).map_err(|reason| {
-            ClientError::Garbled { address: coordinator.connection.address().to_owned(), api: "SyncGroup", reason }
+        let assigned = assignor::assigned_partitions(&answer.assignment).map_err(|reason| ClientError::Garbled {
+            address: coordinator.connection.address().to_owned(),
+            api: "SyncGroup",
+            reason,
         })?;
-        Ok(assigned.remove(&self.topic).unwrap_or_default())
+        let subscribed = assigned.iter().filter(|(topic, _)| self.topics.contains(*topic));
+        Ok(subscribed.flat_map(|(topic, indexes)| indexes.iter().map(move |&index| (topic.clone(), index))).collect())
     }
 
     /// Says that we are alive.
@@ -201,13 +218,17 @@ impl Member {
     }
 
     /// Stores where we stand: the next offset of each partition.
-    pub(crate) async fn commit(&mut self, positions: &BTreeMap<i32, i64>) -> Result<MemberState, ClientError> {
+    pub(crate) async fn commit(&mut self, positions: &Offsets) -> Result<MemberState, ClientError> {
         let committed = self.try_commit(positions).await;
         self.state_after(committed)
     }
 
     /// The same, for good: whoever reads next begins there. Tries again while the coordinator moves.
-    pub(super) async fn commit_last(&mut self, positions: &BTreeMap<i32, i64>) -> Result<(), ClientError> {
+    pub(super) async fn commit_last(&mut self, positions: &Offsets) -> Result<(), ClientError> {
+        // A run that ends during a rebalance has committed before it, and the coordinator would reject this commit.
+        if *positions == self.last_committed {
+            return Ok(());
+        }
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         loop {
             match self.try_commit(positions).await {
@@ -220,40 +241,53 @@ impl Member {
         }
     }
 
-    async fn try_commit(&mut self, positions: &BTreeMap<i32, i64>) -> Result<(), ClientError> {
+    async fn try_commit(&mut self, positions: &Offsets) -> Result<(), ClientError> {
         if positions.is_empty() {
             return Ok(());
         }
-        let partition = |(&index, &offset): (&i32, &i64)| {
+        let partition = |(index, offset): (i32, i64)| {
             OffsetCommitRequestPartition::default()
                 .with_partition_index(index)
                 .with_committed_offset(offset)
                 .with_committed_metadata(Some(StrBytes::default()))
         };
-        let topic = OffsetCommitRequestTopic::default()
-            .with_name(topic_name(&self.topic))
-            .with_partitions(positions.iter().map(partition).collect());
+        let topics = by_topic(positions).into_iter().map(|(name, offsets)| {
+            OffsetCommitRequestTopic::default()
+                .with_name(topic_name(name))
+                .with_partitions(offsets.into_iter().map(partition).collect())
+        });
         let request = OffsetCommitRequest::default()
             .with_group_id(group_id(&self.group))
             .with_generation_id_or_member_epoch(self.generation)
             .with_member_id(self.member_id.clone())
-            .with_topics(vec![topic]);
+            .with_topics(topics.collect());
         let coordinator = self.coordinator().await?;
         let committing = coordinator.connection.send_within(&request, PROMPT);
         let answer = self.while_coordinating(&coordinator, committing).await?;
         let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
         partitions.try_for_each(|partition| {
             ClientError::check(format!("commit of {}", self.what()), partition.error_code, None)
-        })
+        })?;
+        self.last_committed.clone_from(positions);
+        Ok(())
     }
 
     /// The committed offset of each partition that has one.
-    pub(crate) async fn committed(&mut self, partitions: &[i32]) -> Result<BTreeMap<i32, i64>, ClientError> {
+    pub(crate) async fn committed(&mut self, partitions: &[TopicPartition]) -> Result<Offsets, ClientError> {
+        let mut offsets = Offsets::new();
+        for of_topic in partitions.chunk_by(|left, right| left.0 == right.0) {
+            let indexes: Vec<i32> = of_topic.iter().map(|(_, index)| *index).collect();
+            offsets.append(&mut self.committed_in(&of_topic[0].0, &indexes).await?);
+        }
+        Ok(offsets)
+    }
+
+    async fn committed_in(&mut self, topic: &str, partitions: &[i32]) -> Result<Offsets, ClientError> {
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         loop {
             let asked = match self.coordinator().await {
                 Ok(coordinator) => {
-                    let asking = committed(&coordinator.connection, &self.group, Some((&self.topic, partitions)));
+                    let asking = committed(&coordinator.connection, &self.group, Some((topic, partitions)));
                     self.while_coordinating(&coordinator, asking).await
                 }
                 Err(error) => Err(error),
@@ -263,7 +297,7 @@ impl Member {
                     self.coordinator = None;
                     tokio::time::sleep(RETRY_BACKOFF).await;
                 }
-                asked => return Ok(asked?.into_iter().map(|((_, index), offset)| (index, offset)).collect()),
+                asked => return asked,
             }
         }
     }

@@ -30,7 +30,7 @@ pub(super) async fn run(
     client: &Arc<Client>,
     group: &str,
     topic: Topic,
-    sink: Sink,
+    sink: Sink<'_>,
     kind: AcknowledgeType,
     until_end: bool,
     stop: &mut Stop,
@@ -104,19 +104,19 @@ fn check(outcomes: &[Outcome]) -> Result<(), CliError> {
     Err(CliError::Failed(format!("{count} printed records were not acknowledged and may be delivered again: {error}")))
 }
 
-struct Reader<'a> {
+struct Reader<'a, 'b> {
     client: &'a Client,
     group: &'a str,
     topic: &'a str,
     consumer: ShareConsumer,
-    sink: Sink,
+    sink: Sink<'b>,
     /// The acknowledgement of printed records.
     kind: AcknowledgeType,
     /// With `--exit`: the end offsets at startup of the partitions that have not been delivered up to there.
     unfinished: Option<BTreeMap<i32, i64>>,
 }
 
-impl Reader<'_> {
+impl Reader<'_, '_> {
     /// May be cancelled at any await: printing, flushing and queueing the acknowledgements happen between two of them.
     async fn consume(&mut self) -> Result<(), CliError> {
         let started = Instant::now();

@@ -1,6 +1,7 @@
-//! Prints the records of batches to standard output, up to the limit of `--max-messages`.
+//! Passes the records of batches to their destination, up to the limit of `--max-messages`.
 
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
+use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, records};
 
@@ -9,7 +10,8 @@ use crate::output::CliError;
 
 /// The decompressed size limit of one batch.
 const MAX_DECOMPRESSED: usize = 512 << 20;
-const WRITE_BUFFER: usize = 256 << 10;
+/// The buffer size of standard output.
+pub(crate) const WRITE_BUFFER: usize = 256 << 10;
 
 /// Where a batch was fetched.
 #[derive(Clone, Copy)]
@@ -19,20 +21,67 @@ pub(super) struct Origin<'a> {
     pub(super) broker: i32,
 }
 
-/// Buffered standard output.
-pub(super) struct Sink {
+/// Receives the consumed records.
+pub(crate) trait Destination {
+    fn write(&mut self, message: &Message<'_>) -> Result<(), CliError>;
+
+    /// Called when no more records are queued, and before offsets are committed.
+    fn flush(&mut self) -> Result<(), CliError>;
+
+    /// Called when the consumer has joined its group.
+    fn rebalanced(&mut self, _duration: Duration) {}
+}
+
+/// Buffered standard output in the format of `jackdaw consume`.
+pub(super) struct StandardOutput {
     printer: Printer,
     out: BufWriter<Stdout>,
     /// Record data is escaped on a terminal only.
     is_terminal: bool,
+}
+
+impl StandardOutput {
+    pub(super) fn new(printer: Printer) -> StandardOutput {
+        let out = BufWriter::with_capacity(WRITE_BUFFER, io::stdout());
+        StandardOutput { printer, out, is_terminal: io::stdout().is_terminal() }
+    }
+}
+
+impl Destination for StandardOutput {
+    fn write(&mut self, message: &Message<'_>) -> Result<(), CliError> {
+        let printed = if self.is_terminal {
+            self.printer.print_escaped(message, &mut self.out)
+        } else {
+            self.printer.print(message, &mut self.out)
+        };
+        printed.map_err(CliError::stdout)
+    }
+
+    fn flush(&mut self) -> Result<(), CliError> {
+        self.out.flush().map_err(CliError::stdout)
+    }
+}
+
+/// Decodes batches, and filters and counts their records.
+pub(crate) struct Sink<'a> {
+    destination: &'a mut dyn Destination,
+    /// If not empty, records with other keys are skipped.
+    keys: &'a [String],
     /// The number of records still to print, if there is a limit.
     pub(super) left: Option<u64>,
 }
 
-impl Sink {
-    pub(super) fn new(printer: Printer, limit: Option<u64>) -> Sink {
-        let out = BufWriter::with_capacity(WRITE_BUFFER, io::stdout());
-        Sink { printer, out, is_terminal: io::stdout().is_terminal(), left: limit }
+impl<'a> Sink<'a> {
+    pub(crate) fn new(destination: &'a mut dyn Destination, limit: Option<u64>) -> Sink<'a> {
+        Sink { destination, keys: &[], left: limit }
+    }
+
+    pub(super) fn with_keys(self, keys: &'a [String]) -> Sink<'a> {
+        Sink { keys, ..self }
+    }
+
+    pub(super) fn rebalanced(&mut self, duration: Duration) {
+        self.destination.rebalanced(duration);
     }
 
     /// Whether the limit has been reached.
@@ -41,7 +90,7 @@ impl Sink {
     }
 
     pub(super) fn flush(&mut self) -> Result<(), CliError> {
-        self.out.flush().map_err(CliError::stdout)
+        self.destination.flush()
     }
 
     /// Prints the records whose offsets are wanted, and calls `on_printed` with the offset of each.
@@ -63,7 +112,8 @@ impl Sink {
         for record in &decoded {
             let record = record.map_err(|error| corrupt(&error))?;
             let offset = decoded.offset(&record);
-            if !is_wanted(offset) {
+            let has_key = self.keys.is_empty() || self.keys.iter().any(|key| record.key == Some(key.as_bytes()));
+            if !is_wanted(offset) || !has_key {
                 continue;
             }
             if self.is_full() {
@@ -75,17 +125,13 @@ impl Sink {
                 offset,
                 timestamp: decoded.timestamp(&record),
                 log_append_time: header.is_log_append_time(),
+                leader_epoch: header.leader_epoch(),
                 broker,
                 key: record.key,
                 value: record.value,
                 headers: record.headers().map(|header| (header.key, header.value)).collect(),
             };
-            let printed = if self.is_terminal {
-                self.printer.print_escaped(&message, &mut self.out)
-            } else {
-                self.printer.print(&message, &mut self.out)
-            };
-            printed.map_err(CliError::stdout)?;
+            self.destination.write(&message)?;
             self.left = self.left.map(|left| left - 1);
             on_printed(offset);
         }

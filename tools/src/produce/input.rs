@@ -1,9 +1,11 @@
 //! Lines to records.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::io::{self, BufRead};
 
 use base64::Engine;
-use serde::Deserialize;
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::sync::mpsc;
@@ -20,12 +22,12 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// One record to write.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Input {
-    pub(super) key: Option<Vec<u8>>,
-    pub(super) value: Option<Vec<u8>>,
-    pub(super) headers: Vec<(String, Option<Vec<u8>>)>,
-    pub(super) partition: Option<i32>,
-    pub(super) timestamp: Option<i64>,
+pub(crate) struct Input {
+    pub(crate) key: Option<Vec<u8>>,
+    pub(crate) value: Option<Vec<u8>>,
+    pub(crate) headers: Vec<(String, Option<Vec<u8>>)>,
+    pub(crate) partition: Option<i32>,
+    pub(crate) timestamp: Option<i64>,
 }
 
 /// What a line holds.
@@ -40,15 +42,15 @@ pub(super) enum Layout {
 }
 
 /// A line and what became of it.
-pub(super) struct Line {
-    pub(super) number: u64,
-    pub(super) parsed: Result<Input, String>,
+pub(crate) struct Line {
+    pub(crate) number: u64,
+    pub(crate) parsed: Result<Input, String>,
 }
 
 /// Lines read together, and how many bytes of the input they end at.
-pub(super) struct Chunk {
-    pub(super) lines: Vec<Line>,
-    pub(super) position: u64,
+pub(crate) struct Chunk {
+    pub(crate) lines: Vec<Line>,
+    pub(crate) position: u64,
 }
 
 /// Reads lines to the end, on a thread of its own since standard input blocks. Ends early when nobody listens.
@@ -111,7 +113,7 @@ pub(super) fn read_lines(
 }
 
 /// The next line with its end; empty at the end of the input.
-fn next_line(input: &mut impl BufRead, number: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn next_line(input: &mut impl BufRead, number: u64) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
     let read = io::Read::take(&mut *input, MAX_LINE).read_until(b'\n', &mut line)?;
     if read as u64 == MAX_LINE && line.last() != Some(&b'\n') {
@@ -121,13 +123,19 @@ fn next_line(input: &mut impl BufRead, number: u64) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-/// What a line says, without its end and what editors put before the first one; none for an empty line between JSON records.
+/// A line without its end and a byte order mark. `None` for a blank line in keyed or JSON input, which is skipped.
 fn text_of(mut line: Vec<u8>, number: u64, layout: &Layout) -> Option<Vec<u8>> {
     line.pop_if(|last| *last == b'\n');
     if number == 1 && line.starts_with(BYTE_ORDER_MARK) {
         line.drain(..BYTE_ORDER_MARK.len());
     }
-    let is_record = *layout != Layout::Json || !line.trim_ascii().is_empty();
+    let is_blank = line.trim_ascii().is_empty();
+    let is_record = match layout {
+        Layout::Value => true,
+        // A tab alone is an empty key and an empty value.
+        Layout::Keyed(delimiter) => !is_blank || find(&line, delimiter.as_bytes()).is_some(),
+        Layout::Json => !is_blank,
+    };
     is_record.then_some(line)
 }
 
@@ -171,64 +179,123 @@ pub(super) fn parse(line: Vec<u8>, layout: &Layout, empty_is_null: bool) -> Resu
     Ok(input)
 }
 
-fn find(line: &[u8], delimiter: &[u8]) -> Option<usize> {
+/// The position of the first `delimiter`, which must not be empty.
+pub(crate) fn find(line: &[u8], delimiter: &[u8]) -> Option<usize> {
     line.windows(delimiter.len()).position(|window| window == delimiter)
 }
 
-/// The fields of a line; those that `consume --json` prints beside them are known but mean nothing here.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct JsonRecord<'a> {
-    #[serde(borrow)]
-    key: Option<&'a RawValue>,
-    key_base64: Option<String>,
-    #[serde(borrow, alias = "payload")]
-    value: Option<&'a RawValue>,
-    #[serde(alias = "payload_base64")]
-    value_base64: Option<String>,
-    headers: Option<Value>,
-    headers_base64: Option<Vec<Option<String>>>,
-    partition: Option<i32>,
-    #[serde(alias = "ts")]
-    timestamp: Option<i64>,
-    #[serde(rename = "topic")]
-    _topic: Option<serde::de::IgnoredAny>,
-    #[serde(rename = "offset")]
-    _offset: Option<serde::de::IgnoredAny>,
-    #[serde(rename = "tstype")]
-    _timestamp_type: Option<serde::de::IgnoredAny>,
-    #[serde(rename = "broker")]
-    _broker: Option<serde::de::IgnoredAny>,
-}
+/// The longest part of a wrong value that an error repeats, in characters.
+const QUOTED_LENGTH: usize = 60;
 
 fn json(line: &[u8]) -> Result<Input, String> {
-    let record: JsonRecord<'_> = serde_json::from_slice(line).map_err(|error| format!("not a JSON record: {error}"))?;
-    if record.partition.is_some_and(|partition| partition < 0) {
-        return Err("a negative partition".to_owned());
+    let Fields(fields) = serde_json::from_slice(line).map_err(|error| {
+        // The parser sees a single line, so its line number would mislead.
+        let reason = error.to_string().replace(" at line 1 column ", " at column ");
+        format!("not a JSON record: {reason}")
+    })?;
+    let mut input = Input::default();
+    let mut seen = BTreeMap::new();
+    // The base64 fields override the plain ones, so they are applied last.
+    let (binary, plain): (Vec<_>, Vec<_>) = fields.iter().partition(|(name, _)| name.ends_with("_base64"));
+    for (name, raw) in plain.into_iter().chain(binary) {
+        let field = match name.as_str() {
+            "payload" => "value",
+            "payload_base64" => "value_base64",
+            "ts" => "timestamp",
+            other => other,
+        };
+        let set = match seen.insert(field, name) {
+            Some(first) => Err(format!("it repeats the field {first:?}")),
+            None => set_field(&mut input, field, raw),
+        };
+        set.map_err(|reason| format!("field {name:?} with value {}: {reason}", shortened(raw.get())))?;
     }
-    Ok(Input {
-        key: field(record.key, record.key_base64)?,
-        value: field(record.value, record.value_base64)?,
-        headers: match record.headers_base64 {
-            Some(list) => binary_headers(&list)?,
-            None => record.headers.map_or(Ok(Vec::new()), headers)?,
-        },
-        partition: record.partition,
-        timestamp: record.timestamp,
-    })
+    Ok(input)
 }
 
-/// A string stands for its text, null for null, and any other JSON for itself as written.
-fn field(raw: Option<&RawValue>, base64: Option<String>) -> Result<Option<Vec<u8>>, String> {
-    if let Some(text) = base64 {
-        return decoded(&text).map(Some);
+/// The fields of a JSON object in their order, including repeated ones.
+struct Fields<'a>(Vec<(String, &'a RawValue)>);
+
+impl<'a> Deserialize<'a> for Fields<'a> {
+    fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Fields(Vec::new()))
     }
-    let Some(raw) = raw.map(RawValue::get).filter(|raw| *raw != "null") else { return Ok(None) };
-    if raw.starts_with('"') {
-        let text: String = serde_json::from_str(raw).map_err(|error| error.to_string())?;
-        return Ok(Some(text.into_bytes()));
+}
+
+impl<'a> Visitor<'a> for Fields<'a> {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(r#"an object such as {"key":"k","value":"v"}"#)
     }
-    Ok(Some(raw.as_bytes().to_vec()))
+
+    fn visit_map<M: MapAccess<'a>>(mut self, mut map: M) -> Result<Self, M::Error> {
+        while let Some(field) = map.next_entry()? {
+            self.0.push(field);
+        }
+        Ok(self)
+    }
+}
+
+fn set_field(input: &mut Input, field: &str, raw: &RawValue) -> Result<(), String> {
+    match field {
+        "key" => input.key = bytes_of(raw)?,
+        "value" => input.value = bytes_of(raw)?,
+        "key_base64" | "value_base64" => {
+            if let Some(text) = typed::<String>(raw, "a string in base64")? {
+                let target = if field == "key_base64" { &mut input.key } else { &mut input.value };
+                *target = Some(decoded(&text)?);
+            }
+        }
+        "headers" => input.headers = typed(raw, "an object")?.map_or(Ok(Vec::new()), headers)?,
+        "headers_base64" => {
+            if let Some(list) = typed::<Vec<Option<String>>>(raw, "an array of names and values in base64")? {
+                input.headers = binary_headers(&list)?;
+            }
+        }
+        "partition" => {
+            input.partition = typed(raw, "a partition number, without quotes")?;
+            if input.partition.is_some_and(|partition| partition < 0) {
+                return Err("a partition cannot be negative".to_owned());
+            }
+        }
+        "timestamp" => {
+            let text = serde_json::from_str::<&str>(raw.get()).ok();
+            input.timestamp = match text.and_then(|text| text.parse::<jiff::Timestamp>().ok()) {
+                Some(time) => Some(time.as_millisecond()),
+                None => {
+                    typed(raw, r#"milliseconds since 1970 without quotes, or a time such as "2026-01-31T12:00:00Z""#)?
+                }
+            };
+        }
+        // `consume --json` prints these, and they mean nothing here.
+        "topic" | "offset" | "tstype" | "broker" => {}
+        _ => {
+            let known = "key, value, headers, partition, timestamp, key_base64, value_base64 or headers_base64";
+            return Err(format!("unknown field; use {known}"));
+        }
+    }
+    Ok(())
+}
+
+/// The value of a field that may be null.
+fn typed<T: DeserializeOwned>(raw: &RawValue, expected: &str) -> Result<Option<T>, String> {
+    serde_json::from_str(raw.get()).map_err(|_| format!("expected {expected}"))
+}
+
+fn shortened(text: &str) -> String {
+    match text.char_indices().nth(QUOTED_LENGTH) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// A string is its text, null is null, and any other JSON is itself as written.
+fn bytes_of(raw: &RawValue) -> Result<Option<Vec<u8>>, String> {
+    if raw.get().starts_with(['"', 'n']) {
+        return Ok(typed::<String>(raw, "a string of valid Unicode")?.map(String::into_bytes));
+    }
+    Ok(Some(raw.get().as_bytes().to_vec()))
 }
 
 fn decoded(text: &str) -> Result<Vec<u8>, String> {

@@ -32,6 +32,9 @@ const LONG: Duration = Duration::from_secs(10);
 /// What an answer may take beyond the time that the broker was given.
 const GRACE: Duration = Duration::from_secs(2);
 
+/// Receives the line numbers of each acknowledged batch.
+pub(crate) type Observer = Arc<dyn Fn(&[u64]) + Send + Sync>;
+
 /// What all partitions share.
 pub(super) struct Shared {
     pub(super) client: Arc<Client>,
@@ -39,6 +42,7 @@ pub(super) struct Shared {
     pub(super) acks: i16,
     /// How long a batch is tried.
     pub(super) timeout: Duration,
+    pub(super) observer: Option<Observer>,
     pub(super) written: AtomicU64,
     pub(super) failed: AtomicU64,
 }
@@ -251,8 +255,12 @@ impl PartitionSender {
         match result {
             SendResult::Written => {
                 self.is_known = true;
-                let done = self.in_flight.pop_front().map_or(0, |batch| batch.lines.len());
-                self.shared.written.fetch_add(done as u64, Ordering::Relaxed);
+                if let Some(batch) = self.in_flight.pop_front() {
+                    self.shared.written.fetch_add(batch.lines.len() as u64, Ordering::Relaxed);
+                    if let Some(observer) = &self.shared.observer {
+                        observer(&batch.lines);
+                    }
+                }
             }
             SendResult::Again => {
                 tokio::time::sleep(RETRY_BACKOFF).await;

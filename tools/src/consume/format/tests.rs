@@ -9,6 +9,7 @@ fn message<'a>() -> Message<'a> {
         offset: 42,
         timestamp: 1_700_000_000_000,
         log_append_time: false,
+        leader_epoch: 0,
         broker: 1,
         key: Some(b"k"),
         value: Some(b"value"),
@@ -54,7 +55,7 @@ fn escapes_stand_for_bytes() {
 #[test]
 fn json_is_the_envelope_of_kcat() {
     let mut out = Vec::new();
-    Printer::Json.print(&message(), &mut out).unwrap();
+    Printer::Json(JsonStyle::default()).print(&message(), &mut out).unwrap();
     assert_eq!(
         String::from_utf8(out).unwrap(),
         concat!(
@@ -69,7 +70,33 @@ fn json_is_the_envelope_of_kcat() {
 fn bytes_that_are_no_text_are_base64_in_json() {
     let mut out = Vec::new();
     let binary = Message { key: None, value: Some(&[0, 255]), headers: vec![], ..message() };
-    Printer::Json.print(&binary, &mut out).unwrap();
+    Printer::Json(JsonStyle::default()).print(&binary, &mut out).unwrap();
     let text = String::from_utf8(out).unwrap();
     assert!(text.ends_with("\"broker\":1,\"key\":null,\"payload_base64\":\"AP8=\"}\n"), "{text}");
+}
+
+#[test]
+fn nested_json_embeds_only_valid_objects_and_arrays() {
+    for (value, expected) in [
+        ("{\"price\":\n1.50}\n", r#"{"price": 1.50}"#),
+        ("[1]", "[1]"),
+        ("42", r#""42""#),
+        ("{broken", r#""{broken""#),
+        ("[\"a\nb\"]", r#""[\"a\nb\"]""#),
+    ] {
+        let mut out = Vec::new();
+        let printer = Printer::Json(JsonStyle { is_nested: true, has_iso_time: false });
+        printer.print(&Message { value: Some(value.as_bytes()), ..message() }, &mut out).unwrap();
+        let text = String::from_utf8(out).unwrap();
+        assert!(text.ends_with(&format!("\"payload\":{expected}}}\n")), "{text}");
+    }
+}
+
+#[test]
+fn a_timestamp_that_is_no_date_stays_a_number() {
+    for (timestamp, expected) in [(0, "1970-01-01T00:00:00.000Z"), (-1, "-1"), (i64::MAX, "9223372036854775807")] {
+        let mut out = Vec::new();
+        parse("%T").unwrap().with_iso_time().print(&Message { timestamp, ..message() }, &mut out).unwrap();
+        assert_eq!(String::from_utf8(out).unwrap(), expected);
+    }
 }

@@ -127,3 +127,25 @@ fn lines_are_numbered_and_the_last_may_lack_its_end() {
     assert_eq!(values, [(1, b"a".to_vec()), (2, vec![]), (3, b"c".to_vec())]);
     assert_eq!(end, 4);
 }
+
+#[test]
+fn an_error_names_the_field_and_its_value() {
+    for (line, expected) in [
+        (r#"{"partition":"3"}"#, r#"field "partition" with value "3": expected a partition number"#),
+        (r#"{"ts":1.5}"#, r#"field "ts" with value 1.5: expected milliseconds"#),
+        (r#"{"vlaue":"v"}"#, r#"field "vlaue" with value "v": unknown field; use key, value"#),
+        (r#"{"headers":7}"#, r#"field "headers" with value 7: headers must be an object"#),
+        (r#"{"value":1,"payload":2}"#, r#"field "payload" with value 2: it repeats the field "value""#),
+        (r#"{"key":"k""#, "not a JSON record: EOF while parsing an object at column 10"),
+    ] {
+        let error = from_json(line).unwrap_err();
+        assert!(error.starts_with(expected), "{error}");
+    }
+    assert!(from_json(&format!(r#"{{"partition":"{}"}}"#, "é".repeat(1000))).unwrap_err().len() < 300);
+}
+
+#[test]
+fn keyed_input_skips_blank_lines_without_the_delimiter() {
+    let values = read(&b"k\tv\n\n \r\n\t\nw\n"[..], &Layout::Keyed("\t".to_owned())).0;
+    assert_eq!(values, [&b"v"[..], b"", b"w"]);
+}

@@ -141,7 +141,7 @@ async fn read(bootstrap: Vec<String>, shared: Arc<Shared>) {
 
 async fn live(bootstrap: &[String], shared: &Shared) -> Result<(), ClientError> {
     let client = Arc::new(Client::connect(bootstrap).await?);
-    let mut member = Member::new(&client, GROUP, TOPIC);
+    let mut member = Member::new(&client, GROUP, [TOPIC.to_owned()].into());
     let done = follow(&client, &mut member, shared).await;
     let _ = tokio::time::timeout(Duration::from_secs(2), member.leave()).await;
     done
@@ -150,7 +150,7 @@ async fn live(bootstrap: &[String], shared: &Shared) -> Result<(), ClientError> 
 async fn follow(client: &Client, member: &mut Member, shared: &Shared) -> Result<(), ClientError> {
     'join: while !shared.stop.load(Ordering::Relaxed) {
         let partitions = member.join().await?;
-        let mut positions: BTreeMap<i32, i64> = BTreeMap::new();
+        let mut positions: BTreeMap<(String, i32), i64> = BTreeMap::new();
         let (mut known, mut committed) = (None, Instant::now());
         while !shared.stop.load(Ordering::Relaxed) {
             // While the topic is replaced, it is read on, and nothing is committed.
@@ -158,7 +158,7 @@ async fn follow(client: &Client, member: &mut Member, shared: &Shared) -> Result
                 if known != Some(*number) {
                     let stored = member.committed(&partitions).await?;
                     positions =
-                        partitions.iter().map(|index| (*index, stored.get(index).copied().unwrap_or(0))).collect();
+                        partitions.iter().map(|key| (key.clone(), stored.get(key).copied().unwrap_or(0))).collect();
                     known = Some(*number);
                 } else if committed.elapsed() > COMMIT {
                     if member.commit(&positions).await? == MemberState::JoinAgain
@@ -169,7 +169,7 @@ async fn follow(client: &Client, member: &mut Member, shared: &Shared) -> Result
                     committed = Instant::now();
                 }
             }
-            for (partition, position) in &mut positions {
+            for ((_, partition), position) in &mut positions {
                 match read_numbers(client, TOPIC, *partition, *position).await {
                     Ok((found, next)) => {
                         let values = found.iter().map(|record| record.value);
