@@ -58,6 +58,7 @@ pub(crate) struct Client {
     /// Where any broker will do, it may be one that the others have named.
     roams: bool,
     entrance: Arc<Entrance>,
+    client_id: Arc<str>,
     state: Mutex<State>,
 }
 
@@ -119,7 +120,7 @@ impl Client {
         // Few retries, because a listener of another security protocol also closes the connection.
         let mut retries = if entrance.tls.is_some() || entrance.login.is_some() { HANDSHAKE_RETRIES } else { 0 };
         let (bootstrap, entrance, state) = (bootstrap.to_vec(), Arc::new(entrance), Mutex::default());
-        let client = Client { bootstrap, roams: true, entrance, state };
+        let client = Client { bootstrap, roams: true, entrance, client_id: CLIENT_ID.into(), state };
         loop {
             let connected = client.any().await;
             match connected {
@@ -135,6 +136,11 @@ impl Client {
         Client { roams: false, ..self }
     }
 
+    /// The same client with another `client.id`, which quotas and group descriptions use. It opens new connections.
+    pub(crate) fn with_client_id(self, client_id: &str) -> Client {
+        Client { client_id: client_id.into(), state: Mutex::default(), ..self }
+    }
+
     /// A client of the same cluster with its own connections. Without an active controller, a request for it stays in
     /// flight and delays the later responses on its connection.
     pub(crate) async fn for_controller(&self) -> Arc<Client> {
@@ -143,7 +149,7 @@ impl Client {
         let create = || {
             let (bootstrap, entrance) = (self.bootstrap.clone(), Arc::clone(&self.entrance));
             let state = Mutex::new(State { addresses, ..State::default() });
-            Arc::new(Client { bootstrap, roams: self.roams, entrance, state })
+            Arc::new(Client { bootstrap, roams: self.roams, entrance, client_id: Arc::clone(&self.client_id), state })
         };
         Arc::clone(state.for_controller.get_or_insert_with(create))
     }
@@ -172,7 +178,7 @@ impl Client {
             self.known(&state)
         };
         // Not under the lock: callers that have a connection go on.
-        let connection = Arc::new(first_to_answer(known, &self.entrance).await?);
+        let connection = Arc::new(first_to_answer(known, &self.client_id, &self.entrance).await?);
         self.state.lock().await.any = Some(Arc::clone(&connection));
         Ok(connection)
     }
@@ -265,7 +271,7 @@ impl Client {
     /// A new connection to that broker, which nobody else has.
     async fn dial(&self, node: i32) -> Result<Arc<Connection>, ClientError> {
         let address = self.address(node).await?;
-        let opened = Connection::open(&address, CLIENT_ID, &self.entrance).await;
+        let opened = Connection::open(&address, &self.client_id, &self.entrance).await;
         opened.map(Arc::new).map_err(|error| explain(error, node))
     }
 
@@ -462,14 +468,18 @@ impl Client {
 }
 
 /// Dials one after the other, without waiting long for any, and takes the first that answers.
-async fn first_to_answer(addresses: Vec<String>, entrance: &Arc<Entrance>) -> Result<Connection, ClientError> {
+async fn first_to_answer(
+    addresses: Vec<String>,
+    client_id: &Arc<str>,
+    entrance: &Arc<Entrance>,
+) -> Result<Connection, ClientError> {
     let mut waiting = addresses.into_iter();
     let mut dialled = JoinSet::new();
     let mut first_error = None;
     loop {
         if let Some(address) = waiting.next() {
-            let entrance = Arc::clone(entrance);
-            dialled.spawn(async move { Connection::open(&address, CLIENT_ID, &entrance).await });
+            let (client_id, entrance) = (Arc::clone(client_id), Arc::clone(entrance));
+            dialled.spawn(async move { Connection::open(&address, &client_id, &entrance).await });
         } else if dialled.is_empty() {
             return Err(first_error.unwrap_or_else(|| ClientError::Connect {
                 address: "nowhere".to_owned(),

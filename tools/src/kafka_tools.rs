@@ -4,7 +4,12 @@
 //! [`Tool`] in a file of its own, and a front end to the code of the other commands. `docs/kafka-tools.md` lists the
 //! intended differences.
 
+mod client_properties;
+mod console_consumer;
+mod console_producer;
+mod consumer_perf_test;
 mod options;
+mod producer_perf_test;
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
@@ -15,7 +20,8 @@ use crate::output::{self, CliError};
 use options::{Flag, Options, Syntax};
 
 /// Every emulated tool. `packaging/kafka-tools` lists the same names for the links.
-const TOOLS: &[&Tool] = &[];
+const TOOLS: &[&Tool] =
+    &[&console_consumer::TOOL, &console_producer::TOOL, &consumer_perf_test::TOOL, &producer_perf_test::TOOL];
 
 /// An emulated tool.
 struct Tool {
