@@ -270,7 +270,7 @@ pub fn add_partitions(error: &AddPartitionsError) -> Failure {
         AddPartitionsError::SameCount(_) | AddPartitionsError::NotAnIncrease { .. } => ResponseError::InvalidPartitions,
         AddPartitionsError::ReplicationFactor(_) => ResponseError::InvalidReplicationFactor,
         AddPartitionsError::Assignment(_) => ResponseError::InvalidReplicaAssignment,
-        AddPartitionsError::TooManyPartitions(_) => ResponseError::PolicyViolation,
+        AddPartitionsError::TooManyPartitions(_) | AddPartitionsError::ReadOnly(_) => ResponseError::PolicyViolation,
         AddPartitionsError::Storage(error) => return not_changed(error),
     };
     Failure::with(code, error.to_string())

@@ -1,4 +1,4 @@
-//! Jackdaw's additions to Kafka's protocol, for its nodes and tools: three APIs, and tagged fields in Kafka's messages.
+//! Jackdaw's additions to Kafka's protocol, for its nodes and tools: APIs, and tagged fields in Kafka's messages.
 //!
 //! Look here before an upgrade: nodes of two releases speak to each other then. No entry changes its meaning; a new field gets the
 //! next free tag of its message.
@@ -15,8 +15,8 @@ pub const QUORUM_MESSAGE: i16 = 0;
 /// The version of Quorum that asks a node who it is.
 pub const QUORUM_WHO: i16 = 1;
 
-/// The keys of the APIs that only our tools use: DescribeClients and DescribeNode.
-pub const MONITORING_KEYS: Range<i16> = 20_000..20_002;
+/// The keys of the APIs that only our tools and nodes use: DescribeClients, DescribeNode, and those of mirrors.
+pub const MONITORING_KEYS: Range<i16> = 20_000..20_005;
 /// The software name that our tools send in ApiVersions. No other client is offered [`MONITORING_KEYS`].
 pub const OWN_SOFTWARE_NAME: &str = "jackdaw";
 

@@ -19,6 +19,7 @@ mod cluster;
 pub mod error_codes;
 mod groups;
 mod log_dirs;
+mod mirrors;
 mod monitoring;
 mod partitions;
 mod share_fetch;
@@ -45,6 +46,7 @@ described! {
     cluster: ApiVersions, AddRaftVoter, UnregisterController;
     groups: OffsetCommit, OffsetFetch, DeleteGroups;
     log_dirs: AlterReplicaLogDirs, DescribeLogDirs;
+    mirrors: AlterMirror, DescribeMirrors, ReportMirrorPartitions;
     monitoring: DescribeClients, DescribeNode;
     partitions: ListOffsets, OffsetForLeaderEpoch;
     share_fetch: ShareFetch, ShareAcknowledge;

@@ -10,6 +10,7 @@
 //! - `leaders`: elections that were asked for, and preferred leaders.
 //! - `internal_topics`: the coordinators' topics grow to their replication factor.
 //! - `features`: feature levels rise only when all nodes support them.
+//! - `mirrors`: topics that are copied from another cluster, and their states.
 //! - `recovery`: what changes when a new quorum is formed from one surviving controller.
 
 pub mod disks;
@@ -18,6 +19,7 @@ pub mod internal_topics;
 pub mod isr;
 pub mod leaders;
 pub mod liveness;
+pub mod mirrors;
 pub mod reassign;
 pub mod recovery;
 pub mod registration;

@@ -203,4 +203,7 @@ subjects! {
     UnregisterControllerRequest,
     DescribeClientsRequest,
     DescribeNodeRequest,
+    AlterMirrorRequest,
+    DescribeMirrorsRequest,
+    ReportMirrorPartitionsRequest,
 }

@@ -12,6 +12,7 @@ use super::NotChanged;
 use super::image::{Configs, Image, NamedConfigs, PartitionImage, TopicImage};
 use super::names::{self, InvalidName};
 use super::placement::{self, PlacementError, State};
+use super::read_only::{self, ReadOnly};
 use super::record::Record;
 use crate::config::topic;
 
@@ -143,6 +144,8 @@ pub enum AddPartitionsError {
     UnknownTopic,
     #[error("Topic already has {0} partition(s).")]
     SameCount(i32),
+    #[error(transparent)]
+    ReadOnly(#[from] ReadOnly),
     #[error("The topic {topic} currently has {current} partition(s); {wanted} would not be an increase.")]
     NotAnIncrease { topic: String, current: i32, wanted: i32 },
     #[error(transparent)]
@@ -273,6 +276,11 @@ impl Catalog {
                 Arc::make_mut(&mut self.image.log_dirs).insert(*broker, dirs.clone());
             }
             Record::AccessChanged { change } => self.image.access.apply(change),
+            Record::MirrorChanged { name, mirror } => self.image.mirrors.set(name, mirror.clone()),
+            Record::MirrorTopicChanged { id, topic } => {
+                self.image.topic_by_id(*id).ok_or(ApplyError::UnknownTopic(*id))?;
+                self.image.mirrors.set_topic(*id, topic.clone());
+            }
         }
         self.image.version += 1;
         Ok(())
@@ -283,6 +291,7 @@ impl Catalog {
         if let Some(key) = names::collision_key(&topic.name) {
             self.colliding.remove(&(Arc::<str>::from(key), topic.name.clone()));
         }
+        self.image.mirrors.remove_topic(id, &topic.name);
         Ok(())
     }
 
@@ -383,7 +392,22 @@ impl Catalog {
         rules: &Rules<'_>,
     ) -> Vec<Result<Record, AddPartitionsError>> {
         let mut batch = Batch::default();
-        commands.iter().map(|command| self.add_partitions_to(command, rules, &mut batch)).collect()
+        let add = |command: &AddPartitions| {
+            if let Some(topic) = self.image.topic(&command.topic) {
+                read_only::check_writable(&self.image, topic.id)?;
+            }
+            self.add_partitions_to(command, rules, &mut batch)
+        };
+        commands.iter().map(add).collect()
+    }
+
+    /// The record that adds partitions to a mirror topic, which clients may not do.
+    pub(crate) fn add_mirrored_partitions(
+        &self,
+        command: &AddPartitions,
+        rules: &Rules<'_>,
+    ) -> Result<Record, AddPartitionsError> {
+        self.add_partitions_to(command, rules, &mut Batch::default())
     }
 
     fn add_partitions_to(

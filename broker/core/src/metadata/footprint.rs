@@ -9,6 +9,7 @@ use jackdaw_security::Principal;
 use jackdaw_security::acl::Acl;
 
 use super::access::{DelegationToken, Limit, QuotaEntity, ScramCredential};
+use super::mirrors::Mirror;
 use super::persistent_map::Summary;
 
 /// The first node of a map that belongs to one entry.
@@ -36,6 +37,7 @@ macro_rules! sum_of {
 sum_of!(String, BTreeMap<String, ScramCredential>, credentials);
 sum_of!(QuotaEntity, BTreeMap<String, Limit>, quota);
 sum_of!(String, BTreeMap<String, String>, resource);
+sum_of!(String, Mirror, mirror);
 
 /// The estimated bytes of all delegation tokens, and of those of each owner.
 #[derive(Clone, Default)]
@@ -96,6 +98,12 @@ pub(super) fn token(token: &DelegationToken) -> usize {
 
 pub(super) fn configs(configs: &BTreeMap<String, String>) -> usize {
     configs.iter().map(|(key, value)| 32 + key.len() + value.len()).sum()
+}
+
+pub(super) fn mirror(name: &str, mirror: &Mirror) -> usize {
+    let lists = [&mirror.bootstrap_servers, &mirror.topic_patterns, &mirror.group_patterns];
+    let texts = lists.into_iter().flatten().chain(&mirror.released).map(|text| 32 + text.len());
+    MAP_BYTES + name.len() + mirror.source_cluster_id.len() + configs(&mirror.properties.0) + texts.sum::<usize>()
 }
 
 /// A resource that exists only while it has configs.

@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 
 use super::access::{AccessChange, DelegationToken, QuotaEntity, ScramCredential};
-use super::footprint::{acl, configs, credential, quota, resource, token};
+use super::footprint::{acl, configs, credential, mirror, quota, resource, token};
 use super::image::{Configs, Image};
+use super::mirrors::Mirror;
 use super::names;
 use super::record::Record;
 use crate::config::MemoryLimits;
@@ -59,6 +60,7 @@ enum EntryType {
     BrokerConfig,
     GroupConfig,
     ClientMetrics,
+    Mirror,
 }
 
 impl EntryType {
@@ -72,6 +74,7 @@ impl EntryType {
             EntryType::BrokerConfig => "broker configs",
             EntryType::GroupConfig => "group configs",
             EntryType::ClientMetrics => "client metrics subscriptions",
+            EntryType::Mirror => "mirrors",
         }
     }
 
@@ -89,6 +92,7 @@ impl EntryType {
             }
             EntryType::GroupConfig => image.group_configs.summary().0,
             EntryType::ClientMetrics => image.client_metrics.summary().0,
+            EntryType::Mirror => image.mirrors.by_name.summary().0,
         }
     }
 }
@@ -160,7 +164,13 @@ fn replaced_bytes(image: &Image, record: &Record) -> Option<(EntryType, usize, u
             of_resource(EntryType::ClientMetrics, name, image.client_metrics.get(name), configs)
         }
         Record::AccessChanged { change } => Some(replaced_access_bytes(image, change)),
-        Record::PartitionsAdded { .. }
+        Record::MirrorChanged { name, mirror: new } => {
+            let size = |one: Option<&Mirror>| one.map_or(0, |one| mirror(name, one));
+            Some((EntryType::Mirror, size(image.mirrors.get(name)), size(new.as_ref())))
+        }
+        // The size of a mirror topic's state is bounded by its partitions, and no limit may block a failover.
+        Record::MirrorTopicChanged { .. }
+        | Record::PartitionsAdded { .. }
         | Record::PartitionChanged { .. }
         | Record::LeaderEpochsRaised { .. }
         | Record::TopicRemoved { .. }

@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use super::access::Access;
 use super::footprint::{self, Footprint};
+use super::mirrors::Mirrors;
 use super::persistent_map::PersistentMap;
 use super::record::{PartitionState, Registration};
 
@@ -47,6 +48,8 @@ pub struct Image {
     pub log_dirs: Arc<BTreeMap<i32, BTreeMap<String, String>>>,
     /// Who may do what.
     pub access: Access,
+    /// Mirrors and their topics.
+    pub mirrors: Mirrors,
     /// The first producer id that no broker has.
     pub next_producer_id: i64,
 }

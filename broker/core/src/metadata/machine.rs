@@ -181,6 +181,7 @@ impl Touched {
             | Record::TopicRemoved { id }
             | Record::LeaderEpochsRaised { id, .. }
             | Record::PartitionChanged { id, .. }
+            | Record::MirrorTopicChanged { id, .. }
             | Record::TopicConfigsChanged { id, .. } => {
                 self.topics.insert(*id);
             }
@@ -191,6 +192,7 @@ impl Touched {
             | Record::FeatureLevelChanged { .. }
             | Record::BrokerCordoned { .. }
             | Record::LogDirsChanged { .. }
+            | Record::MirrorChanged { .. }
             | Record::AccessChanged { .. } => {}
             Record::BrokerStarted { .. }
             | Record::BrokerRegistered { .. }

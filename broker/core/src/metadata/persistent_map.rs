@@ -22,6 +22,12 @@ pub trait Summary<K, V>: Clone + Default {
     fn remove(&mut self, key: &K, value: &Arc<V>);
 }
 
+/// For a map from which nothing is derived.
+impl<K, V> Summary<K, V> for () {
+    fn add(&mut self, _: &K, _: &Arc<V>) {}
+    fn remove(&mut self, _: &K, _: &Arc<V>) {}
+}
+
 /// A sorted map with a [`Summary`] of its entries. It reads and serializes like a [`BTreeMap`].
 ///
 /// Earlier releases had an `Arc<BTreeMap>` in the fields of this type, so it dereferences to one. That copies all entries, once

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::access::AccessChange;
+use super::mirrors::{Mirror, MirrorTopic};
 
 /// The version that this release writes, and the highest it reads.
 const VERSION: u16 = 0;
@@ -92,6 +93,14 @@ pub enum Record {
     LogDirsChanged { broker: i32, dirs: BTreeMap<String, String> },
     /// Who may do what changed.
     AccessChanged { change: AccessChange },
+    /// The mirror of that name from now on, or none.
+    MirrorChanged { name: String, mirror: Option<Mirror> },
+    /// The mirror state of a topic from now on, or none.
+    MirrorTopicChanged {
+        #[serde(with = "uuid_text")]
+        id: Uuid,
+        topic: Option<MirrorTopic>,
+    },
 }
 
 /// A partition as a record tells of it.

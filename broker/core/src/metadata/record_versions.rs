@@ -8,7 +8,8 @@ use super::record::Record;
 
 /// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
 /// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
-pub const READS: u16 = 2;
+/// Generation 3 reads mirrors.
+pub const READS: u16 = 3;
 
 /// A node could not read the change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,12 +26,16 @@ pub struct Unread {
 fn generation(record: &Record) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
+        Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
         _ => 0,
     }
 }
 
 /// What a node must be able to read to know all of this.
 pub fn of(image: &Image) -> u16 {
+    if !image.mirrors.is_empty() {
+        return 3;
+    }
     u16::from(!image.access.is_empty() || !image.client_metrics.is_empty())
 }
 

@@ -13,12 +13,13 @@ use uuid::Uuid;
 
 use super::access::Access;
 use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, RarePartition, TopicImage};
+use super::mirrors::Mirrors;
 use super::record::{Registration, uuid_text};
 use super::record_versions;
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of records in it, so that an earlier release
 /// rejects what it would lose. Generation 2 added none.
-const VERSION: u16 = 1;
+const VERSION: u16 = 3;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<Topics> {
@@ -36,6 +37,8 @@ struct Stored<Topics> {
     next_producer_id: i64,
     #[serde(default, skip_serializing_if = "Access::is_empty")]
     access: Access,
+    #[serde(default, skip_serializing_if = "Mirrors::is_empty")]
+    mirrors: Mirrors,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -108,6 +111,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         log_dirs,
         next_producer_id,
         access,
+        mirrors,
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
     let stored = Stored {
@@ -123,6 +127,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         log_dirs: BTreeMap::clone(log_dirs),
         next_producer_id: *next_producer_id,
         access: access.clone(),
+        mirrors: mirrors.clone(),
     };
     serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
 }
@@ -155,6 +160,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         log_dirs: Arc::new(stored.log_dirs),
         next_producer_id: stored.next_producer_id,
         access: stored.access,
+        mirrors: stored.mirrors,
         ..Image::default()
     };
     for topic in stored.topics.0 {

@@ -1,0 +1,287 @@
+//! Mirrors as the metadata stores them: each mirror's source and patterns, and the state of each mirror topic.
+//!
+//! The progress of a partition is not here: it is the end of its log. `controller::mirrors` decides the changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::footprint::Footprint;
+use super::names;
+use super::persistent_map::PersistentMap;
+use super::record::uuid_text;
+use crate::pattern;
+
+/// Once a cluster has had a mirror, it allocates only producer ids from here on. Other clusters count from 0.
+pub const FIRST_SEPARATE_PRODUCER_ID: i64 = 1 << 44;
+
+/// All mirrors and their topics. Each part has its own `Arc`, so comparing pointers shows whether it changed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Mirrors {
+    /// The mirrors by name.
+    pub by_name: Arc<PersistentMap<String, Mirror, Footprint>>,
+    /// The mirror topics by their local ids. A stopped topic stays here until its mirror is deleted.
+    pub topics: Arc<PersistentMap<Uuid, MirrorTopic, ()>>,
+}
+
+/// A source cluster, and what is copied from it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Mirror {
+    /// `Mirroring`, `Paused` or `Stopped`. Only the first adds new topics.
+    pub state: MirrorState,
+    /// `HOST:PORT` of brokers of the source.
+    pub bootstrap_servers: Vec<String>,
+    /// The client properties for the source.
+    pub properties: Properties,
+    /// The cluster id that the source had when the mirror was created.
+    pub source_cluster_id: String,
+    /// The topics to copy, as [`pattern`]s.
+    pub topic_patterns: Vec<String>,
+    /// The groups whose offsets are copied, as [`pattern`]s.
+    pub group_patterns: Vec<String>,
+    /// The most bytes per second that each broker fetches; 0 for no limit.
+    pub throttle: u64,
+    /// Whether local topics that share their history with a source topic become its mirror topics.
+    pub failback: bool,
+    /// Topics that were stopped and then deleted. Their names belong to this cluster now, so they are not copied again.
+    pub released: BTreeSet<String>,
+}
+
+/// Kafka client properties. They contain secrets, so `Debug` shows only their names.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Properties(pub BTreeMap<String, String>);
+
+impl fmt::Debug for Properties {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+/// The state of a mirror topic. Every change raises the leader epochs of its partitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MirrorState {
+    /// The leaders fetch from the source.
+    #[default]
+    Mirroring,
+    /// An operator has suspended the fetches.
+    Paused,
+    /// The fetches are suspended because of a [`Problem`].
+    Failed,
+    /// Each leader truncates what the source does not have. The topic is `Mirroring` again when all are done.
+    Rewinding,
+    /// Each leader aborts open transactions and resets the producer state. The topic is `Stopped` when all are done.
+    Stopping,
+    /// An ordinary, writable topic.
+    Stopped,
+}
+
+/// A topic that is, or was, copied from a source.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MirrorTopic {
+    /// The name of its mirror.
+    pub mirror: String,
+    /// The id of the topic at the source; nil if the source has no topic ids.
+    #[serde(with = "uuid_text")]
+    pub source_id: Uuid,
+    /// Its state.
+    pub state: MirrorState,
+    /// When it became a mirror topic or last began to rewind, in milliseconds since the epoch. Offsets that were
+    /// committed here before then may point into truncated records.
+    pub since_ms: i64,
+    /// Why it is `Failed` or `Rewinding`, or that the source received records after its promotion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<Problem>,
+    /// By index, without a tail of defaults: see [`MirrorTopic::partition`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<MirrorPartition>,
+    /// How often the source's leader epochs have overtaken the local ones since the topic was last resumed.
+    pub overtaken: u8,
+}
+
+/// What the leaders of a mirror partition have reported, and their successors need.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MirrorPartition {
+    /// Whether it has completed the topic's `Stopping` or `Rewinding`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_done: bool,
+    /// A time at which it had everything that the source had, in milliseconds since the epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub caught_up_ms: Option<i64>,
+    /// The first local offset that the source does not have, while the topic is `Failed` or `Rewinding`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub diverged_at: Option<i64>,
+    /// How many offsets the source deleted before they were copied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost_offsets: Option<i64>,
+}
+
+/// What is wrong with a mirror topic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    /// Its kind.
+    pub cause: Cause,
+    /// The details and the fix, for an operator.
+    pub reason: String,
+}
+
+/// The kinds of [`Problem`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Cause {
+    /// The local log has records that the source does not have.
+    Diverged,
+    /// A compacted topic lagged for longer than `delete.retention.ms`, so it may lack tombstones and markers.
+    TombstonesExpired,
+    /// The source no longer has the topic.
+    SourceDeleted,
+    /// The source has another topic of that name.
+    SourceRecreated,
+    /// The source's addresses lead to another cluster.
+    OtherCluster,
+    /// The source sent a batch that cannot be stored: it is corrupt, or in an old format.
+    BadBatch,
+    /// The local leader epochs cannot stay above those of the source.
+    LeaderEpochs,
+    /// The source received records after the topic was promoted.
+    SourceMoved,
+}
+
+impl Mirrors {
+    /// Whether the cluster has no mirror, and so no mirror topic.
+    pub fn is_empty(&self) -> bool {
+        self.by_name.is_empty()
+    }
+
+    /// The mirror of that name.
+    pub fn get(&self, name: &str) -> Option<&Mirror> {
+        self.by_name.get(name)
+    }
+
+    /// The mirror state of the topic with that local id, also if it is stopped.
+    pub fn topic(&self, id: Uuid) -> Option<&MirrorTopic> {
+        self.topics.get(&id)
+    }
+
+    /// The mirror state of the topic with that local id, if clients may not change the topic.
+    pub fn read_only(&self, id: Uuid) -> Option<&MirrorTopic> {
+        self.topic(id).filter(|topic| topic.state != MirrorState::Stopped)
+    }
+
+    /// The topics of one mirror with their local ids. It visits all mirror topics.
+    pub fn topics_of<'a>(&'a self, mirror: &'a str) -> impl Iterator<Item = (Uuid, &'a MirrorTopic)> {
+        self.topics.iter().filter(move |(_, topic)| topic.mirror == mirror).map(|(id, topic)| (*id, topic))
+    }
+
+    pub(super) fn set(&mut self, name: &str, mirror: Option<Mirror>) {
+        let all = Arc::make_mut(&mut self.by_name);
+        match mirror {
+            Some(mirror) => all.insert(name.to_owned(), mirror),
+            None => all.remove(name),
+        };
+    }
+
+    pub(super) fn set_topic(&mut self, id: Uuid, topic: Option<MirrorTopic>) {
+        let all = Arc::make_mut(&mut self.topics);
+        match topic {
+            Some(topic) => all.insert(id, topic),
+            None => all.remove(&id),
+        };
+    }
+
+    /// Forgets a deleted topic. Its mirror copies it again unless it was stopped.
+    pub(super) fn remove_topic(&mut self, id: Uuid, name: &str) {
+        let Some(topic) = self.topic(id).cloned() else { return };
+        self.set_topic(id, None);
+        if topic.state.is_final()
+            && let Some(mut mirror) = self.get(&topic.mirror).cloned()
+        {
+            mirror.released.insert(name.to_owned());
+            self.set(&topic.mirror, Some(mirror));
+        }
+    }
+}
+
+impl Mirror {
+    /// Whether a source topic of that name is to be copied. Kafka's internal topics never are.
+    pub fn matches_topic(&self, name: &str) -> bool {
+        self.topic_patterns.iter().any(|text| pattern::matches(text, name))
+            && !names::is_internal(name)
+            && name != names::CLUSTER_METADATA
+            && !self.released.contains(name)
+    }
+
+    /// Whether the offsets of a source group of that name are to be copied.
+    pub fn matches_group(&self, name: &str) -> bool {
+        self.group_patterns.iter().any(|text| pattern::matches(text, name))
+    }
+}
+
+impl MirrorTopic {
+    /// What is stored for the partition of that index.
+    pub fn partition(&self, index: i32) -> MirrorPartition {
+        usize::try_from(index).ok().and_then(|index| self.partitions.get(index)).copied().unwrap_or_default()
+    }
+}
+
+impl MirrorState {
+    /// Its name in responses, metrics and logs.
+    pub fn name(self) -> &'static str {
+        match self {
+            MirrorState::Mirroring => "mirroring",
+            MirrorState::Paused => "paused",
+            MirrorState::Failed => "failed",
+            MirrorState::Rewinding => "rewinding",
+            MirrorState::Stopping => "stopping",
+            MirrorState::Stopped => "stopped",
+        }
+    }
+
+    /// Whether the topic is stopping or stopped, so that nothing is copied to it any more.
+    pub fn is_final(self) -> bool {
+        matches!(self, MirrorState::Stopping | MirrorState::Stopped)
+    }
+}
+
+impl fmt::Display for MirrorState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl Cause {
+    /// Its name in responses, metrics and logs.
+    pub fn name(self) -> &'static str {
+        match self {
+            Cause::Diverged => "diverged",
+            Cause::TombstonesExpired => "tombstones_expired",
+            Cause::SourceDeleted => "source_deleted",
+            Cause::SourceRecreated => "source_recreated",
+            Cause::OtherCluster => "other_cluster",
+            Cause::BadBatch => "bad_batch",
+            Cause::LeaderEpochs => "leader_epochs",
+            Cause::SourceMoved => "source_moved",
+        }
+    }
+}
+
+/// Whether a topic setting belongs to this cluster: it is not copied from the source, and can be set on a mirror topic.
+pub fn is_local_setting(name: &str) -> bool {
+    const NAMES: [&str; 4] = [
+        "min.insync.replicas",
+        "unclean.leader.election.enable",
+        "write.caching",
+        "errors.deadletterqueue.group.enable",
+    ];
+    const PREFIXES: [&str; 7] =
+        ["flush.", "follower.replication.", "leader.replication.", "local.", "remote.", "retention.hold.", "internal."];
+    NAMES.contains(&name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
