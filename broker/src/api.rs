@@ -24,6 +24,7 @@ use jackdaw_protocol::messages::{
     SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest, UnregisterControllerRequest,
     UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
+use jackdaw_protocol::messages::{AlterMirrorRequest, DescribeMirrorsRequest, ReportMirrorPartitionsRequest};
 use jackdaw_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
     DescribeShareGroupOffsetsRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
@@ -55,6 +56,7 @@ mod add_raft_voter;
 mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
+mod alter_mirror;
 mod alter_partition;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
@@ -83,6 +85,7 @@ mod describe_configs;
 mod describe_delegation_token;
 mod describe_groups;
 mod describe_log_dirs;
+mod describe_mirrors;
 mod describe_node;
 mod describe_producers;
 mod describe_quorum;
@@ -120,6 +123,7 @@ mod read_share_group_state;
 mod read_share_group_state_summary;
 mod remove_raft_voter;
 mod renew_delegation_token;
+mod report_mirror_partitions;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 mod share_acknowledge;
@@ -339,6 +343,15 @@ pub static TABLE: &[Row] = &[
     row::<DescribeNodeRequest>("DescribeNode")
         .served_on(Scope::Everywhere)
         .asks(&[(Describe, Cluster), (Describe, Topic)]),
+    forwarded_row::<AlterMirrorRequest>("AlterMirror").asks(&[(Alter, Cluster)]),
+    row::<DescribeMirrorsRequest>("DescribeMirrors").served_on(Scope::Everywhere).asks(&[
+        (Describe, Cluster),
+        (Describe, Topic),
+        (Describe, Group),
+    ]),
+    row::<ReportMirrorPartitionsRequest>("ReportMirrorPartitions")
+        .served_on(Scope::Controller)
+        .asks(&[(ClusterAction, Cluster)]),
     QUORUM,
 ];
 

@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 
 use jackdaw_broker_core::controller::leaders::ElectError;
+use jackdaw_broker_core::controller::mirrors::{MirrorError, TopicError};
 use jackdaw_broker_core::controller::reassign::ReassignError;
 use jackdaw_broker_core::controller::registration::{BrokerEpochError, RegistrationError};
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::metadata::catalog::{AddPartitionsError, CreateTopicError};
+use jackdaw_broker_core::metadata::read_only::ReadOnly;
 use jackdaw_broker_core::metadata::{NotChanged, NotChangedCause};
 use jackdaw_broker_core::share::state::StateError;
 use jackdaw_broker_core::txn::TxnError;
@@ -327,6 +329,39 @@ pub fn change(error: &ChangeError) -> Failure {
 /// The same, shared by several answers.
 pub fn not_changed(error: &NotChanged) -> Failure {
     Failure::with(cause(error.cause), error.message.clone())
+}
+
+/// Why an action on a mirror is rejected.
+pub(crate) fn mirror(error: &MirrorError) -> Failure {
+    let code = match error {
+        MirrorError::Unknown(_) => ResponseError::ResourceNotFound,
+        MirrorError::Exists(_) => ResponseError::DuplicateResource,
+        MirrorError::Invalid(_) => ResponseError::InvalidRequest,
+        MirrorError::Stopped(_) | MirrorError::InUse { .. } => ResponseError::PolicyViolation,
+        MirrorError::Unchecked => ResponseError::OffsetNotAvailable,
+    };
+    Failure::with(code, error.to_string())
+}
+
+/// Why a topic is not mirrored, or does not change its state.
+pub(crate) fn mirror_topic(error: &TopicError) -> Failure {
+    let code = match error {
+        // Unlike UNKNOWN_TOPIC_OR_PARTITION, this is not retriable.
+        TopicError::Unknown => ResponseError::ResourceNotFound,
+        TopicError::NameTaken | TopicError::NeedsFailback | TopicError::OtherMirror(_) => {
+            ResponseError::TopicAlreadyExists
+        }
+        TopicError::MorePartitions { .. } => ResponseError::InvalidPartitions,
+        TopicError::EpochTooHigh(_) | TopicError::Rejected(_) | TopicError::OverLimit(_) | TopicError::State { .. } => {
+            ResponseError::PolicyViolation
+        }
+    };
+    Failure::with(code, error.to_string())
+}
+
+/// That a client may not change a mirror topic.
+pub(crate) fn read_only(error: &ReadOnly) -> Failure {
+    Failure::with(ResponseError::PolicyViolation, error.to_string())
 }
 
 /// Why the voters are as they were.

@@ -4,7 +4,7 @@
 //! every node applies them, and logs are created or deleted to match.
 //!
 //! - The metadata store: `metadata_store` (commits changes), `command_lock`, `quorum` (this node's role in the metadata
-//!   quorum), `commands` (topics), `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
+//!   quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `moves`; at
 //!   startup `log_dirs`, `found_logs` and `known_dirs`.
@@ -21,6 +21,7 @@ pub(crate) mod log_dirs;
 mod log_queues;
 mod log_worker;
 mod metadata_store;
+mod mirrors;
 mod moves;
 mod placement;
 mod publish;

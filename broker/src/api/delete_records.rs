@@ -37,7 +37,7 @@ impl Handler for DeleteRecordsRequest {
         let mut pending = Vec::new();
         let topics = self.topics.into_iter().enumerate().map(|(topic_at, topic)| {
             let allowed = ctx.check(Operation::Delete, ResourceType::Topic, &topic.name);
-            let allowed = allowed.map_err(|denied| denied.error);
+            let allowed = allowed.map_err(|denied| denied.error).and_then(|()| check_writable(ctx, &topic.name));
             let partitions = topic.partitions.iter().enumerate().map(|(at, asked)| {
                 let index = asked.partition_index;
                 let error =
@@ -67,6 +67,13 @@ impl Handler for DeleteRecordsRequest {
         let deleting = tokio::spawn(delete_all(ctx.broker.topics.view().clone(), pending, response.clone(), within));
         Reply::later(async move { deleting.await.unwrap_or(response) })
     }
+}
+
+/// The log start offset of a mirror topic follows the source's.
+fn check_writable(ctx: &Context<'_>, topic: &str) -> Result<(), ResponseError> {
+    let image = ctx.broker.topics.image();
+    let is_mirror = image.topic(topic).is_some_and(|topic| image.mirrors.read_only(topic.id).is_some());
+    if is_mirror { Err(ResponseError::PolicyViolation) } else { Ok(()) }
 }
 
 /// Deletes the records on this broker, and then waits at most `within` for the ISR.

@@ -9,6 +9,7 @@ use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dyn
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::names;
+use jackdaw_broker_core::metadata::read_only;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
@@ -342,6 +343,7 @@ fn altered_topic(
         let message = format!("The topic '{name}' does not exist.");
         return Err(Failure::with(ResponseError::UnknownTopicOrPartition, message));
     };
+    read_only::check_settings(image, topic, &after).map_err(|error| errors::read_only(&error))?;
     Ok((after != topic.configs).then(|| (topic.id, after)))
 }
 

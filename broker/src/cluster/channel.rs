@@ -13,8 +13,8 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::{
-    BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateTopicsRequest, DescribeClusterRequest, EnvelopeRequest,
-    Request,
+    AlterMirrorRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateTopicsRequest, DescribeClusterRequest,
+    EnvelopeRequest, Request,
 };
 use parking_lot::Mutex;
 
@@ -78,6 +78,8 @@ enum Calls {
     ShareState,
     /// Registration and heartbeats, which must not wait for other requests or for the runtime that serves them.
     Heartbeats,
+    /// Changes of mirrors, which may wait for a source cluster.
+    Mirrors,
     /// Requests of clients for the controller, which may wait for logs there. ISR changes must not wait behind them.
     Forwarded,
     /// High watermarks for the metrics, on the runtime of the metrics listener.
@@ -173,6 +175,7 @@ impl Channel {
         let calls = match key {
             BrokerHeartbeatRequest::KEY | BrokerRegistrationRequest::KEY => Calls::Heartbeats,
             EnvelopeRequest::KEY | CreateTopicsRequest::KEY => Calls::Forwarded,
+            AlterMirrorRequest::KEY => Calls::Mirrors,
             _ => Calls::Short,
         };
         self.to_controller(host, port, calls)

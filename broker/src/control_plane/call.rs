@@ -7,14 +7,14 @@ use std::time::Duration;
 use bytes::BytesMut;
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
-    AddRaftVoterRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest, AlterConfigsRequest,
+    AddRaftVoterRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest, AlterConfigsRequest, AlterMirrorRequest,
     AlterPartitionReassignmentsRequest, AlterPartitionRequest, AlterUserScramCredentialsRequest,
     BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateAclsRequest, CreateDelegationTokenRequest,
     CreatePartitionsRequest, CreateTopicsRequest, Decodable, DeleteAclsRequest, DeleteTopicsRequest,
     DescribeQuorumRequest, ElectLeadersRequest, EnvelopeRequest, ExpireDelegationTokenRequest,
     IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, Message, RemoveRaftVoterRequest,
-    RenewDelegationTokenRequest, Request, ResponseError, UnregisterBrokerRequest, UnregisterControllerRequest,
-    UpdateFeaturesRequest,
+    RenewDelegationTokenRequest, ReportMirrorPartitionsRequest, Request, ResponseError, UnregisterBrokerRequest,
+    UnregisterControllerRequest, UpdateFeaturesRequest,
 };
 
 use crate::broker::Broker;
@@ -44,6 +44,11 @@ pub enum ChannelError {
 pub trait ControllerRequest: Request + Send + Sync {
     /// The answer's error code: after NOT_CONTROLLER the next controller is asked for all of it.
     fn error_code(response: &Self::Response) -> i16;
+
+    /// The API key that selects the connection to the controller.
+    fn connection_key(&self) -> i16 {
+        Self::KEY
+    }
 }
 
 macro_rules! top_level_error {
@@ -59,17 +64,18 @@ macro_rules! top_level_error {
 top_level_error!(
     AddRaftVoterRequest,
     AllocateProducerIdsRequest,
+    AlterMirrorRequest,
     AlterPartitionReassignmentsRequest,
     AlterPartitionRequest,
     BrokerHeartbeatRequest,
     BrokerRegistrationRequest,
     CreateDelegationTokenRequest,
     DescribeQuorumRequest,
-    EnvelopeRequest,
     ExpireDelegationTokenRequest,
     ListPartitionReassignmentsRequest,
     RemoveRaftVoterRequest,
     RenewDelegationTokenRequest,
+    ReportMirrorPartitionsRequest,
     UnregisterBrokerRequest,
     UnregisterControllerRequest,
     UpdateFeaturesRequest
@@ -96,6 +102,17 @@ error_of_each!(
     DeleteTopicsRequest: responses,
     IncrementalAlterConfigsRequest: responses
 );
+
+impl ControllerRequest for EnvelopeRequest {
+    fn error_code(response: &Self::Response) -> i16 {
+        response.error_code
+    }
+
+    fn connection_key(&self) -> i16 {
+        let is_alter_mirror = self.request_data.starts_with(&AlterMirrorRequest::KEY.to_be_bytes());
+        if is_alter_mirror { AlterMirrorRequest::KEY } else { Self::KEY }
+    }
+}
 
 impl ControllerRequest for ElectLeadersRequest {
     fn error_code(response: &Self::Response) -> i16 {
@@ -165,7 +182,7 @@ async fn attempt<R: ControllerRequest>(
         Active::Unknown => return Ok(Attempt::Again("the active controller is unknown".to_owned())),
         Active::Here => call_here(broker, request, version).await.map_err(ChannelError::Here)?,
         Active::At(node) => {
-            let peer = broker.channel.controller_for(R::KEY, &node.host, node.port);
+            let peer = broker.channel.controller_for(request.connection_key(), &node.host, node.port);
             let answer = broker.channel.or_elsewhere(controller, peer.call(request, version, left)).await;
             match answer {
                 None => return Ok(Attempt::Again("the controller changed".to_owned())),

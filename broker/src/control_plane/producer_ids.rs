@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::metadata::mirrors::FIRST_SEPARATE_PRODUCER_ID;
 use jackdaw_protocol::messages::{AllocateProducerIdsRequest, BrokerId, ResponseError};
 
 use super::call::{ChannelError, call_controller};
@@ -35,7 +36,10 @@ pub enum ProducerIdError {
 /// None is left, and the controller gave no more.
 pub async fn next(broker: &Arc<Broker>) -> Result<i64, ProducerIdError> {
     let mut left = broker.producer_ids.left.lock().await;
-    if left.is_empty() {
+    // Ids of a block from before the first mirror may equal those of the source's producers.
+    let is_obsolete = left.start < FIRST_SEPARATE_PRODUCER_ID
+        && broker.topics.glance().image.next_producer_id >= FIRST_SEPARATE_PRODUCER_ID;
+    if left.is_empty() || is_obsolete {
         *left = match broker.channel.is_active() {
             true => broker.blocking(|| broker.topics.allocate_producer_ids())?,
             false => ask_controller(broker).await?,

@@ -259,7 +259,12 @@ impl Topics {
         Ok(ids.start)
     }
 
-    fn rules<'a>(&'a self, image: &'a Image, config: &Config, check_configs: &'a CheckConfigs<'a>) -> Rules<'a> {
+    pub(super) fn rules<'a>(
+        &'a self,
+        image: &'a Image,
+        config: &Config,
+        check_configs: &'a CheckConfigs<'a>,
+    ) -> Rules<'a> {
         let mut brokers = jackdaw_broker_core::metadata::placement::brokers(image);
         if brokers.is_empty() {
             brokers.push(Broker { id: self.store.node_id, rack: None, state: State::Active });
@@ -329,7 +334,10 @@ fn fail_all<T, E: Clone>(results: &mut [Result<T, E>], error: E) {
 }
 
 /// Checks the settings of a topic about to be made.
-fn check_with<'a>(config: &'a Config, catalog: &'a Catalog) -> impl Fn(&str, &Configs) -> Result<(), String> + 'a {
+pub(super) fn check_with<'a>(
+    config: &'a Config,
+    catalog: &'a Catalog,
+) -> impl Fn(&str, &Configs) -> Result<(), String> + 'a {
     move |topic, configs| {
         jackdaw_broker_core::config::topic::validate_all(topic, configs, config).map_err(|error| error.to_string())?;
         size_rule::check_topic(catalog.image(), topic, configs).map_err(|conflict| conflict.to_string())

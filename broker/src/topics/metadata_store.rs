@@ -33,7 +33,7 @@ pub(crate) struct MetadataStore {
     pub(super) node_id: i32,
     pub(super) config: Arc<ArcSwap<Config>>,
     pub(super) quorum: Arc<MetadataQuorum>,
-    clock: Arc<Clock>,
+    pub(super) clock: Arc<Clock>,
     turns: Turns,
     /// By [`Caller`].
     permits: [Semaphore; 2],

@@ -41,6 +41,7 @@ error_codes! {
     AllocateProducerIdsResponse { error_code }
     AlterClientQuotasResponse { entries { error_code } }
     AlterConfigsResponse { responses { error_code } }
+    AlterMirrorResponse { error_code, topics { error_code } }
     AlterPartitionReassignmentsResponse { error_code, responses { partitions { error_code } } }
     AlterPartitionResponse { error_code, topics { partitions { error_code } } }
     AlterReplicaLogDirsResponse { results { partitions { error_code } } }
@@ -69,6 +70,7 @@ error_codes! {
     DescribeDelegationTokenResponse { error_code }
     DescribeGroupsResponse { groups { error_code } }
     DescribeLogDirsResponse { error_code, results { error_code } }
+    DescribeMirrorsResponse { error_code }
     DescribeNodeResponse { error_code }
     DescribeProducersResponse { topics { partitions { error_code } } }
     DescribeQuorumResponse { error_code, topics { partitions { error_code } } }
@@ -108,6 +110,7 @@ error_codes! {
     ReadShareGroupStateSummaryResponse { results { partitions { error_code } } }
     RemoveRaftVoterResponse { error_code }
     RenewDelegationTokenResponse { error_code }
+    ReportMirrorPartitionsResponse { error_code }
     SaslAuthenticateResponse { error_code }
     SaslHandshakeResponse { error_code }
     ShareAcknowledgeResponse { error_code, responses { partitions { error_code } } }

@@ -62,6 +62,7 @@ throttled! {
         DeleteAclsResponse, DeleteGroupsResponse, DeleteRecordsResponse, DeleteShareGroupOffsetsResponse,
         DeleteTopicsResponse, DescribeAclsResponse, DescribeClientQuotasResponse, DescribeClusterResponse,
         DescribeClientsResponse, DescribeNodeResponse,
+        AlterMirrorResponse, DescribeMirrorsResponse, ReportMirrorPartitionsResponse,
         DescribeConfigsResponse, DescribeDelegationTokenResponse, DescribeGroupsResponse,
         DescribeLogDirsResponse, DescribeProducersResponse, DescribeShareGroupOffsetsResponse,
         DescribeTopicPartitionsResponse, DescribeTransactionsResponse, DescribeUserScramCredentialsResponse,

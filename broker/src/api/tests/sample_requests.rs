@@ -60,6 +60,16 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
     match key {
         DescribeClientsRequest::KEY => return body(version, DescribeClientsRequest::default()),
         DescribeNodeRequest::KEY => return body(version, DescribeNodeRequest::default()),
+        AlterMirrorRequest::KEY => {
+            let request = AlterMirrorRequest::default().with_action(StrBytes::from_static_str("failover"));
+            return body(version, request.with_name(thing.text()).with_topics(vec![thing.topic()]));
+        }
+        DescribeMirrorsRequest::KEY => {
+            return body(version, DescribeMirrorsRequest::default().with_names(vec![thing.text()]));
+        }
+        ReportMirrorPartitionsRequest::KEY => {
+            return body(version, ReportMirrorPartitionsRequest::default().with_broker_id(77));
+        }
         _ => {}
     }
     let key = ApiKey::try_from(key).ok()?;

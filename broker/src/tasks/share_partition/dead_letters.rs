@@ -112,6 +112,9 @@ async fn destination(broker: &Arc<Broker>, name: &str) -> Result<Arc<Topic>, Str
         create(broker, name).await.map_err(|reason| format!("cannot create topic {name}: {reason}"))?;
     }
     match broker.topics.topic(name) {
+        Some(topic) if broker.topics.image().mirrors.read_only(topic.id()).is_some() => {
+            Err(format!("topic {name} is a read-only mirror topic: promote it, or choose another dead-letter topic"))
+        }
         Some(topic) if topic.config.errors_deadletterqueue_group_enable => Ok(topic),
         Some(_) => Err(format!("topic {name} does not accept dead letters: set {GROUP_ENABLE}=true on it")),
         None if auto_creates => Err(format!("topic {name} is being created")),

@@ -1,0 +1,138 @@
+//! AlterMirror, 0: creates, alters or deletes a mirror, or changes the state of its topics. The API is specific to Jackdaw.
+//!
+//! The active controller reads what the decision needs from the source first, so that it never holds the command lock
+//! while it waits for another cluster.
+
+mod change;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous, SourceTopic};
+use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState};
+use jackdaw_protocol::messages::alter_mirror_response::AlteredMirrorTopic;
+use jackdaw_protocol::messages::{AlterMirrorRequest, AlterMirrorResponse, ResponseError, StrBytes, TopicName};
+use jackdaw_security::acl::Operation;
+
+use super::errors::{self, Failure};
+use super::shared::group::wire;
+use super::shared::response_budget::Room;
+use super::{ConnectionInfo, Context, Forwarded, Handler, Reply};
+use crate::broker::Broker;
+use crate::mirror::source::{Source, SourceError};
+use crate::topics::Caller;
+use change::Change;
+
+/// Shorter than the time for which another broker waits for the response to a forwarded request.
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(15);
+
+impl Handler for AlterMirrorRequest {
+    fn handle(self, ctx: &Context<'_>) -> Reply<AlterMirrorResponse> {
+        let allowed = ctx.check_cluster(Operation::Alter);
+        match allowed.and_then(|()| Change::parse(&self).map_err(|error| errors::mirror(&error))) {
+            Ok(change) => {
+                let (broker, connection, api_key) = (ctx.broker.clone(), ctx.connection.clone(), ctx.api_key);
+                Reply::later(async move { apply(&broker, &connection, api_key, change).await.unwrap_or_else(rejected) })
+            }
+            Err(failure) => Reply::Now(rejected(failure)),
+        }
+    }
+}
+
+impl Forwarded for AlterMirrorRequest {
+    fn refuse(self, _version: i16, error: ResponseError, message: &str) -> AlterMirrorResponse {
+        rejected(Failure::with(error, message.to_owned()))
+    }
+}
+
+async fn apply(
+    broker: &Arc<Broker>,
+    connection: &Arc<ConnectionInfo>,
+    api_key: i16,
+    change: Change,
+) -> Result<AlterMirrorResponse, Failure> {
+    let image = broker.topics.store().active_catalog().map_err(|error| errors::change(&error))?.image().clone();
+    let (cluster_id, source) = match change.mirror_to_inspect(&image).map_err(|error| errors::mirror(&error))? {
+        Some(mirror) => {
+            let inspected = tokio::time::timeout(INSPECTION_TIMEOUT, inspect(&change.name, &mirror)).await;
+            let late =
+                |_| SourceError::Unavailable(format!("the source did not respond within {INSPECTION_TIMEOUT:?}"));
+            inspected.map_err(late).flatten().map_err(|error| source_failure(&error))?
+        }
+        None => {
+            (image.mirrors.get(&change.name).map(|it| it.source_cluster_id.clone()).unwrap_or_default(), Vec::new())
+        }
+    };
+    let permit = broker.topics.store().permits(Caller::Admin).acquire().await;
+    let decided = broker.blocking(|| {
+        broker.topics.change_mirror(change.validate_only, |catalog, surroundings| {
+            change.decide(catalog, surroundings, &cluster_id, &source)
+        })
+    });
+    drop(permit);
+    let plan = decided.map_err(|error| errors::change(&error))?.map_err(|error| errors::mirror(&error))?;
+    if !change.validate_only && !plan.commands.is_empty() {
+        let topics = if change.topics.is_empty() { "all topics".to_owned() } else { change.topics.join(",") };
+        let ctx = Context { broker, connection, client_id: None, api_key, api_version: 0 };
+        ctx.tell_set(change.verb, &topics, &format!("mirror {}", change.name));
+    }
+    Ok(response(&change, &plan).with_source_cluster_id(wire(&cluster_id)))
+}
+
+/// The source's cluster id, and its topics that match the mirror's patterns.
+async fn inspect(name: &str, mirror: &Mirror) -> Result<(String, Vec<SourceTopic>), SourceError> {
+    let cluster_id = Some(mirror.source_cluster_id.as_str()).filter(|id| !id.is_empty());
+    let source = Source::new(name, &mirror.bootstrap_servers.join(","), &mirror.properties.0, cluster_id)?;
+    let metadata = source.metadata(None).await?;
+    let topics = metadata.topics.iter().filter(|(name, _)| mirror.matches_topic(name)).filter_map(|(name, topic)| {
+        let topic = topic.as_ref().ok()?;
+        let leader_epochs = topic.partitions.iter().map(|partition| partition.leader_epoch).collect();
+        Some(SourceTopic { name: name.to_string(), id: topic.id, leader_epochs, ..SourceTopic::default() })
+    });
+    Ok((metadata.cluster_id.clone(), topics.collect()))
+}
+
+/// None of these codes is retriable: the operator has to check the source.
+fn source_failure(error: &SourceError) -> Failure {
+    let code = match error {
+        SourceError::Settings(_) | SourceError::Unsupported { .. } => ResponseError::InvalidConfig,
+        SourceError::OtherCluster { .. } => ResponseError::InconsistentClusterId,
+        _ => ResponseError::BrokerNotAvailable,
+    };
+    Failure::with(code, format!("cannot use the source: {error}"))
+}
+
+fn response(change: &Change, plan: &Plan) -> AlterMirrorResponse {
+    let response = match plan.first_error().filter(|_| !change.skips_topics()) {
+        Some((topic, error)) => {
+            let shown: String = topic.chars().take(249).collect();
+            let message = format!("nothing was changed, because of topic {shown:?}: {error}");
+            rejected(Failure::with(errors::mirror_topic(error).error, message))
+        }
+        None => AlterMirrorResponse::default(),
+    };
+    let mut room = Room::for_messages();
+    response.with_topics(plan.outcomes.iter().map(|outcome| topic(outcome, &mut room)).collect())
+}
+
+fn topic(outcome: &Outcome, room: &mut Room) -> AlteredMirrorTopic {
+    let (previous, unchanged) = match outcome.previous {
+        Previous::Missing => ("", None),
+        Previous::Local => ("local", None),
+        Previous::Mirrored(state) => (state.name(), Some(state)),
+    };
+    let state = outcome.result.as_ref().map_or(unchanged, |state| *state);
+    let failure = outcome.result.as_ref().err().map(errors::mirror_topic);
+    AlteredMirrorTopic::default()
+        .with_name(TopicName(wire(&outcome.topic)))
+        .with_partitions(i32::try_from(outcome.partitions).unwrap_or(i32::MAX))
+        .with_error_code(failure.as_ref().map_or(0, |failure| failure.error.code()))
+        .with_error_message(failure.and_then(|failure| room.message(&failure)))
+        .with_previous_state(StrBytes::from_static_str(previous))
+        .with_state(StrBytes::from_static_str(state.map_or("", MirrorState::name)))
+}
+
+fn rejected(failure: Failure) -> AlterMirrorResponse {
+    let message = failure.message.map(|message| StrBytes::from_string(message.into_owned()));
+    AlterMirrorResponse::default().with_error_code(failure.error.code()).with_error_message(message)
+}

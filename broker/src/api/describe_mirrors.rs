@@ -1,0 +1,99 @@
+//! DescribeMirrors, 0: the mirrors of the cluster, with the progress of the partitions that this node leads. The API is
+//! specific to Jackdaw.
+//!
+//! The response is built on a blocking thread. It has no client property but the security protocol and the SASL mechanism.
+
+use std::collections::HashSet;
+
+use jackdaw_broker_core::metadata::image::TopicImage;
+use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorTopic};
+use jackdaw_protocol::messages::describe_mirrors_response::{
+    DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic,
+};
+use jackdaw_protocol::messages::{DescribeMirrorsRequest, DescribeMirrorsResponse, ResponseError, StrBytes, TopicName};
+use jackdaw_security::acl::{Operation, ResourceType};
+
+use super::errors::Failure;
+use super::shared::group::wire;
+use super::shared::response_budget::{ResponseLimit, TooLarge};
+use super::{Context, Handler, Reply};
+use crate::partition::Partition;
+use crate::topics::Registry;
+
+impl Handler for DescribeMirrorsRequest {
+    fn handle(self, ctx: &Context<'_>) -> Reply<DescribeMirrorsResponse> {
+        if let Err(denied) = ctx.check_cluster(Operation::Describe) {
+            return Reply::Now(rejected(denied));
+        }
+        let response =
+            ctx.offload(move |ctx| describe(ctx, &self.names).unwrap_or_else(|error| rejected(error.into())));
+        Reply::later(
+            async move { response.await.unwrap_or_else(|| rejected(ResponseError::UnknownServerError.into())) },
+        )
+    }
+}
+
+fn describe(ctx: &Context<'_>, names: &[StrBytes]) -> Result<DescribeMirrorsResponse, TooLarge> {
+    let (registry, mut limit) = (ctx.broker.topics.registry(), ResponseLimit::new(ctx));
+    let (image, names) = (&registry.image, names.iter().map(StrBytes::as_str).collect::<HashSet<_>>());
+    let mut mirrors = Vec::new();
+    for (name, stored) in image.mirrors.by_name.iter() {
+        if !names.is_empty() && !names.contains(name.as_str()) {
+            continue;
+        }
+        let topics = image.mirrors.topics_of(name).filter_map(|(id, state)| Some((image.topic_by_id(id)?, state)));
+        let visible = topics.filter(|(it, _)| ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, &it.name));
+        let mut topics = limit.collect(visible.map(|(image, state)| topic(&registry, image, state)))?;
+        topics.sort_unstable_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
+        mirrors.push(limit.admit(|| mirror(name, stored))?.with_topics(topics));
+    }
+    Ok(DescribeMirrorsResponse::default()
+        .with_node_id(ctx.broker.node_id())
+        .with_metadata_version(image.version.cast_signed())
+        .with_mirrors(mirrors))
+}
+
+fn mirror(name: &str, mirror: &Mirror) -> DescribedMirror {
+    let texts = |list: &[String]| list.iter().map(|text| wire(text)).collect();
+    let property = |name: &str| mirror.properties.0.get(name).map(|value| value.trim().to_ascii_uppercase());
+    let protocol = property("security.protocol").unwrap_or_else(|| "PLAINTEXT".to_owned());
+    let mechanism = property("sasl.mechanism").filter(|_| protocol.starts_with("SASL")).unwrap_or_default();
+    DescribedMirror::default()
+        .with_name(wire(name))
+        .with_state(StrBytes::from_static_str(mirror.state.name()))
+        .with_bootstrap_servers(texts(&mirror.bootstrap_servers))
+        .with_source_cluster_id(wire(&mirror.source_cluster_id))
+        .with_security_protocol(StrBytes::from_string(protocol))
+        .with_sasl_mechanism(StrBytes::from_string(mechanism))
+        .with_topic_patterns(texts(&mirror.topic_patterns))
+        .with_group_patterns(texts(&mirror.group_patterns))
+        .with_throttle_bytes_per_second(i64::try_from(mirror.throttle).unwrap_or(i64::MAX))
+        .with_failback(mirror.failback)
+}
+
+fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic) -> DescribedMirrorTopic {
+    let hosted = registry.topic_by_id(image.id).into_iter().flat_map(|topic| topic.partitions());
+    let led = hosted.filter(|partition| partition.is_leader());
+    DescribedMirrorTopic::default()
+        .with_name(TopicName(wire(&image.name)))
+        .with_source_topic_id(state.source_id)
+        .with_state(StrBytes::from_static_str(state.state.name()))
+        .with_cause(state.problem.as_ref().map(|problem| StrBytes::from_static_str(problem.cause.name())))
+        .with_reason(state.problem.as_ref().map(|problem| wire(&problem.reason)))
+        .with_partition_count(i32::try_from(image.partitions.len()).unwrap_or(i32::MAX))
+        .with_partitions(led.map(|led| partition(led, state)).collect())
+}
+
+fn partition(partition: &Partition, state: &MirrorTopic) -> DescribedMirrorPartition {
+    let stored = state.partition(partition.index());
+    DescribedMirrorPartition::default()
+        .with_index(partition.index())
+        .with_end_offset(partition.log().high_watermark())
+        .with_diverged_at(stored.diverged_at.unwrap_or(-1))
+        .with_lost_offsets(stored.lost_offsets.unwrap_or(0))
+}
+
+fn rejected(failure: Failure) -> DescribeMirrorsResponse {
+    let message = failure.message.map(|message| StrBytes::from_string(message.into_owned()));
+    DescribeMirrorsResponse::default().with_error_code(failure.error.code()).with_error_message(message)
+}
