@@ -4,6 +4,7 @@ mod authentication;
 mod committed;
 mod configs;
 mod connection;
+mod coordinator;
 mod error;
 mod offsets;
 mod security;
@@ -25,8 +26,12 @@ use tokio::time::Instant;
 
 use crate::escape;
 pub(crate) use committed::Committed;
-pub(crate) use configs::{OP_DELETE, OP_SET, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name};
+pub(crate) use configs::{
+    OP_DELETE, OP_SET, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
+    RESOURCE_TOPIC, resource_name,
+};
 pub(crate) use connection::{ANSWER_TIMEOUT, Connection};
+pub(crate) use coordinator::retry_while_loading;
 pub(crate) use error::{ClientError, code_name, is_retriable};
 pub(crate) use jackdaw_security::client::Entrance;
 pub(crate) use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed, committed_by_group};

@@ -1,6 +1,6 @@
 //! `jackdaw group`: lists, describes, resets, exports and deletes classic, consumer, share and Streams groups.
 
-mod delete;
+pub(crate) mod delete;
 mod describe;
 pub(crate) mod file;
 mod list;

@@ -4,24 +4,51 @@
 //! [`Tool`] in a file of its own, and a front end to the code of the other commands. `docs/kafka-tools.md` lists the
 //! intended differences.
 
+mod broker_api_versions;
 mod client_properties;
+mod configs;
 mod console_consumer;
 mod console_producer;
+mod consumer_groups;
 mod consumer_perf_test;
+mod get_offsets;
 mod options;
 mod producer_perf_test;
+mod server_start;
+mod storage;
+mod topic_filter;
+mod topics;
 
 use std::ffi::{OsStr, OsString};
+use std::fmt::Display;
 use std::io::{self, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
+use crate::client::ClientError;
 use crate::output::{self, CliError};
 use options::{Flag, Options, Syntax};
 
 /// Every emulated tool. `packaging/kafka-tools` lists the same names for the links.
-const TOOLS: &[&Tool] =
-    &[&console_consumer::TOOL, &console_producer::TOOL, &consumer_perf_test::TOOL, &producer_perf_test::TOOL];
+const TOOLS: &[&Tool] = &[
+    &server_start::TOOL,
+    &storage::TOOL,
+    &topics::TOOL,
+    &configs::TOOL,
+    &consumer_groups::TOOL,
+    &get_offsets::TOOL,
+    &broker_api_versions::TOOL,
+    &console_producer::TOOL,
+    &console_consumer::TOOL,
+    &producer_perf_test::TOOL,
+    &consumer_perf_test::TOOL,
+];
+
+/// The end of `jackdaw --help`.
+pub(crate) const HELP: &str = "Scripts can also call Kafka's tools, such as `jackdaw kafka-topics --list ...`, or a link with \
+    such a name: kafka-server-start, kafka-storage, kafka-topics, kafka-configs, kafka-consumer-groups, kafka-get-offsets, \
+    kafka-broker-api-versions, kafka-console-producer, kafka-console-consumer, kafka-producer-perf-test and \
+    kafka-consumer-perf-test.";
 
 /// An emulated tool.
 struct Tool {
@@ -83,6 +110,18 @@ fn finish(result: Result<(), CliError>) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// The broker's own message if it sent one, which is what Kafka's tools print.
+fn message(error: &CliError) -> String {
+    match error {
+        CliError::Client(ClientError::Kafka { message: Some(message), .. }) if !message.is_empty() => message.clone(),
+        other => other.to_string(),
+    }
+}
+
+fn joined(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 /// Prints one line to standard output. Tabs pass, because Kafka's formats contain them; other unsafe characters are

@@ -44,7 +44,7 @@ use serve::log_dedup;
 
 /// A Kafka-compatible broker and its command-line tools
 #[derive(Parser, Debug)]
-#[command(version)]
+#[command(version, after_help = kafka_tools::HELP)]
 struct Cli {
     #[command(subcommand)]
     command: Command,

@@ -20,9 +20,9 @@ use crate::report::Report;
 const EXACTLY: i8 = 0;
 const THE_DEFAULT: i8 = 1;
 
-const USER: &str = "user";
-const CLIENT_ID: &str = "client-id";
-const IP: &str = "ip";
+pub(crate) const USER: &str = "user";
+pub(crate) const CLIENT_ID: &str = "client-id";
+pub(crate) const IP: &str = "ip";
 
 /// List, set and remove client quotas
 #[derive(Debug, Args)]
@@ -121,10 +121,10 @@ impl Whose {
 
 /// Quotas of one entity.
 #[derive(Debug, Serialize)]
-struct Listed {
+pub(crate) struct Listed {
     /// Names by type; null is the default.
-    entity: BTreeMap<String, Option<String>>,
-    quotas: BTreeMap<String, f64>,
+    pub(crate) entity: BTreeMap<String, Option<String>>,
+    pub(crate) quotas: BTreeMap<String, f64>,
 }
 
 /// Runs a `quota` command.
@@ -142,7 +142,7 @@ pub(crate) async fn run(args: QuotaArgs) -> Result<(), CliError> {
             report.end(result)
         }
         QuotaCommand::Remove { whose, keys, yes, dry_run } => {
-            let set = quotas(&client, &whose, true).await?;
+            let set = quotas(&client, &whose.names(), true).await?;
             let set: Vec<String> = set.into_iter().flat_map(|listed| listed.quotas.into_keys()).collect();
             if let Some(key) = keys.iter().find(|key| !set.contains(key)) {
                 let who = named(&whose.names());
@@ -176,14 +176,19 @@ fn limit(argument: &str) -> Result<(String, f64), String> {
     Ok((key.to_owned(), number))
 }
 
-async fn quotas(client: &Client, whose: &Whose, is_strict: bool) -> Result<Vec<Listed>, ClientError> {
+/// The quotas of the entities that have these types and names, and if `is_strict` no other types.
+pub(crate) async fn quotas(
+    client: &Client,
+    names: &[(&str, Option<&str>)],
+    is_strict: bool,
+) -> Result<Vec<Listed>, ClientError> {
     let component = |(kind, name): (&str, Option<&str>)| {
         ComponentData::default()
             .with_entity_type(text(kind))
             .with_match_type(if name.is_some() { EXACTLY } else { THE_DEFAULT })
             .with_match(name.map(text))
     };
-    let components = whose.names().into_iter().map(component).collect();
+    let components = names.iter().copied().map(component).collect();
     let request = DescribeClientQuotasRequest::default().with_components(components).with_strict(is_strict);
     let answer = client.ask(&request).await?;
     ClientError::check("quotas", answer.error_code, answer.error_message.as_deref())?;
@@ -200,7 +205,7 @@ async fn quotas(client: &Client, whose: &Whose, is_strict: bool) -> Result<Vec<L
 }
 
 async fn list(client: &Client, whose: &Whose, output: OutputArgs) -> Result<(), CliError> {
-    let listed = quotas(client, whose, false).await?;
+    let listed = quotas(client, &whose.names(), false).await?;
     if output.is_json() {
         return output::json(&listed);
     }
@@ -218,14 +223,13 @@ async fn list(client: &Client, whose: &Whose, output: OutputArgs) -> Result<(), 
     output::table(&["USER", "CLIENT-ID", "IP", "QUOTA", "VALUE"], &rows.collect::<Vec<_>>())
 }
 
-async fn alter(
+/// Sets quotas of one entity, and removes those without a value.
+pub(crate) async fn alter_quotas(
     client: &Client,
-    whose: &Whose,
-    changes: Vec<(String, Option<f64>)>,
+    names: &[(&str, Option<&str>)],
+    changes: &[(String, Option<f64>)],
     dry_run: bool,
-    report: &mut Report,
-) -> Result<(), CliError> {
-    let names = whose.names();
+) -> Result<(), ClientError> {
     let entity = names
         .iter()
         .map(|(kind, name)| EntityData::default().with_entity_type(text(kind)).with_entity_name(name.map(text)));
@@ -235,10 +239,23 @@ async fn alter(
     let entry = EntryData::default().with_entity(entity.collect()).with_ops(ops.collect());
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]).with_validate_only(dry_run);
     let answer = client.controller().await?.send(&request).await?;
-    let who = named(&names);
+    let who = named(names);
     for entry in &answer.entries {
         ClientError::check(format!("quotas of {who}"), entry.error_code, entry.error_message.as_deref())?;
     }
+    Ok(())
+}
+
+async fn alter(
+    client: &Client,
+    whose: &Whose,
+    changes: Vec<(String, Option<f64>)>,
+    dry_run: bool,
+    report: &mut Report,
+) -> Result<(), CliError> {
+    let names = whose.names();
+    alter_quotas(client, &names, &changes, dry_run).await?;
+    let who = named(&names);
     for (key, value) in changes {
         let (line, result) = match value {
             Some(value) if dry_run => (format!("would set {key}={value} for {who}"), "would set"),

@@ -1,5 +1,6 @@
 //! `jackdaw serve`: builds the configuration, starts a broker, and shuts it down cleanly on a signal.
 
+pub(crate) mod formatted;
 pub(crate) mod log_dedup;
 pub(crate) mod notify;
 
@@ -8,10 +9,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Args;
+use clap::{Args, FromArgMatches};
 use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
-use jackdaw_broker_core::config::{Config, ConfigSources, Listener};
+use jackdaw_broker_core::config::{Config, ConfigSources, Listener, Loaded};
 use jackdaw_broker_core::limits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
@@ -20,6 +21,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::console::embedded::{self, Embedded, EmbeddedArgs};
 use crate::human;
 use crate::stop::is_hangup_ignored;
+use formatted::Formatted;
 
 /// Start a broker
 ///
@@ -51,6 +53,22 @@ pub(crate) struct ServeArgs {
     exit_with_stdin: bool,
     #[command(flatten)]
     console: EmbeddedArgs,
+    /// Also log the line that scripts for Kafka wait for.
+    #[arg(skip)]
+    logs_as_kafka: bool,
+}
+
+impl ServeArgs {
+    /// The arguments of `kafka-server-start`.
+    pub(crate) fn for_kafka_script(file: &str, overrides: &[&str]) -> Result<ServeArgs, String> {
+        let mut arguments = vec!["serve".to_owned(), format!("--config={file}")];
+        arguments.extend(overrides.iter().map(|pair| format!("--override={pair}")));
+        let matches = ServeArgs::augment_args(clap::Command::new("serve")).try_get_matches_from(arguments);
+        match matches.and_then(|matches| ServeArgs::from_arg_matches(&matches)) {
+            Ok(args) => Ok(ServeArgs { logs_as_kafka: true, ..args }),
+            Err(error) => Err(error.to_string().lines().next().unwrap_or_default().to_owned()),
+        }
+    }
 }
 
 /// Open files that a broker of some hundred partitions and clients does with.
@@ -75,7 +93,7 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
         listen: args.listen,
         add_scram: args.add_scram,
     };
-    let loaded = match Config::load(&sources) {
+    let loaded = match load(sources) {
         Ok(loaded) => loaded,
         Err(errors) => return fail(&errors),
     };
@@ -96,7 +114,15 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return fail(&error),
     };
-    runtime.block_on(serve(loaded.config, console))
+    runtime.block_on(serve(loaded.config, console, args.logs_as_kafka))
+}
+
+/// Loads the configuration, with what `kafka-storage format` has recorded in its data directories.
+fn load(mut sources: ConfigSources) -> Result<Loaded, String> {
+    let loaded = Config::load(&sources).map_err(|errors| errors.to_string())?;
+    let Some(formatted) = Formatted::read(&loaded.config.log_dirs)? else { return Ok(loaded) };
+    formatted.add_to(&mut sources, &loaded.config);
+    Config::load(&sources).map_err(|errors| errors.to_string())
 }
 
 fn listeners_for_console(config: &Config) -> Vec<embedded::Listener> {
@@ -173,7 +199,7 @@ impl Stop {
     }
 }
 
-async fn serve(config: Config, console: Option<Embedded>) -> ExitCode {
+async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -> ExitCode {
     // Before the start, so that no signal is missed; each of them hears all.
     let (mut stop, mut stop_start) = match Stop::listen().and_then(|stop| Ok((stop, Stop::listen()?))) {
         Ok(both) => both,
@@ -195,6 +221,12 @@ async fn serve(config: Config, console: Option<Embedded>) -> ExitCode {
     let console =
         console.and_then(|it| it.spawn(&running.listening).inspect_err(|error| tracing::error!("{error}")).ok());
     announce(&running, console);
+    if logs_as_kafka {
+        let node = running.broker.config().node_id;
+        let line = format!("[KafkaRaftServer nodeId={node}] Kafka Server started (kafka.server.KafkaRaftServer)");
+        // Standard output may be closed.
+        let _ = writeln!(std::io::stdout(), "{line}");
+    }
     notify::tell(notify::READY);
     let refused = tokio::select! {
         () = stop.asked() => None,

@@ -304,6 +304,20 @@ async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Resu
 }
 
 async fn delete_named(client: &Client, names: &[&str], report: &mut Report) -> Result<(), CliError> {
+    for (name, result) in delete_topics(client, names).await? {
+        match result {
+            Ok(()) => report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?,
+            Err(error) => report.failed(&error),
+        }
+    }
+    Ok(())
+}
+
+/// Deletes topics, and returns the result for each.
+pub(crate) async fn delete_topics(
+    client: &Client,
+    names: &[&str],
+) -> Result<Vec<(String, Result<(), ClientError>)>, ClientError> {
     let controller = client.controller().await?;
     let request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS);
     let request = if controller.version::<DeleteTopicsRequest>()? >= 6 {
@@ -312,13 +326,10 @@ async fn delete_named(client: &Client, names: &[&str], report: &mut Report) -> R
     } else {
         request.with_topic_names(names.iter().map(|name| topic_name(name)).collect())
     };
-    let answer = controller.send(&request).await?;
-    for result in &answer.responses {
-        let name = result.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
-        match ClientError::check(format!("topic {name}"), result.error_code, result.error_message.as_deref()) {
-            Ok(()) => report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?,
-            Err(error) => report.failed(&error),
-        }
-    }
-    Ok(())
+    let results = controller.send(&request).await?.responses.into_iter().map(|it| {
+        let name = it.name.map(|name| name.to_string()).unwrap_or_default();
+        let result = ClientError::check(format!("topic {name}"), it.error_code, it.error_message.as_deref());
+        (name, result)
+    });
+    Ok(results.collect())
 }

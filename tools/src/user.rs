@@ -70,7 +70,7 @@ enum UserCommand {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Mechanism {
+pub(crate) enum Mechanism {
     #[value(name = "SCRAM-SHA-256", alias = "scram-sha-256")]
     Sha256,
     #[value(name = "SCRAM-SHA-512", alias = "scram-sha-512")]
@@ -78,17 +78,17 @@ enum Mechanism {
 }
 
 impl Mechanism {
-    const ALL: [Mechanism; 2] = [Mechanism::Sha256, Mechanism::Sha512];
+    pub(crate) const ALL: [Mechanism; 2] = [Mechanism::Sha256, Mechanism::Sha512];
 
     /// Kafka's number.
-    fn code(self) -> i8 {
+    pub(crate) fn code(self) -> i8 {
         match self {
             Mechanism::Sha256 => 1,
             Mechanism::Sha512 => 2,
         }
     }
 
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Mechanism::Sha256 => "SCRAM-SHA-256",
             Mechanism::Sha512 => "SCRAM-SHA-512",
@@ -108,10 +108,10 @@ impl Mechanism {
 }
 
 #[derive(Serialize)]
-struct Listed {
-    user: String,
-    mechanism: String,
-    iterations: i32,
+pub(crate) struct Listed {
+    pub(crate) user: String,
+    pub(crate) mechanism: String,
+    pub(crate) iterations: i32,
 }
 
 /// Runs a `user` command.
@@ -187,7 +187,13 @@ fn show_removal(name: &str, mechanisms: &[Mechanism], known: &[Listed], report: 
     Ok(())
 }
 
-fn credential(name: &str, mechanism: Mechanism, password: &str, iterations: i32) -> ScramCredentialUpsertion {
+/// Salts a password.
+pub(crate) fn credential(
+    name: &str,
+    mechanism: Mechanism,
+    password: &str,
+    iterations: i32,
+) -> ScramCredentialUpsertion {
     let salt = random_bytes(SALT_BYTES);
     ScramCredentialUpsertion::default()
         .with_name(text(name))
@@ -197,7 +203,8 @@ fn credential(name: &str, mechanism: Mechanism, password: &str, iterations: i32)
         .with_salt(salt.into())
 }
 
-async fn credentials(client: &Client, name: Option<&str>) -> Result<Vec<Listed>, ClientError> {
+/// The credentials of one user or of all, by user.
+pub(crate) async fn credentials(client: &Client, name: Option<&str>) -> Result<Vec<Listed>, ClientError> {
     let users = name.map(|name| vec![UserName::default().with_name(text(name))]);
     let answer = client.ask(&DescribeUserScramCredentialsRequest::default().with_users(users)).await?;
     ClientError::check("users", answer.error_code, answer.error_message.as_deref())?;

@@ -8,6 +8,7 @@ mod cli;
 mod console;
 mod dev;
 mod faults;
+mod kafka_tools;
 mod log;
 mod pipe;
 mod top;

@@ -119,6 +119,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ("docs/kafka.md", "", "begin jackdaw-data 'jackdaw serve --override group.initial.rebalance.delay.ms=0'"),
     ("docs/load-testing.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/top.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/kafka-tools.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/share-groups.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/upgrade.md", "", "three_nodes; jackdaw topic create orders"),
     (

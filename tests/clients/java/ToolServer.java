@@ -8,6 +8,7 @@ import org.apache.kafka.common.utils.Exit;
  *
  * Called as: ToolServer NAME=CLASS... A line on standard input is FILE, NAME and the tool's arguments, with tabs between them; all
  * that the tool prints goes to FILE, and the answer is a line with its exit status. Ends with standard input.
+ * If FILE is a directory, the tool's three standard streams are its files `in`, `out` and `err`.
  */
 public class ToolServer {
     /** Unwinds a tool that ends its process. */
@@ -24,32 +25,35 @@ public class ToolServer {
         public void printStackTrace(PrintWriter to) {}
     }
 
-    static volatile OutputStream target;
+    static class Redirect extends OutputStream {
+        volatile OutputStream target;
+
+        @Override
+        public void write(int b) throws IOException {
+            target.write(b);
+        }
+
+        @Override
+        public void write(byte[] bytes, int from, int count) throws IOException {
+            target.write(bytes, from, count);
+        }
+
+        @Override
+        public void flush() throws IOException {
+            target.flush();
+        }
+    }
+
     static Integer status;
 
     public static void main(String[] args) throws Exception {
         Map<String, String> classes = new HashMap<>();
         for (String arg : args) classes.put(arg.split("=")[0], arg.split("=")[1]);
         PrintStream answers = System.out;
-        // Scala's println keeps the first stream that it sees: so the stream stays, and its target changes.
-        PrintStream shared = new PrintStream(new OutputStream() {
-            @Override
-            public void write(int b) throws IOException {
-                target.write(b);
-            }
-
-            @Override
-            public void write(byte[] bytes, int from, int count) throws IOException {
-                target.write(bytes, from, count);
-            }
-
-            @Override
-            public void flush() throws IOException {
-                target.flush();
-            }
-        }, true);
-        System.setOut(shared);
-        System.setErr(shared);
+        // Scala's println keeps the first stream that it sees: so the streams stay, and their targets change.
+        Redirect out = new Redirect(), err = new Redirect();
+        System.setOut(new PrintStream(out, true));
+        System.setErr(new PrintStream(err, true));
         Exit.Procedure end = (code, message) -> {
             // A tool may catch what unwinds it, and end again: the first time is meant.
             if (status == null) status = code;
@@ -61,10 +65,16 @@ public class ToolServer {
         for (String line; (line = lines.readLine()) != null; ) {
             String[] words = line.split("\t");
             int ended;
-            try (OutputStream file = new BufferedOutputStream(new FileOutputStream(words[0]))) {
-                target = file;
+            boolean isDirectory = new File(words[0]).isDirectory();
+            try (OutputStream file = new BufferedOutputStream(new FileOutputStream(isDirectory ? words[0] + "/out" : words[0]));
+                    OutputStream errors = isDirectory ? new FileOutputStream(words[0] + "/err") : file;
+                    InputStream input = isDirectory ? new FileInputStream(words[0] + "/in") : InputStream.nullInputStream()) {
+                out.target = file;
+                err.target = errors;
+                System.setIn(input);
                 ended = run(classes.get(words[1]), Arrays.copyOfRange(words, 2, words.length));
-                shared.flush();
+                System.out.flush();
+                System.err.flush();
             }
             answers.println(ended);
             answers.flush();

@@ -13,7 +13,7 @@ use jackdaw_protocol::messages::ListGroupsRequest;
 use serde::Serialize;
 
 use super::survey::{Cause, Survey, Unknown};
-use crate::client::{Client, ClientError};
+use crate::client::{Client, ClientError, retry_while_loading};
 use find::{Found, GroupType};
 use lag::GroupLag;
 
@@ -57,10 +57,11 @@ pub(crate) struct Groups {
 /// The names, types and states of all groups. Waits for slow brokers.
 pub(crate) async fn list(client: &Client) -> Result<GroupList, ClientError> {
     let survey = Survey::patient(client);
-    Ok(GroupList { groups: listed(&survey).await?, unknown: survey.take_unknown() })
+    Ok(GroupList { groups: listed(&survey, true).await?, unknown: survey.take_unknown() })
 }
 
-async fn listed(survey: &Survey<'_>) -> Result<Vec<ListedGroup>, ClientError> {
+/// If `waits`, a coordinator that is loading its groups is retried.
+async fn listed(survey: &Survey<'_>, waits: bool) -> Result<Vec<ListedGroup>, ClientError> {
     let (nodes, lost) = survey.client.coordinators(CONSUMER_OFFSETS).await?;
     if lost > 0 {
         let reason = format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed");
@@ -68,9 +69,16 @@ async fn listed(survey: &Survey<'_>) -> Result<Vec<ListedGroup>, ClientError> {
     }
     let mut listed = BTreeMap::new();
     // A broker lists the groups that it coordinates.
-    for (node, response) in survey.send_to_each(&nodes, &ListGroupsRequest::default()).await {
+    let list = |node: i32| async move {
+        let response = survey.send(node, &ListGroupsRequest::default()).await?;
+        ClientError::check(format!("groups of broker {node}"), response.error_code, None).map(|()| response.groups)
+    };
+    let responses = nodes.iter().map(|&node| async move {
+        (node, if waits { retry_while_loading(|| list(node)).await } else { list(node).await })
+    });
+    for (node, response) in join_all(responses).await {
         let what = format!("groups of broker {node}");
-        let groups = match response.and_then(|it| ClientError::check(&what, it.error_code, None).map(|()| it.groups)) {
+        let groups = match response {
             Ok(groups) => groups,
             Err(error) => {
                 let reason = format!("the {what} are not listed: {error}");
@@ -98,7 +106,7 @@ pub(crate) async fn describe_all(client: &Client) -> Result<Groups, ClientError>
 }
 
 pub(super) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
-    let groups = describe_listed(survey, &listed(survey).await?, true).await;
+    let groups = describe_listed(survey, &listed(survey, false).await?, true).await;
     Ok(Groups { groups, unknown: survey.take_unknown() })
 }
 

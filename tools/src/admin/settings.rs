@@ -82,7 +82,8 @@ impl Setting {
     }
 }
 
-fn source_name(source: i8) -> &'static str {
+/// Kafka's name of a config source.
+pub(crate) fn source_name(source: i8) -> &'static str {
     match source {
         1 => "DYNAMIC_TOPIC_CONFIG",
         2 => "DYNAMIC_BROKER_CONFIG",

@@ -10,6 +10,8 @@ use super::{Client, ClientError, text};
 /// Kafka's config resource types.
 pub(crate) const RESOURCE_TOPIC: i8 = 2;
 pub(crate) const RESOURCE_BROKER: i8 = 4;
+pub(crate) const RESOURCE_BROKER_LOGGER: i8 = 8;
+pub(crate) const RESOURCE_CLIENT_METRICS: i8 = 16;
 pub(crate) const RESOURCE_GROUP: i8 = 32;
 
 /// The operations of IncrementalAlterConfigs.
@@ -21,6 +23,7 @@ pub(crate) fn resource_name(kind: i8, name: &str) -> String {
     match kind {
         RESOURCE_TOPIC => format!("topic {name}"),
         RESOURCE_GROUP => format!("group {name}"),
+        RESOURCE_CLIENT_METRICS => format!("client metrics subscription {name}"),
         _ if name.is_empty() => "all brokers".to_owned(),
         _ => format!("broker {name}"),
     }
@@ -77,7 +80,7 @@ impl Client {
             IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).with_validate_only(validate_only);
         let connection = match name.parse() {
             // A broker validates its own configs.
-            Ok(node) if kind == RESOURCE_BROKER => self.broker(node).await?,
+            Ok(node) if matches!(kind, RESOURCE_BROKER | RESOURCE_BROKER_LOGGER) => self.broker(node).await?,
             _ => self.controller().await?,
         };
         for result in connection.send(&request).await?.responses {

@@ -79,10 +79,12 @@ pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Repo
     Ok(())
 }
 
-async fn delete_one(client: &Client, name: &str) -> Result<(), ClientError> {
+/// Deletes an inactive group.
+pub(crate) async fn delete_one(client: &Client, name: &str) -> Result<(), ClientError> {
     let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(name)]);
-    let answer = client.coordinator(name).await?.send(&request).await?;
-    let code = answer.results.first().map_or(ResponseError::GroupIdNotFound.code(), |result| result.error_code);
+    let response =
+        client.send_to_coordinator(name, &request, |it| it.results.iter().map(|it| it.error_code).collect()).await?;
+    let code = response.results.first().map_or(ResponseError::GroupIdNotFound.code(), |result| result.error_code);
     let joined = code == ResponseError::NonEmptyGroup.code();
     ClientError::check(format!("group {name}"), code, joined.then_some("it now has active members: stop them first"))
 }
@@ -151,7 +153,12 @@ fn partitions<'a>(offsets: &'a Offsets, topic: &'a str) -> impl Iterator<Item = 
     offsets.keys().filter(move |(name, _)| name == topic).map(|&(_, index)| index)
 }
 
-async fn delete_committed_offsets(client: &Client, group: &str, due: &Offsets) -> Result<Results, ClientError> {
+/// Deletes the committed offsets of the partitions in `due`.
+pub(crate) async fn delete_committed_offsets(
+    client: &Client,
+    group: &str,
+    due: &Offsets,
+) -> Result<Results, ClientError> {
     let topic = |name: &str| {
         let partition = |index| OffsetDeleteRequestPartition::default().with_partition_index(index);
         OffsetDeleteRequestTopic::default()
@@ -161,7 +168,7 @@ async fn delete_committed_offsets(client: &Client, group: &str, due: &Offsets) -
     let request = OffsetDeleteRequest::default()
         .with_group_id(group_id(group))
         .with_topics(topics(due).into_iter().map(topic).collect());
-    let response = client.coordinator(group).await?.send(&request).await?;
+    let response = client.send_to_coordinator(group, &request, |it| vec![it.error_code]).await?;
     ClientError::check(format!("group {group}"), response.error_code, None)?;
     let mut results = Results::new();
     for topic in &response.topics {
@@ -181,7 +188,7 @@ async fn delete_start_offsets(client: &Client, group: &str, due: &Offsets) -> Re
     let request = DeleteShareGroupOffsetsRequest::default()
         .with_group_id(group_id(group))
         .with_topics(topics(due).into_iter().map(topic).collect());
-    let response = client.coordinator(group).await?.send(&request).await?;
+    let response = client.send_to_coordinator(group, &request, |it| vec![it.error_code]).await?;
     ClientError::check(format!("group {group}"), response.error_code, response.error_message.as_deref())?;
     let mut results = Results::new();
     for topic in &response.responses {

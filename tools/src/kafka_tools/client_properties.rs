@@ -7,9 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use tokio::time::Instant;
 
-use super::options::{Options, usage};
+use super::options::{Options, retry, usage};
 use super::print_error;
 use crate::client::{Client, READ_COMMITTED, READ_UNCOMMITTED, Topic};
 use crate::consume::session::{Mode, PARTITION_MAX_BYTES, Plan};
@@ -20,7 +19,6 @@ use crate::output::CliError;
 use crate::produce::batches::Settings;
 use crate::produce::{self, Compression};
 
-const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 /// A response must stay below the client's limit.
 const MAX_FETCH_BYTES: i32 = 128 << 20;
 /// Ignoring one of these would change which records are written or read, so they are rejected.
@@ -179,22 +177,6 @@ impl ClientProperties {
             (_, Some(age)) => Ok(Start::Time(human::now_ms().saturating_sub(age).max(0))),
             _ => Err(self
                 .invalid("auto.offset.reset", &"Jackdaw's tools support earliest, latest and by_duration:PnDTnHnMnS")),
-        }
-    }
-}
-
-/// Retries as Kafka's clients do, because scripts start these tools concurrently with the broker.
-async fn retry<T>(timeout: Option<Duration>, attempt: impl AsyncFn() -> Result<T, CliError>) -> Result<T, CliError> {
-    let (started, mut is_reported) = (Instant::now(), false);
-    loop {
-        match attempt().await {
-            Err(CliError::Client(error)) if error.is_retriable() && timeout.is_none_or(|it| started.elapsed() < it) => {
-                if !std::mem::replace(&mut is_reported, true) {
-                    print_error(&format!("Retrying: {error}"));
-                }
-                tokio::time::sleep(RETRY_BACKOFF).await;
-            }
-            result => return result,
         }
     }
 }

@@ -5,10 +5,11 @@ use std::ffi::OsString;
 use std::fmt::Display;
 use std::path::Path;
 use std::str::FromStr;
+use std::time::{Duration, Instant};
 
 use jackdaw_security::client::Entrance;
 
-use super::Tool;
+use super::{Tool, print_error};
 use crate::client::{self, Client};
 use crate::output::{self, CliError};
 
@@ -79,6 +80,10 @@ pub(super) const CONNECTION: &[Flag] = &[
     Flag::value("bootstrap-server", "HOST:PORT,...", "The brokers to connect to").or(&["broker-list"]),
     Flag::value("command-config", "FILE", "Client properties for TLS and SASL"),
 ];
+
+/// The default of `default.api.timeout.ms`.
+const API_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
 /// A parsed command line.
 #[derive(Debug, Default)]
@@ -185,11 +190,32 @@ impl Options {
         Ok(properties)
     }
 
-    /// Connects as the flags of [`CONNECTION`] specify.
+    /// The one flag among `actions` that is given.
+    pub(super) fn action(&self, actions: &[&'static str]) -> Result<&'static str, CliError> {
+        let mut given = actions.iter().copied().filter(|action| self.has(action));
+        match (given.next(), given.next()) {
+            (Some(action), None) => Ok(action),
+            _ => Err(usage(format!("Command must include exactly one action: --{}", actions.join(", --")))),
+        }
+    }
+
+    /// Connects as the flags of [`CONNECTION`] specify, and waits for a broker for `default.api.timeout.ms`.
     pub(super) async fn client(&self) -> Result<Client, CliError> {
+        let configured = self.properties("command-config", "")?.remove("default.api.timeout.ms");
+        let timeout = configured.map(|ms| {
+            ms.trim().parse().map_err(|_| usage(format!("Invalid value {ms} for configuration default.api.timeout.ms")))
+        });
+        self.client_within(timeout.transpose()?.map_or(API_TIMEOUT, Duration::from_millis)).await
+    }
+
+    /// Like [`Options::client`], with another timeout.
+    pub(super) async fn client_within(&self, timeout: Duration) -> Result<Client, CliError> {
         let bootstrap = addresses(self.required("bootstrap-server")?)?;
-        let entrance = self.value("command-config")?.map(|path| client::read_entrance(Path::new(path))).transpose();
-        Ok(Client::connect_by(&bootstrap, entrance.map_err(usage)?.unwrap_or_default()).await?)
+        retry(Some(timeout), async || {
+            let entrance = self.value("command-config")?.map(|path| client::read_entrance(Path::new(path))).transpose();
+            Ok(Client::connect_by(&bootstrap, entrance.map_err(usage)?.unwrap_or_default()).await?)
+        })
+        .await
     }
 
     /// Connects with client properties. `--bootstrap-server` overrides their `bootstrap.servers`.
@@ -201,6 +227,25 @@ impl Options {
         let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
         let entrance = Entrance::new(properties, read).map_err(|error| usage(error.to_string()))?;
         Ok(Client::connect_by(&addresses(servers)?, entrance).await?)
+    }
+}
+
+/// Retries as Kafka's clients do, because scripts start these tools concurrently with the broker.
+pub(super) async fn retry<T>(
+    timeout: Option<Duration>,
+    attempt: impl AsyncFn() -> Result<T, CliError>,
+) -> Result<T, CliError> {
+    let (started, mut is_reported) = (Instant::now(), false);
+    loop {
+        match attempt().await {
+            Err(CliError::Client(error)) if error.is_retriable() && timeout.is_none_or(|it| started.elapsed() < it) => {
+                if !std::mem::replace(&mut is_reported, true) {
+                    print_error(&format!("Retrying: {error}"));
+                }
+                tokio::time::sleep(RETRY_BACKOFF).await;
+            }
+            result => return result,
+        }
     }
 }
 

@@ -122,8 +122,11 @@ fn missing(name: &str) -> ClientError {
 
 /// Waits for the group's coordinator. Fails with GROUP_ID_NOT_FOUND if the group does not exist.
 pub(crate) async fn find(client: &Client, name: &str) -> Result<Found, ClientError> {
-    let (coordinator, _) = client.reach_coordinator(name, false).await?;
-    find_one_at(&Survey::patient(client), coordinator, name).await
+    client::retry_while_loading(|| async move {
+        let (coordinator, _) = client.reach_coordinator(name, false).await?;
+        find_one_at(&Survey::patient(client), coordinator, name).await
+    })
+    .await
 }
 
 pub(super) async fn find_one_at(survey: &Survey<'_>, coordinator: i32, name: &str) -> Result<Found, ClientError> {

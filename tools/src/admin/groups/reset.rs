@@ -216,7 +216,11 @@ fn commit_request(plan: &Plan) -> OffsetCommitRequest {
 }
 
 async fn commit(client: &Client, plan: &Plan) -> Result<Codes, ClientError> {
-    let response = client.coordinator(&plan.group).await?.send(&commit_request(plan)).await?;
+    let response = client
+        .send_to_coordinator(&plan.group, &commit_request(plan), |response| {
+            response.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code).collect()
+        })
+        .await?;
     let mut codes = Codes::new();
     for topic in &response.topics {
         for partition in &topic.partitions {
@@ -245,7 +249,8 @@ fn start_offsets_request(plan: &Plan) -> AlterShareGroupOffsetsRequest {
 
 /// Sets the start offsets of a share group, which discards its delivery counts.
 async fn alter_start_offsets(client: &Client, plan: &Plan) -> Result<Codes, ClientError> {
-    let response = client.coordinator(&plan.group).await?.send(&start_offsets_request(plan)).await?;
+    let response =
+        client.send_to_coordinator(&plan.group, &start_offsets_request(plan), |it| vec![it.error_code]).await?;
     ClientError::check(format!("group {}", plan.group), response.error_code, response.error_message.as_deref())?;
     let mut codes = Codes::new();
     for topic in &response.responses {

@@ -1,0 +1,118 @@
+//! The emulated Kafka tools, where they cannot be compared with the real ones. The scenario `emulated-tools` does that.
+
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use jackdaw_test_support::broker::{Options, binary, repository};
+use jackdaw_test_support::commands::{self, Ended};
+use rustix::process::{Pid, Signal, kill_process};
+
+const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
+
+fn command(directory: &Path, line: &str) -> Command {
+    let mut command = Command::new(binary());
+    command.current_dir(directory).args(line.split(' '));
+    command
+}
+
+fn run(directory: &Path, line: &str) -> Ended {
+    commands::run(&mut command(directory, line), "")
+}
+
+fn free_address() -> String {
+    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+}
+
+/// A process that is killed when the test ends.
+struct Background(Child);
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn every_packaged_link_selects_its_tool_and_names_an_unsupported_flag() {
+    let directory = tempfile::tempdir().unwrap();
+    for name in std::fs::read_to_string(repository().join("packaging/kafka-tools")).unwrap().lines() {
+        let link = directory.path().join(format!("{name}.sh"));
+        std::os::unix::fs::symlink(binary(), &link).unwrap();
+        assert!(commands::run(Command::new(link).arg("--help"), "").expect(0).out.starts_with(&format!("{name}: ")));
+        let rejected = run(directory.path(), &format!("{name} --zookeeper host")).expect(1);
+        assert!(rejected.err.starts_with("--zookeeper is not a recognized option"), "{}", rejected.err);
+    }
+}
+
+#[test]
+fn formatted_controllers_form_their_cluster_with_its_id_and_user() {
+    let scratch = tempfile::tempdir().unwrap();
+    let directory = scratch.path();
+    let (clients, controllers) = ([(); 2].map(|()| free_address()), [(); 2].map(|()| free_address()));
+    let initial = format!("0@{}:{CLUSTER_ID},1@{}:{CLUSTER_ID}", controllers[0], controllers[1]);
+    let start = |node: usize| {
+        let properties = format!(
+            "node.id={node}\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\nlog.dirs=data-{node}\n\
+             listeners=PLAINTEXT://{},CONTROLLER://{}\ncontroller.quorum.bootstrap.servers={}\n",
+            clients[node],
+            controllers[node],
+            controllers.join(",")
+        );
+        std::fs::write(directory.join(node.to_string()), properties).unwrap();
+        let user = "SCRAM-SHA-512=[name=admin,password=hunter2,iterations=8192]";
+        run(directory, &format!("kafka-storage format -t {CLUSTER_ID} -c {node} -I {initial} -S {user}")).expect(0);
+        let line = format!("kafka-server-start.sh {node} --override num.partitions=5");
+        Background(command(directory, &line).stdout(Stdio::piped()).spawn().unwrap())
+    };
+    let mut nodes = [start(0), start(1)];
+    let mut lines = BufReader::new(nodes[0].0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.next().unwrap().contains(CLUSTER_ID));
+    assert!(lines.any(|line| line.contains("Kafka Server started")));
+    assert!(!std::fs::read_to_string(directory.join("data-0/format.json")).unwrap().contains("hunter2"));
+
+    let describe = |entity: &str| {
+        run(directory, &format!("kafka-configs --bootstrap-server {} --describe {entity}", clients[0])).expect(0).out
+    };
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(30);
+    while !describe("--user admin").contains("'admin' are SCRAM-SHA-512=iterations=8192") {
+        assert!(std::time::Instant::now() < deadline, "the initial user was not created");
+    }
+    assert!(describe("--broker 0 --all").contains("  num.partitions=5 "));
+}
+
+#[test]
+fn a_daemon_starts_in_the_background() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (directory, address) = (scratch.path(), free_address());
+    std::fs::write(directory.join("server"), format!("listeners=PLAINTEXT://{address}\nlog.dirs=data\n")).unwrap();
+    run(directory, "kafka-server-start -daemon server").expect(0);
+    let listed = run(directory, &format!("kafka-topics --bootstrap-server {address} --list"));
+    // The daemon is the only process that works in this test's directory.
+    let directory = directory.canonicalize().unwrap();
+    for process in std::fs::read_dir("/proc").unwrap().flatten() {
+        if std::fs::read_link(process.path().join("cwd")).is_ok_and(|cwd| cwd == directory) {
+            let pid = Pid::from_raw(process.file_name().to_str().unwrap().parse().unwrap()).unwrap();
+            kill_process(pid, Signal::KILL).unwrap();
+        }
+    }
+    listed.expect(0);
+    assert!(directory.join("logs/kafkaServer.out").exists());
+}
+
+#[test]
+fn admin_tools_wait_for_a_broker_and_the_health_check_does_not() {
+    let (directory, address) = (repository(), free_address());
+    run(directory, &format!("kafka-broker-api-versions --bootstrap-server {address}")).expect(1);
+    run(directory, &format!("kafka-consumer-groups --bootstrap-server {address} --list --timeout 1")).expect(1);
+
+    let line = format!("kafka-topics --bootstrap-server PLAINTEXT://{address} --create --topic early");
+    let mut create = command(directory, &line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut report = String::new();
+    BufReader::new(create.stderr.take().unwrap()).read_line(&mut report).unwrap();
+    assert!(report.starts_with("Retrying: cannot connect"), "{report}");
+    let _broker = Options::new().argument("--listen").argument(&address).start();
+    assert_eq!(commands::finish(create, "").expect(0).out, "Created topic early.\n");
+}
