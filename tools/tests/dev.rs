@@ -12,6 +12,26 @@ use tempfile::TempDir;
 
 struct Dev(TempDir);
 
+/// Kills `jackdaw dev` if a test fails before it has stopped.
+struct Running(Child);
+
+impl Running {
+    fn send(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.0), signal).unwrap();
+    }
+
+    fn exit_code(mut self) -> Option<i32> {
+        self.0.wait().unwrap().code()
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 impl Dev {
     fn new() -> Dev {
         Dev(tempfile::tempdir().unwrap())
@@ -30,9 +50,9 @@ impl Dev {
     }
 
     /// Starts it, and returns its output up to the line that begins with `ready`.
-    fn start(&self, arguments: &[&str]) -> (Child, Vec<String>) {
-        let mut child = self.command(arguments).stdout(Stdio::piped()).spawn().unwrap();
-        let (mut lines, mut seen) = (BufReader::new(child.stdout.as_mut().unwrap()).lines(), Vec::<String>::new());
+    fn start(&self, arguments: &[&str]) -> (Running, Vec<String>) {
+        let mut child = Running(self.command(arguments).stdout(Stdio::piped()).spawn().unwrap());
+        let (mut lines, mut seen) = (BufReader::new(child.0.stdout.as_mut().unwrap()).lines(), Vec::<String>::new());
         while !seen.last().is_some_and(|line| line.starts_with("ready")) {
             seen.push(lines.next().expect("it exited before it was ready").unwrap());
         }
@@ -42,10 +62,6 @@ impl Dev {
     fn files_left(&self) -> usize {
         std::fs::read_dir(self.0.path()).unwrap().count()
     }
-}
-
-fn send(child: &Child, signal: Signal) {
-    kill_process(Pid::from_child(child), signal).unwrap();
 }
 
 fn after<'a>(lines: &'a [String], prefix: &str) -> &'a str {
@@ -66,7 +82,7 @@ fn a_command_gets_a_broker_with_its_topics_and_its_exit_code_is_returned() {
 #[test]
 fn a_cluster_replicates_its_topics_and_survives_a_killed_node() {
     let dev = Dev::new();
-    let (mut child, lines) = dev.start(&["--nodes", "3", "--port", "0", "--topic", "orders:3"]);
+    let (child, lines) = dev.start(&["--nodes", "3", "--port", "0", "--topic", "orders:3"]);
     let bootstrap = after(&lines, "ready: KAFKA_BOOTSTRAP_SERVERS=");
     let run = |arguments: &[&str], input| {
         commands::run(Command::new(binary()).args(arguments).args(["-b", bootstrap]), input).expect(0).out
@@ -76,10 +92,10 @@ fn a_cluster_replicates_its_topics_and_survives_a_killed_node() {
     let node = after(&lines, "node 2: ").rsplit(' ').next().unwrap();
     kill_process(Pid::from_raw(node.parse().unwrap()).unwrap(), Signal::KILL).unwrap();
     run(&["produce", "orders"], "c\n");
-    assert_eq!(run(&["consume", "orders", "--from-beginning", "-c", "3"], "").lines().count(), 3);
+    assert_eq!(run(&["consume", "orders", "--from-beginning", "-n", "3"], "").lines().count(), 3);
     TcpStream::connect(after(&lines, "console: http://")).unwrap();
-    send(&child, Signal::INT);
-    assert!(child.wait().unwrap().success());
+    child.send(Signal::INT);
+    assert_eq!(child.exit_code(), Some(0));
     assert_eq!(dev.files_left(), 0);
 }
 
@@ -88,30 +104,29 @@ fn an_interrupted_command_can_use_the_broker_while_it_cleans_up() {
     let dev = Dev::new();
     let script =
         r#"trap '"$JACKDAW" topic delete orders --yes && exit 42' INT; echo ready; while :; do sleep 0.05; done"#;
-    let (mut child, _) = dev.start(&["--port", "0", "--topic", "orders", "--", "sh", "-c", script]);
-    send(&child, Signal::INT);
-    assert_eq!(child.wait().unwrap().code(), Some(42));
+    let (child, _) = dev.start(&["--port", "0", "--topic", "orders", "--", "sh", "-c", script]);
+    child.send(Signal::INT);
+    assert_eq!(child.exit_code(), Some(42));
     assert_eq!(dev.files_left(), 0);
 }
 
 #[test]
 fn a_second_signal_kills_a_command_that_ignores_the_first() {
     let dev = Dev::new();
-    let (mut child, _) = dev.start(&["--port", "0", "--", "sh", "-c", "trap '' INT TERM; echo ready; sleep 600"]);
-    send(&child, Signal::INT);
-    send(&child, Signal::TERM);
-    assert_eq!(child.wait().unwrap().code(), Some(128 + 9));
+    let (child, _) = dev.start(&["--port", "0", "--", "sh", "-c", "trap '' INT TERM; echo ready; sleep 600"]);
+    child.send(Signal::INT);
+    child.send(Signal::TERM);
+    assert_eq!(child.exit_code(), Some(128 + 9));
     assert_eq!(dev.files_left(), 0);
 }
 
 #[test]
 fn after_sigkill_the_broker_exits_and_the_next_run_deletes_its_data() {
     let dev = Dev::new();
-    let (mut child, lines) = dev.start(&["--port", "0"]);
+    let (child, lines) = dev.start(&["--port", "0"]);
     dev.script(&[], "true").expect(0);
     assert_eq!(dev.files_left(), 1, "the directory of a running broker stays");
-    child.kill().unwrap();
-    child.wait().unwrap();
+    drop(child);
     let status = format!("/proc/{}/status", after(&lines, "node 1: ").rsplit(' ').next().unwrap());
     let deadline = Instant::now() + Duration::from_secs(30);
     while std::fs::read_to_string(&status).is_ok_and(|status| !status.contains("(zombie)")) {

@@ -21,7 +21,7 @@ const DEFAULTS: &[&str] = &[
     "offsets.topic.num.partitions=3",
     "transaction.state.log.num.partitions=3",
     "share.coordinator.state.topic.num.partitions=3",
-    "write.caching=true",
+    "log.write.caching=true",
 ];
 
 /// Settings that say where a node listens and stores its data.
