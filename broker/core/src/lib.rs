@@ -4,7 +4,7 @@
 //! first, and not the reverse.
 //!
 //! 1. [`limits`], [`budget`], [`clock`], [`latency`], [`pattern`], [`config`], [`metadata`], [`TopicPartition`], and the state machines [`group`], [`txn`],
-//!    [`fetch`] and [`quota`]
+//!    [`fetch`], [`mirroring`] and [`quota`]
 //! 2. [`controller`]: the active controller's decisions about the metadata
 //!
 //! Only [`config`] opens a file, and only [`clock`] reads the time.
@@ -19,6 +19,7 @@ pub mod group;
 pub mod latency;
 pub mod limits;
 pub mod metadata;
+pub mod mirroring;
 pub mod pattern;
 pub mod quota;
 pub mod share;
