@@ -4,6 +4,7 @@
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
+//! - `mirror_reports`: events of mirror partitions.
 //! - `members`, `growth`, `features`: on the active controller, broker fencing, growth from one node, and feature levels.
 
 pub(crate) mod auto_create;
@@ -14,4 +15,5 @@ pub(crate) mod growth;
 pub(crate) mod join;
 pub(crate) mod lifecycle;
 pub(crate) mod members;
+pub(crate) mod mirror_reports;
 pub(crate) mod producer_ids;

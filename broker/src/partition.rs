@@ -2,6 +2,7 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log.
+//! - `mirror`: a leader that appends the batches of another cluster.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
@@ -33,6 +34,7 @@ pub mod follower;
 mod lag_watch;
 pub mod leader;
 mod location;
+mod mirror;
 pub(crate) mod read;
 mod removal;
 pub(crate) mod retained_sets;
@@ -66,6 +68,8 @@ use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
+pub(crate) use mirror::MirrorError;
+use mirror::MirrorGate;
 pub(crate) use removal::RemovalLimits;
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
@@ -130,6 +134,7 @@ pub struct Partition {
     config: ArcSwap<TopicConfig>,
     /// The configuration asks for syncs that nobody waits for.
     flushes: AtomicBool,
+    mirror: MirrorGate,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
@@ -188,6 +193,7 @@ impl Partition {
             changing_role: Mutex::new(()),
             raising_alone: Mutex::new(()),
             flushes: AtomicBool::new(asks_for_flushes(&config)),
+            mirror: MirrorGate::new(config.mirror),
             config: ArcSwap::new(config),
             replicated_offset: AtomicI64::new(0),
             is_lag_watched: AtomicBool::new(false),
@@ -278,6 +284,8 @@ impl Partition {
     pub(crate) fn known_epoch_end(&self, requested: i32) -> Result<Option<(i32, i64)>, NotServed> {
         match self.epoch_end_offset(requested) {
             None if !self.knows_end() => Err(self.role.load().not_leader()),
+            // Consumers validate their positions again after the stop, which raises the leader epoch.
+            Some((epoch, end)) if self.may_continue_at_source(end) => Ok(Some((epoch, i64::MAX))),
             end => Ok(end),
         }
     }
@@ -306,6 +314,7 @@ impl Partition {
     pub fn set_config(&self, config: Arc<TopicConfig>) {
         self.log().update_config(config.shared_log());
         let flushes = asks_for_flushes(&config);
+        self.mirror.set(config.mirror);
         self.config.store(config);
         self.flushes.store(flushes, Ordering::Release);
         self.notify_fetcher();
@@ -352,6 +361,11 @@ impl Partition {
         if !role.leads() {
             let refused = AppendError::Fenced { epoch: role.epoch, current: role.epoch };
             results.resize(first + batches.len(), Err(refused));
+            return role.epoch;
+        }
+        if self.is_mirror() {
+            let rejected = AppendError::InvalidRecord { reason: "a mirror topic accepts no local writes" };
+            results.resize(first + batches.len(), Err(rejected));
             return role.epoch;
         }
         self.append_to(location, role.epoch, batches, (origin, check), now_ms, results);

@@ -380,6 +380,7 @@ impl Running {
         tasks.push(tokio::spawn(producer_expiry::run(broker.clone())));
         tasks.push(tokio::spawn(crate::tasks::cleaner::run(broker.cleaner.clone())));
         tasks.push(tokio::spawn(replication::run(broker.clone())));
+        tasks.push(tokio::spawn(crate::mirror::leaders::run(broker.clone())));
         tasks.push(tokio::spawn(leader_balance::run(broker.clone())));
         monitor.attach(broker.clone());
         tasks.push(self.liveness.spawn(members::run(broker.clone())));

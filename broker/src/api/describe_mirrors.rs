@@ -6,7 +6,8 @@
 use std::collections::HashSet;
 
 use jackdaw_broker_core::metadata::image::TopicImage;
-use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorTopic};
+use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState, MirrorTopic};
+use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 use jackdaw_protocol::messages::describe_mirrors_response::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic,
 };
@@ -36,14 +37,14 @@ impl Handler for DescribeMirrorsRequest {
 fn describe(ctx: &Context<'_>, names: &[StrBytes]) -> Result<DescribeMirrorsResponse, TooLarge> {
     let (registry, mut limit) = (ctx.broker.topics.registry(), ResponseLimit::new(ctx));
     let (image, names) = (&registry.image, names.iter().map(StrBytes::as_str).collect::<HashSet<_>>());
-    let mut mirrors = Vec::new();
+    let (mut mirrors, now_ms) = (Vec::new(), ctx.broker.clock.now_ms());
     for (name, stored) in image.mirrors.by_name.iter() {
         if !names.is_empty() && !names.contains(name.as_str()) {
             continue;
         }
         let topics = image.mirrors.topics_of(name).filter_map(|(id, state)| Some((image.topic_by_id(id)?, state)));
         let visible = topics.filter(|(it, _)| ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, &it.name));
-        let mut topics = limit.collect(visible.map(|(image, state)| topic(&registry, image, state)))?;
+        let mut topics = limit.collect(visible.map(|(image, state)| topic(&registry, image, state, now_ms)))?;
         topics.sort_unstable_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
         mirrors.push(limit.admit(|| mirror(name, stored))?.with_topics(topics));
     }
@@ -71,7 +72,7 @@ fn mirror(name: &str, mirror: &Mirror) -> DescribedMirror {
         .with_failback(mirror.failback)
 }
 
-fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic) -> DescribedMirrorTopic {
+fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorTopic {
     let hosted = registry.topic_by_id(image.id).into_iter().flat_map(|topic| topic.partitions());
     let led = hosted.filter(|partition| partition.is_leader());
     DescribedMirrorTopic::default()
@@ -81,14 +82,22 @@ fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic) -> Descri
         .with_cause(state.problem.as_ref().map(|problem| StrBytes::from_static_str(problem.cause.name())))
         .with_reason(state.problem.as_ref().map(|problem| wire(&problem.reason)))
         .with_partition_count(i32::try_from(image.partitions.len()).unwrap_or(i32::MAX))
-        .with_partitions(led.map(|led| partition(led, state)).collect())
+        .with_partitions(led.map(|led| partition(led, state, now_ms)).collect())
 }
 
-fn partition(partition: &Partition, state: &MirrorTopic) -> DescribedMirrorPartition {
+fn partition(partition: &Partition, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorPartition {
     let stored = state.partition(partition.index());
+    let mut progress = partition.mirror_progress(now_ms);
+    if state.state == MirrorState::Stopped {
+        progress = MirrorProgress { end_offset: progress.end_offset, ..MirrorProgress::default() };
+    }
     DescribedMirrorPartition::default()
         .with_index(partition.index())
-        .with_end_offset(partition.log().high_watermark())
+        .with_end_offset(progress.end_offset)
+        .with_source_high_watermark(progress.source_high_watermark.unwrap_or(-1))
+        .with_lag_ms(progress.lag_ms.unwrap_or(-1))
+        .with_last_contact_ms(progress.last_contact_ms.unwrap_or(-1))
+        .with_error(progress.error.as_deref().map(wire))
         .with_diverged_at(stored.diverged_at.unwrap_or(-1))
         .with_lost_offsets(stored.lost_offsets.unwrap_or(0))
 }

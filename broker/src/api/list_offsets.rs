@@ -185,6 +185,7 @@ fn needs_disk(partition: &Partition, timestamp: i64) -> bool {
         0.. | MAX_TIMESTAMP => true,
         // Their leader epoch is read under the append lock.
         EARLIEST | EARLIEST_LOCAL => partition.is_stalled(),
+        LATEST => partition.is_mirror() && partition.is_stalled(),
         _ => false,
     }
 }
@@ -263,11 +264,14 @@ fn offset(partition: &Partition, timestamp: i64, end: i64) -> Result<Option<Time
     let log = partition.log();
     let at = |offset, leader_epoch| TimestampOffset { offset, timestamp: UNKNOWN, leader_epoch };
     let found = match timestamp {
+        // A mirror's next records have the source's epochs. Clients stop committing if those are below the epoch given here.
+        LATEST if partition.is_mirror() => return Ok(Some(at(end, log.epoch_at(end - 1).unwrap_or(-1)))),
         LATEST => return Ok(Some(at(end, partition.leader_epoch()))),
         EARLIEST | EARLIEST_LOCAL => {
             let start = log.log_start_offset();
-            // An empty log has no epoch but that of now.
-            let none = if start == log.log_end_offset() { partition.leader_epoch() } else { -1 };
+            // The first record of an empty log will have the current epoch, unless it comes from a source.
+            let none =
+                if start == log.log_end_offset() && !partition.is_mirror() { partition.leader_epoch() } else { -1 };
             return Ok(Some(at(start, log.epoch_at(start).unwrap_or(none))));
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(Some(at(UNKNOWN, -1))),

@@ -310,6 +310,22 @@ impl Leader {
             || others.any(|follower| follower.followed_at() >= then && !follower.followed_at().is_zero())
     }
 
+    /// The log of a mirror now ends at `end`. A follower that had more counts again once it has truncated its log and fetched.
+    pub(super) fn truncated_to(&mut self, end: i64) {
+        self.epoch_start = self.epoch_start.min(end);
+        self.committed = self.committed.min(end);
+        self.deleted = self.deleted.min(end);
+        for follower in self.followers.iter_mut().filter(|follower| follower.end > Some(end)) {
+            follower.leave_session();
+            follower.end = None;
+        }
+    }
+
+    /// Whether every follower in the ISR has fetched from an offset at which its log agrees with this one.
+    pub(super) fn has_isr_fetched(&self) -> bool {
+        self.followers.iter().all(|follower| follower.end.is_some() || !self.counts(follower.id))
+    }
+
     /// Where the log of a follower starts, as far as it has said.
     #[must_use]
     pub fn log_start_of(&self, id: i32) -> Option<i64> {

@@ -121,7 +121,7 @@ pub(crate) enum ReadFailure {
     OutOfRange {
         log_start_offset: Option<i64>,
     },
-    /// The consumer is ahead of this follower (KIP-392), or of this former leader.
+    /// The consumer is ahead of this follower (KIP-392), of this former leader, or of this mirror.
     AheadOfReplica {
         is_leader: bool,
     },
@@ -188,7 +188,7 @@ impl Partition {
         read: &mut PartitionRead,
     ) -> Result<(), ReadFailure> {
         let offset = params.fetch_offset;
-        read.divergence = self.divergence(params.last_fetched_epoch, offset);
+        read.divergence = self.consumer_divergence(params.last_fetched_epoch, offset);
         if let Some(rack) = consumer.rack.filter(|_| read.divergence.is_none()) {
             read.preferred_replica = self
                 .near(rack, |follower| follower.log_start <= offset && follower.end.is_some_and(|end| end >= offset));
@@ -197,7 +197,9 @@ impl Partition {
             return Ok(());
         }
         read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
-            ReadError::OutOfRange { offset, end, .. } if offset > end && !self.knows_end() => {
+            ReadError::OutOfRange { offset, end, .. }
+                if offset > end && (self.follows_source() || !self.knows_end()) =>
+            {
                 ReadFailure::AheadOfReplica { is_leader: self.is_leader() }
             }
             ReadError::OutOfRange { .. } => ReadFailure::OutOfRange { log_start_offset: None },

@@ -569,7 +569,7 @@ impl Partition {
 
     /// Cuts the log where it parts from that of the leader of `epoch`; whether this broker still follows it.
     pub fn truncate(&self, epoch: i32, offset: i64) -> Result<bool, StorageError> {
-        // The role stays what it is while the log is cut: a log that this broker leads is never cut.
+        // The role must not change meanwhile: a follower's truncation never applies to a log that this broker leads.
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
         if follows {

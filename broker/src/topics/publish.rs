@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
+use jackdaw_broker_core::metadata::mirrors::{MirrorState, Mirrors};
 use uuid::Uuid;
 
 use super::dynamic::layers;
@@ -63,6 +64,7 @@ impl Hosting {
         let mut opener = Opener {
             update: &mut update,
             found,
+            mirrors: &image.mirrors,
             defaults: None,
             new_defaults,
             brokers_changed: touched.everything || may_recreate_now,
@@ -100,6 +102,7 @@ impl Hosting {
 struct Opener<'a, 'u> {
     update: &'a mut Update<'u>,
     found: &'a mut FoundLogs,
+    mirrors: &'a Mirrors,
     /// The settings that all topics without overrides share, once one needs them.
     defaults: Option<Arc<TopicConfig>>,
     new_defaults: bool,
@@ -113,8 +116,16 @@ struct Opener<'a, 'u> {
 impl Opener<'_, '_> {
     fn settle_topic(&mut self, image: &Arc<TopicImage>) {
         let before = self.update.registry.topic_by_id(image.id).cloned();
-        let same_config = before.as_ref().filter(|before| !self.new_defaults && before.image.configs == image.configs);
-        let config = same_config.map_or_else(|| self.resolve_config(image), |before| before.config.clone());
+        // Each change of a mirror topic's state raises its leader epochs, so it is among the topics that changed.
+        let mirror = match self.mirrors.topic(image.id).map(|topic| topic.state) {
+            None | Some(MirrorState::Stopped) => MirrorMode::Writable,
+            Some(MirrorState::Stopping) => MirrorMode::Stopping,
+            Some(_) => MirrorMode::Following,
+        };
+        let same_config = before.as_ref().filter(|before| {
+            !self.new_defaults && before.image.configs == image.configs && before.config.mirror == mirror
+        });
+        let config = same_config.map_or_else(|| self.resolve_config(image, mirror), |before| before.config.clone());
         let mut topic = match &before {
             Some(before) => Topic { image: image.clone(), config, ..Topic::clone(before) },
             None => Topic {
@@ -144,12 +155,14 @@ impl Opener<'_, '_> {
         self.update.put(topic);
     }
 
-    fn resolve_config(&mut self, topic: &TopicImage) -> Arc<TopicConfig> {
+    fn resolve_config(&mut self, topic: &TopicImage, mirror: MirrorMode) -> Arc<TopicConfig> {
         let config = self.update.hosting.config.load();
-        match topic.configs.is_empty() {
-            true => self.defaults.get_or_insert_with(|| Arc::new(config.topic_defaults.clone())).clone(),
-            false => Arc::new(TopicConfig::resolve(&topic.configs, &config)),
+        if topic.configs.is_empty() && mirror == MirrorMode::Writable {
+            return self.defaults.get_or_insert_with(|| Arc::new(config.topic_defaults.clone())).clone();
         }
+        let mut resolved = TopicConfig::resolve(&topic.configs, &config);
+        resolved.mirror = mirror;
+        Arc::new(resolved)
     }
 
     fn settle(&mut self, topic: &mut Topic, index: usize, was: Option<&PartitionImage>, partition: &PartitionImage) {

@@ -1,0 +1,473 @@
+//! The task that copies the partitions of one mirror that this broker leads.
+//!
+//! It finds each partition's leader at the source, gives the partition to a fetcher for that broker, and takes it back for a
+//! pause after an error. It never waits itself: requests and appends are tasks of their own, so a slow broker of the source
+//! delays only its own partitions. A response costs what it names, however many partitions are idle.
+//!
+//! - `fetcher`: one connection and its fetch session.
+//! - `request`: one Fetch request, and what its response means for each partition.
+//! - `append`: applies that to the log.
+
+mod append;
+mod fetcher;
+mod request;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::controller::mirrors::{EPOCH_MARGIN, Event, is_epoch_too_close};
+use jackdaw_broker_core::metadata::mirrors::Mirror;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::JoinSet;
+use uuid::Uuid;
+
+use super::led::{Key, Led};
+use super::reports::{REPEAT_AFTER, Reports};
+use super::source::{Source, SourceError, SourceMetadata};
+use crate::broker::Broker;
+use crate::partition::throttle::Throttle;
+use append::{Next, Outcome, Work};
+use fetcher::{Fetcher, Finished};
+use request::{Reply, Response};
+
+/// The first pause of a partition after an error. It doubles up to the longest.
+const FIRST_PAUSE: Duration = Duration::from_millis(25);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// A batch that is corrupt this many times in a row fails its topic.
+const CORRUPT_ATTEMPTS: u32 = 3;
+/// An error is logged once a partition has failed this often in a row, and at most once in this time for the whole mirror.
+const LOG_AFTER_FAILURES: u32 = 4;
+const LOG_EVERY: Duration = Duration::from_secs(60);
+/// The period of [`Copier::review`].
+const REVIEW_EVERY: Duration = Duration::from_secs(5);
+/// A compacted partition reports that it is caught up at most this often: each report is a metadata record.
+const MIN_REPORT_MS: i64 = 60_000;
+/// A fetcher without partitions keeps its connection for this long.
+const KEEP_UNUSED: Duration = Duration::from_secs(10);
+/// The MiB by which the responses of all fetchers together may exceed the smallest size. A fetcher holds two responses.
+const RESPONSE_BUDGET_MIB: usize = 32;
+
+/// The budget that the copiers of a broker share.
+pub(super) fn response_budget() -> Arc<Semaphore> {
+    Arc::new(Semaphore::new(RESPONSE_BUDGET_MIB))
+}
+
+/// A change of the metadata.
+pub(super) enum Update {
+    /// All partitions of one topic that are to be copied here.
+    Topic(Uuid, Vec<Led>),
+    /// Bytes per second; 0 for no limit.
+    Throttle(u64),
+}
+
+/// A broker of the source by host and port, and one of its `num.replica.fetchers` fetchers.
+type Place = (Arc<str>, u16, usize);
+
+/// A task that has ended.
+enum Done {
+    Metadata(BTreeSet<Key>, Result<SourceMetadata, SourceError>),
+    Fetch(Place, Result<Response, SourceError>),
+    Job(Place, Finished),
+}
+
+/// What a partition does when its pause ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Resume {
+    /// Reads the source's metadata, then fetches.
+    Route,
+    Fetch,
+    /// Fetches if its log is acknowledged.
+    AwaitReplicas,
+    /// Reports the end of its rewind if the followers have truncated too.
+    ReportRewind,
+}
+
+/// One partition.
+struct Entry {
+    led: Arc<Led>,
+    /// Its fetcher, and the leader epoch at the source.
+    route: Option<(Place, i32)>,
+    pause: Option<(Duration, Resume)>,
+    failures: u32,
+    corrupt_batches: u32,
+    lost_offsets: i64,
+    reported_caught_up_ms: Option<i64>,
+}
+
+pub(super) struct Copier {
+    broker: Arc<Broker>,
+    name: String,
+    source: Result<Arc<Source>, SourceError>,
+    reports: Arc<Reports>,
+    budget: Arc<Semaphore>,
+    /// Bytes per second; 0 for no limit.
+    rate: u64,
+    throttle: Throttle,
+    entries: BTreeMap<Key, Entry>,
+    fetchers: HashMap<Place, Fetcher>,
+    /// When each pause ends. An item is obsolete if its entry has another pause by then.
+    pause_ends: BTreeSet<(Duration, Key)>,
+    /// The partitions for the next Metadata request.
+    unrouted: BTreeSet<Key>,
+    is_routing: bool,
+    review_at: Duration,
+    logged_at: Option<Duration>,
+    tasks: JoinSet<Done>,
+}
+
+impl Copier {
+    pub(super) fn new(
+        broker: Arc<Broker>,
+        name: &str,
+        mirror: &Mirror,
+        reports: Arc<Reports>,
+        budget: Arc<Semaphore>,
+    ) -> Copier {
+        Copier {
+            review_at: broker.clock.monotonic() + REVIEW_EVERY,
+            broker,
+            name: name.to_owned(),
+            source: Source::new(
+                name,
+                &mirror.bootstrap_servers.join(","),
+                &mirror.properties.0,
+                Some(&mirror.source_cluster_id),
+            )
+            .map(Arc::new),
+            reports,
+            budget,
+            rate: mirror.throttle,
+            throttle: Throttle::default(),
+            entries: BTreeMap::new(),
+            fetchers: HashMap::new(),
+            pause_ends: BTreeSet::new(),
+            unrouted: BTreeSet::new(),
+            is_routing: false,
+            logged_at: None,
+            tasks: JoinSet::new(),
+        }
+    }
+
+    /// Runs until the sender of `updates` is dropped.
+    pub(super) async fn run(mut self, mut updates: mpsc::UnboundedReceiver<Update>) {
+        loop {
+            let now = self.now();
+            let wake_at = self.advance(now);
+            tokio::select! {
+                update = updates.recv() => {
+                    let Some(update) = update else { return };
+                    self.update(update);
+                    while let Ok(update) = updates.try_recv() {
+                        self.update(update);
+                    }
+                }
+                Some(done) = self.tasks.join_next() => match done {
+                    Ok(Done::Metadata(keys, result)) => self.route_all(keys, &result),
+                    Ok(Done::Fetch(place, result)) => self.receive(&place, result),
+                    Ok(Done::Job(place, finished)) => self.finish(&place, finished),
+                    // After a panic, the next change of the metadata starts a new copier.
+                    Err(_) => return,
+                },
+                () = tokio::time::sleep(wake_at.saturating_sub(now)) => {}
+            }
+        }
+    }
+
+    fn now(&self) -> Duration {
+        self.broker.clock.monotonic()
+    }
+
+    fn update(&mut self, update: Update) {
+        let (id, led) = match update {
+            Update::Topic(id, led) => (id, led),
+            Update::Throttle(rate) => {
+                self.rate = rate;
+                return;
+            }
+        };
+        let mut new: BTreeMap<Key, Led> = led.into_iter().map(|led| (led.key(), led)).collect();
+        let known: Vec<Key> = self.entries.range((id, 0)..=(id, i32::MAX)).map(|(key, _)| *key).collect();
+        for key in known {
+            if new.get(&key).zip(self.entries.get(&key)).is_some_and(|(led, entry)| led.is_same(&entry.led)) {
+                new.remove(&key);
+            } else if let Some(entry) = self.entries.remove(&key) {
+                if let Some(fetcher) = entry.route.and_then(|(place, _)| self.fetchers.get_mut(&place)) {
+                    fetcher.leave(key);
+                }
+                entry.led.partition.track_mirror(|tracker| tracker.set_error(None));
+            }
+        }
+        for (key, led) in new {
+            let entry = Entry {
+                lost_offsets: led.stored.lost_offsets.unwrap_or(0),
+                reported_caught_up_ms: led.stored.caught_up_ms,
+                led: Arc::new(led),
+                route: None,
+                pause: None,
+                failures: 0,
+                corrupt_batches: 0,
+            };
+            self.entries.insert(key, entry);
+            self.unrouted.insert(key);
+        }
+    }
+
+    /// Starts everything that is due. Returns the time at which more will be.
+    fn advance(&mut self, now: Duration) -> Duration {
+        while let Some(&(end, key)) = self.pause_ends.first().filter(|(end, _)| *end <= now) {
+            self.pause_ends.pop_first();
+            let pause = self.entries.get_mut(&key).and_then(|entry| entry.pause.take_if(|pause| pause.0 == end));
+            if let Some((_, resume)) = pause {
+                self.resume(key, resume);
+            }
+        }
+        if now >= self.review_at {
+            self.review(now);
+        }
+        if !self.is_routing && !self.unrouted.is_empty() {
+            self.request_metadata();
+        }
+        let mut wake_at = self.pause_ends.first().map_or(self.review_at, |(end, _)| self.review_at.min(*end));
+        let now_ms = self.broker.clock.now_ms();
+        // A quarter of a second's worth keeps the rate even.
+        let max_bytes =
+            if self.rate == 0 { usize::MAX } else { usize::try_from(self.rate.div_ceil(4)).unwrap_or(usize::MAX) };
+        for (place, fetcher) in &mut self.fetchers {
+            if let Some(job) = fetcher.next_job(now_ms) {
+                let place = place.clone();
+                self.tasks.spawn(async move { Done::Job(place, job.await) });
+            }
+            if !fetcher.wants_request() {
+                continue;
+            }
+            if fetcher.not_before > now || (self.rate > 0 && !self.throttle.is_open(self.rate as f64, now)) {
+                wake_at = wake_at.min(fetcher.not_before.max(now + FIRST_PAUSE));
+                continue;
+            }
+            let (place, response) = (place.clone(), fetcher.send(max_bytes, now));
+            self.tasks.spawn(async move { Done::Fetch(place, response.await) });
+        }
+        wake_at
+    }
+
+    /// Closes unused connections, and reports the compacted partitions that are caught up, for their next leaders.
+    fn review(&mut self, now: Duration) {
+        self.review_at = now + REVIEW_EVERY;
+        self.fetchers.retain(|_, fetcher| !fetcher.is_unused() || now < fetcher.used_at + KEEP_UNUSED);
+        for entry in self.entries.values_mut() {
+            let partition = &entry.led.partition;
+            let retention_ms = partition.with_config(|config| config.compact.then_some(config.delete_retention_ms));
+            let Some(period_ms) = retention_ms.map(|ms| (ms / 8).max(MIN_REPORT_MS)) else { continue };
+            if let Some(at_ms) = partition.track_mirror(|tracker| tracker.caught_up_ms())
+                && entry.reported_caught_up_ms.is_none_or(|reported| at_ms - reported >= period_ms)
+            {
+                entry.reported_caught_up_ms = Some(at_ms);
+                self.reports.send(&entry.led, Event::CaughtUp(at_ms));
+            }
+        }
+    }
+
+    fn request_metadata(&mut self) {
+        let keys = std::mem::take(&mut self.unrouted);
+        let entries = keys.iter().filter_map(|key| self.entries.get(key));
+        let mut names: Vec<Arc<str>> = entries.map(|entry| entry.led.partition.topic().clone()).collect();
+        names.dedup();
+        let source = self.source.clone();
+        self.is_routing = true;
+        self.tasks.spawn(async move {
+            let result = async { source?.metadata(Some(&names)).await }.await;
+            Done::Metadata(keys, result)
+        });
+    }
+
+    fn route_all(&mut self, keys: BTreeSet<Key>, result: &Result<SourceMetadata, SourceError>) {
+        self.is_routing = false;
+        let fetchers = self.broker.config().num_replica_fetchers.max(1);
+        for key in keys {
+            let is_waiting = |entry: &&mut Entry| entry.route.is_none() && entry.pause.is_none();
+            let Some(entry) = self.entries.get_mut(&key).filter(is_waiting) else { continue };
+            match result.as_ref().map_err(ToString::to_string).and_then(|found| route(found, &entry.led, fetchers)) {
+                Ok((place, source_epoch)) => {
+                    if is_epoch_too_close(entry.led.epoch, source_epoch) {
+                        self.reports.send(&entry.led, Event::SourceEpoch(source_epoch));
+                    }
+                    entry.route = Some((place, source_epoch));
+                    self.join(key);
+                }
+                Err(reason) => self.back_off(key, Resume::Route, &reason),
+            }
+        }
+    }
+
+    /// Gives a partition to the fetcher of its route.
+    fn join(&mut self, key: Key) {
+        let now = self.now();
+        let (Some(Entry { led, route: Some((place, source_epoch)), .. }), Ok(source)) =
+            (self.entries.get(&key), &self.source)
+        else {
+            return;
+        };
+        let (led, source_epoch, end) = (led.clone(), *source_epoch, append::position(led));
+        let new = || Fetcher::new(source.connect(&place.0, place.1), now);
+        let fetcher = self.fetchers.entry(place.clone()).or_insert_with(new);
+        if source_epoch < 0 || end.last_epoch <= source_epoch {
+            fetcher.join(led, source_epoch, end);
+        } else if end.last_epoch - source_epoch >= EPOCH_MARGIN / 4 {
+            // The log was written here after an earlier stop. The source cannot compare an epoch that it has not reached.
+            let reply = Reply::Diverged { epoch: source_epoch, end_offset: end.offset };
+            fetcher.push(led, Work::Apply { from: end.offset, source_epoch, reply });
+        } else {
+            let last = end.last_epoch;
+            let reason =
+                format!("the source reports leader epoch {source_epoch}, but has sent records of leader epoch {last}");
+            self.back_off(key, Resume::Route, &reason);
+        }
+    }
+
+    fn resume(&mut self, key: Key, resume: Resume) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        let (led, partition) = (&entry.led, &entry.led.partition);
+        match resume {
+            Resume::ReportRewind if partition.is_rewind_replicated() => {
+                self.reports.send(led, Event::Rewound);
+                self.pause(key, REPEAT_AFTER, resume);
+            }
+            Resume::ReportRewind => self.pause(key, FIRST_PAUSE, resume),
+            Resume::AwaitReplicas if !partition.is_acknowledged(partition.log().log_end_offset(), led.epoch) => {
+                self.back_off(key, resume, "waiting for the local disk and the in-sync replicas");
+            }
+            Resume::Fetch | Resume::AwaitReplicas if entry.route.is_some() => self.join(key),
+            Resume::Route | Resume::Fetch | Resume::AwaitReplicas => {
+                entry.route = None;
+                self.unrouted.insert(key);
+            }
+        }
+    }
+
+    /// Takes a partition out of its fetch session for `duration`.
+    fn pause(&mut self, key: Key, duration: Duration, resume: Resume) {
+        // On a grid, so that partitions that have failed together share their next Metadata request.
+        let step = FIRST_PAUSE.as_millis();
+        let end = self.now() + duration;
+        let end = if duration.is_zero() {
+            end
+        } else {
+            Duration::from_millis((end.as_millis().div_ceil(step) * step) as u64)
+        };
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        if let Some(fetcher) = entry.route.as_ref().and_then(|(place, _)| self.fetchers.get_mut(place)) {
+            fetcher.leave(key);
+        }
+        entry.pause = Some((end, resume));
+        self.pause_ends.insert((end, key));
+    }
+
+    /// Pauses a partition after an error, each time for longer.
+    fn back_off(&mut self, key: Key, resume: Resume, reason: &str) {
+        let now = self.now();
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        let pause = FIRST_PAUSE.saturating_mul(1 << entry.failures.min(10)).min(LONGEST_PAUSE);
+        entry.failures = entry.failures.saturating_add(1);
+        let partition = &entry.led.partition;
+        partition.track_mirror(|tracker| tracker.set_error(Some(reason.into())));
+        if entry.failures >= LOG_AFTER_FAILURES && self.logged_at.is_none_or(|at| now >= at + LOG_EVERY) {
+            self.logged_at = Some(now);
+            let (mirror, topic) = (&self.name, partition.topic());
+            tracing::warn!(%mirror, %topic, partition = key.1, reason, "cannot mirror a partition; retrying");
+        }
+        self.pause(key, pause, resume);
+    }
+
+    fn receive(&mut self, place: &Place, result: Result<Response, SourceError>) {
+        let now = (self.now(), self.broker.clock.now_ms());
+        let Some(fetcher) = self.fetchers.get_mut(place) else { return };
+        let (bytes, failed) = fetcher.receive(result, &self.budget, now);
+        if self.rate > 0 {
+            self.throttle.spend(bytes);
+        }
+        for (key, error) in failed {
+            self.back_off(key, Resume::Route, &error.to_string());
+        }
+    }
+
+    fn finish(&mut self, place: &Place, Finished { mut outcomes, received_ms }: Finished) {
+        let Some(fetcher) = self.fetchers.get_mut(place) else { return };
+        outcomes.retain(|it| self.entries.get(&it.led.key()).is_some_and(|entry| Arc::ptr_eq(&entry.led, &it.led)));
+        fetcher.finish(&outcomes);
+        let (contact, at_ms) = (fetcher.contact.clone(), received_ms.unwrap_or_else(|| self.broker.clock.now_ms()));
+        for Outcome { led, copied, next } in outcomes {
+            let key = led.key();
+            if let Some((copied, _)) = copied {
+                let is_member = self.fetchers.get(place).is_some_and(|fetcher| fetcher.has(&key));
+                led.partition.track_mirror(|tracker| tracker.record(&copied, at_ms, is_member.then_some(&contact)));
+                let Some(entry) = self.entries.get_mut(&key) else { continue };
+                if matches!((&next, is_member), (Next::Continue, true) | (Next::Rewound, _)) {
+                    entry.failures = 0;
+                    led.partition.track_mirror(|tracker| tracker.set_error(None));
+                }
+                if copied.bytes > 0 {
+                    entry.corrupt_batches = 0;
+                }
+            }
+            self.proceed(&led, next);
+        }
+        if let Some(at_ms) = received_ms {
+            contact.responded(at_ms);
+        }
+    }
+
+    fn proceed(&mut self, led: &Arc<Led>, next: Next) {
+        let key = led.key();
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        match next {
+            Next::Continue => {}
+            // The job before this one has failed, and paused the partition.
+            Next::Superseded if entry.pause.is_some() => {}
+            Next::Superseded => self.pause(key, FIRST_PAUSE, Resume::Fetch),
+            Next::Moved { lost } => {
+                if lost > 0 {
+                    entry.lost_offsets = entry.lost_offsets.saturating_add(lost);
+                    self.reports.send(led, Event::Lost(entry.lost_offsets));
+                }
+                self.pause(key, Duration::ZERO, Resume::Fetch);
+            }
+            Next::Rewound => self.pause(key, Duration::ZERO, Resume::ReportRewind),
+            Next::Stalled => self.pause(key, Duration::ZERO, Resume::AwaitReplicas),
+            Next::Retry(reason) => self.back_off(key, Resume::Route, &reason),
+            Next::Corrupt(reason) => {
+                entry.corrupt_batches += 1;
+                if entry.corrupt_batches >= CORRUPT_ATTEMPTS {
+                    return self.proceed(led, append::bad_batch(led, &reason));
+                }
+                self.back_off(key, Resume::Route, &reason);
+            }
+            Next::EpochAhead(epoch, reason) => {
+                self.reports.send(led, Event::SourceEpoch(epoch));
+                self.back_off(key, Resume::Route, &reason);
+            }
+            Next::Fail { cause, reason, diverged_at } => {
+                self.reports.send(led, Event::Failed { cause, reason, diverged_at });
+                self.pause(key, REPEAT_AFTER, Resume::Route);
+            }
+        }
+    }
+}
+
+/// The fetcher for a partition, and its leader epoch at the source.
+fn route(metadata: &SourceMetadata, led: &Led, fetchers: usize) -> Result<(Place, i32), String> {
+    let (name, (id, index)) = (led.partition.topic(), led.key());
+    let topic = match metadata.topics.get(name) {
+        Some(Ok(topic)) => topic,
+        Some(Err(error)) => return Err(SourceError::Rejected { api: "Metadata", error: *error }.to_string()),
+        None => return Err("the source does not list the topic".to_owned()),
+    };
+    if !led.source_id.is_nil() && topic.id != led.source_id {
+        return Err("the source has another topic of this name".to_owned());
+    }
+    let index = index.unsigned_abs() as usize;
+    let partition = topic.partitions.get(index).ok_or("the source does not list the partition")?;
+    let (host, port) = metadata.brokers.get(&partition.leader).ok_or("the partition has no leader at the source")?;
+    let number = (usize::from(id.as_bytes()[0]) + index / metadata.brokers.len()) % fetchers;
+    Ok(((host.as_str().into(), *port, number), partition.leader_epoch))
+}

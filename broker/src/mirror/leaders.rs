@@ -1,0 +1,164 @@
+//! Follows the metadata, and gives each mirror partition that this broker leads to the task that its state calls for.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState, MirrorTopic};
+use tokio::sync::{Notify, Semaphore, mpsc};
+use tokio::task::JoinSet;
+use uuid::Uuid;
+
+use super::copier::{self, Copier, Update};
+use super::led::{Key, Led};
+use super::reports::Reports;
+use super::stop;
+use crate::broker::Broker;
+use crate::topics::{Registry, Topic};
+
+/// The task that copies the partitions of one mirror. It ends when this is dropped.
+struct CopierTask {
+    mirror: Mirror,
+    updates: mpsc::UnboundedSender<Update>,
+}
+
+struct Leaders {
+    broker: Arc<Broker>,
+    reports: Arc<Reports>,
+    /// Shared by all fetchers, for responses above the smallest size.
+    budget: Arc<Semaphore>,
+    copiers: HashMap<String, CopierTask>,
+    /// Each mirror topic as it was last visited, with the name of its mirror. A change of its state replaces the topic.
+    visited: HashMap<Uuid, (Arc<Topic>, String)>,
+    tasks: JoinSet<()>,
+    /// The partitions in `stops`, with their leader epochs.
+    stopping: HashSet<(Key, i32)>,
+    stops: JoinSet<(Key, i32)>,
+}
+
+/// Runs until its task is dropped. Without a mirror it never wakes.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let (changed, had_mirrors) = (Arc::new(Notify::new()), AtomicBool::new(false));
+    let notify = changed.clone();
+    broker.topics.on_publish(Arc::new(move |registry| {
+        let has_mirrors = !registry.image.mirrors.is_empty();
+        if had_mirrors.swap(has_mirrors, Ordering::Relaxed) || has_mirrors {
+            notify.notify_one();
+        }
+    }));
+    changed.notified().await;
+    let mut leaders = Leaders::start(broker.clone());
+    loop {
+        leaders.update(&broker.topics.registry());
+        changed.notified().await;
+    }
+}
+
+impl Leaders {
+    fn start(broker: Arc<Broker>) -> Leaders {
+        let (reports, mut tasks) = (Arc::new(Reports::default()), JoinSet::new());
+        tasks.spawn(reports.clone().run(broker.clone()));
+        Leaders {
+            broker,
+            reports,
+            budget: copier::response_budget(),
+            copiers: HashMap::new(),
+            visited: HashMap::new(),
+            tasks,
+            stopping: HashSet::new(),
+            stops: JoinSet::new(),
+        }
+    }
+
+    fn update(&mut self, registry: &Registry) {
+        while self.tasks.try_join_next().is_some() {}
+        while let Some(Ok(stopped)) = self.stops.try_join_next() {
+            self.stopping.remove(&stopped);
+        }
+        let mirrors = &registry.image.mirrors;
+        self.copiers.retain(|name, copier| {
+            let is_kept = mirrors.get(name).is_some_and(|mirror| copier.follow(mirror));
+            if !is_kept {
+                self.visited.retain(|_, (_, mirror)| mirror != name);
+            }
+            is_kept
+        });
+        self.visited.retain(|id, (_, name)| {
+            let is_kept = mirrors.read_only(*id).is_some_and(|topic| topic.mirror == *name);
+            if !is_kept && let Some(copier) = self.copiers.get(name) {
+                copier.send(Update::Topic(*id, Vec::new()));
+            }
+            is_kept
+        });
+        for (id, state) in mirrors.topics.iter().filter(|(_, topic)| topic.state != MirrorState::Stopped) {
+            let (Some(topic), Some(mirror)) = (registry.topic_by_id(*id), mirrors.get(&state.mirror)) else { continue };
+            if !self.visited.get(id).is_some_and(|(known, _)| Arc::ptr_eq(known, topic)) {
+                self.visited.insert(*id, (topic.clone(), state.mirror.clone()));
+                self.visit(topic, state, mirror);
+            }
+        }
+    }
+
+    fn visit(&mut self, topic: &Topic, state: &MirrorTopic, mirror: &Mirror) {
+        // The leader epoch is that of the same metadata as the state. The partition may already be in a later one.
+        let led = topic.partitions().filter(|partition| partition.is_leader()).filter_map(|partition| {
+            let image = topic.image.partitions.get(usize::try_from(partition.index()).ok()?)?;
+            (image.leader == self.broker.node_id()).then(|| Led {
+                partition: partition.clone(),
+                epoch: image.leader_epoch,
+                source_id: state.source_id,
+                is_rewinding: state.state == MirrorState::Rewinding,
+                stored: state.partition(partition.index()),
+            })
+        });
+        let led: Vec<Led> = led.collect();
+        let copied = match state.state {
+            MirrorState::Mirroring | MirrorState::Rewinding => led,
+            MirrorState::Stopping => {
+                led.into_iter().filter(|led| !led.stored.is_done).for_each(|led| self.stop(led));
+                Vec::new()
+            }
+            MirrorState::Paused | MirrorState::Failed | MirrorState::Stopped => Vec::new(),
+        };
+        if !copied.is_empty() && !self.copiers.contains_key(&state.mirror) {
+            let (updates, receiver) = mpsc::unbounded_channel();
+            let (broker, reports, budget) = (self.broker.clone(), self.reports.clone(), self.budget.clone());
+            self.tasks.spawn(Copier::new(broker, &state.mirror, mirror, reports, budget).run(receiver));
+            self.copiers.insert(state.mirror.clone(), CopierTask { mirror: mirror.clone(), updates });
+        }
+        if let Some(copier) = self.copiers.get(&state.mirror) {
+            copier.send(Update::Topic(topic.id(), copied));
+        }
+    }
+
+    fn stop(&mut self, led: Led) {
+        let id = (led.key(), led.epoch);
+        if self.stopping.insert(id) {
+            let (broker, reports) = (self.broker.clone(), self.reports.clone());
+            self.stops.spawn(async move {
+                stop::run(&broker, &reports, Arc::new(led)).await;
+                id
+            });
+        }
+    }
+}
+
+impl CopierTask {
+    fn send(&self, update: Update) {
+        // It ends early only by a panic, which the panic hook has logged.
+        let _ = self.updates.send(update);
+    }
+
+    /// Applies the mirror's current settings. Returns false if they need new connections, and so a new task.
+    fn follow(&mut self, mirror: &Mirror) -> bool {
+        if mirror.throttle != self.mirror.throttle {
+            self.mirror.throttle = mirror.throttle;
+            self.send(Update::Throttle(mirror.throttle));
+        }
+        let known = &self.mirror;
+        !self.updates.is_closed()
+            && known.bootstrap_servers == mirror.bootstrap_servers
+            && known.properties == mirror.properties
+            && known.source_cluster_id == mirror.source_cluster_id
+    }
+}
