@@ -9,6 +9,7 @@ pub(crate) mod input;
 pub(crate) mod partitioner;
 mod sender;
 mod text;
+pub(crate) mod transaction;
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -146,6 +147,7 @@ pub(crate) async fn run(args: ProduceArgs) -> Result<(), CliError> {
         sticky_bytes: 0,
         is_synchronous: false,
         observer: None,
+        transactions: None,
     };
     let progress = source.progress();
     let is_typed = source.file.is_terminal();

@@ -22,7 +22,7 @@ use crate::produce::{self, Compression};
 /// A response must stay below the client's limit.
 const MAX_FETCH_BYTES: i32 = 128 << 20;
 /// Ignoring one of these would change which records are written or read, so they are rejected.
-const UNSUPPORTED: [&str; 4] = ["transactional.id", "group.instance.id", "interceptor.classes", "partitioner.class"];
+const UNSUPPORTED: [&str; 3] = ["group.instance.id", "interceptor.classes", "partitioner.class"];
 
 /// Properties of Kafka's Java clients. Those that only tune them are ignored.
 pub(super) struct ClientProperties(BTreeMap<String, String>);
@@ -31,13 +31,17 @@ impl ClientProperties {
     /// Reads `--command-config` and `--command-property`.
     pub(super) fn read(options: &Options, client_id: &str) -> Result<ClientProperties, CliError> {
         let mut properties = ClientProperties(options.properties("command-config", "command-property")?);
-        for key in UNSUPPORTED {
-            if properties.get(key).is_some_and(|value| !value.is_empty()) {
-                return Err(properties.invalid(key, &"Jackdaw's tools do not support this property"));
-            }
-        }
+        UNSUPPORTED.into_iter().try_for_each(|key| properties.reject(key))?;
         properties.set_default("client.id", client_id);
         Ok(properties)
+    }
+
+    /// Fails if a property is set.
+    pub(super) fn reject(&self, key: &str) -> Result<(), CliError> {
+        match self.get(key) {
+            None | Some("") => Ok(()),
+            Some(_) => Err(self.invalid(key, &"Jackdaw's version of this tool does not support the property")),
+        }
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&str> {
@@ -60,7 +64,7 @@ impl ClientProperties {
         Ok(())
     }
 
-    fn parsed<T: FromStr<Err: Display>>(&self, key: &str, default: T) -> Result<T, CliError> {
+    pub(super) fn parsed<T: FromStr<Err: Display>>(&self, key: &str, default: T) -> Result<T, CliError> {
         let parse = |value: &str| value.to_ascii_lowercase().parse::<T>().map_err(|error| self.invalid(key, &error));
         self.get(key).map_or(Ok(default), parse)
     }
@@ -91,6 +95,7 @@ impl ClientProperties {
             sticky_bytes: batch_bytes / 2,
             is_synchronous: false,
             observer: None,
+            transactions: None,
         })
     }
 

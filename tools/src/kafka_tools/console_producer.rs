@@ -81,6 +81,7 @@ async fn run(options: &Options) -> Result<(), CliError> {
 
 fn producer_properties(options: &Options) -> Result<ClientProperties, CliError> {
     let mut properties = ClientProperties::read(options, "console-producer")?;
+    properties.reject("transactional.id")?;
     for (key, flag) in [
         ("acks", "request-required-acks"),
         ("batch.size", "batch-size"),

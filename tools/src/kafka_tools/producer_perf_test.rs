@@ -16,6 +16,7 @@ use super::{Tool, print, talk};
 use crate::output::CliError;
 use crate::produce::batches;
 use crate::produce::input::{Chunk, Input, Line};
+use crate::produce::transaction::Transactions;
 use statistics::Statistics;
 
 /// Records are generated in chunks of about this size. Their latency includes the wait in the chunk.
@@ -39,6 +40,8 @@ pub(super) const TOOL: Tool = Tool {
         Flag::switch("payload-monotonic", "Send the numbers from 0"),
         Flag::several("command-property", "KEY=VALUE", "Producer properties").or(&["producer-props"]),
         Flag::value("command-config", "FILE", "Producer properties").or(&["producer.config"]),
+        Flag::value("transactional-id", "ID", "Produce in transactions with this id"),
+        Flag::value("transaction-duration-ms", "MS", "Produce in transactions of this duration; 3000 by default"),
         Flag::value("warmup-records", "COUNT", "Also print a summary without this many first records"),
         Flag::value("reporting-interval", "MS", "The time between progress lines; 5000 by default"),
     ]],
@@ -60,8 +63,16 @@ async fn run(options: &Options) -> Result<(), CliError> {
         return Err(usage(format!("--warmup-records {warmup} must be less than --num-records {count}")));
     }
     let interval = Duration::from_millis(positive(options, "reporting-interval")?.unwrap_or(5000));
-    let properties = ClientProperties::read(options, "perf-producer-client")?;
+    let mut properties = ClientProperties::read(options, "perf-producer-client")?;
     let mut settings = properties.producer_settings()?;
+    let transaction_ms = positive(options, "transaction-duration-ms")?;
+    properties.set_from("transactional.id", options, "transactional-id")?;
+    if transaction_ms.is_some() {
+        properties.set_default("transactional.id", &format!("performance-producer-{:x}", rand::random::<u128>()));
+    }
+    if properties.get("transactional.id").is_some() && settings.acks != -1 {
+        return Err(usage(format!("Transactions need acks=all, but acks is {}", settings.acks)));
+    }
     let payload = Payload::new(options)?;
     if warmup > 0 {
         print(&format!(
@@ -69,6 +80,11 @@ async fn run(options: &Options) -> Result<(), CliError> {
         ))?;
     }
     let (client, topic) = properties.producer(options, topic).await?;
+    if let Some(id) = properties.get("transactional.id") {
+        let duration = Duration::from_millis(transaction_ms.unwrap_or(3000));
+        let timeout_ms = properties.parsed("transaction.timeout.ms", 60_000)?;
+        settings.transactions = Some(Transactions::init(&client, id.to_owned(), duration, timeout_ms).await?);
+    }
 
     let statistics = Statistics::new(Instant::now(), interval, warmup);
     let meter = Arc::new(Mutex::new(Meter { in_flight: HashMap::new(), statistics }));

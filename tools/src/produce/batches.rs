@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::input::{Chunk, Input, Line};
 use super::partitioner::{Sticky, partition_of_key};
 use super::sender::{Observer, PartitionSender, Sealed, Shared};
+use super::transaction::Transactions;
 use crate::client::{Client, Topic};
 use crate::output::{self, CliError};
 use crate::stop::Stop;
@@ -46,6 +47,8 @@ pub(crate) struct Settings {
     /// Each record waits for its acknowledgment, and the first failure ends the input.
     pub(crate) is_synchronous: bool,
     pub(crate) observer: Option<Observer>,
+    /// Requires `acks=all`. The first failure aborts the current transaction and ends the input.
+    pub(crate) transactions: Option<Transactions>,
 }
 
 /// The result of a run in which every record that was read has been written.
@@ -77,6 +80,7 @@ pub(crate) async fn write(
         acks: settings.acks,
         timeout: settings.timeout.min(Duration::from_secs(LONGEST_TIMEOUT)),
         observer: settings.observer,
+        transactions: settings.transactions,
         written: AtomicU64::new(0),
         failed: AtomicU64::new(0),
     });
@@ -95,6 +99,7 @@ pub(crate) async fn write(
         filling: HashMap::new(),
         filling_bytes: 0,
         oldest: None,
+        transaction_start: None,
         budget: Arc::new(Semaphore::new(SENDING_BYTES)),
         senders: HashMap::new(),
         tasks: JoinSet::new(),
@@ -107,17 +112,18 @@ pub(crate) async fn write(
         () = stop.asked() => Ok(true),
     };
     let settled = tokio::select! {
-        () = batches.finish() => true,
-        () = stop.asked() => false,
+        finished = batches.finish() => Some(finished),
+        () = stop.asked() => None,
     };
     progress.finish_and_clear();
     let (written, failed) = (shared.written.load(Ordering::Relaxed), shared.failed.load(Ordering::Relaxed));
-    if !settled {
+    let Some(finished) = settled else {
         let unknown = batches.taken.saturating_sub(written + failed);
         return Err(CliError::Failed(format!(
             "stopped immediately: {written} records were written, {failed} were not, and {unknown} may have been"
         )));
-    }
+    };
+    finished?;
     let stopped_after = stopped?.then_some(batches.last_line);
     if failed > 0 {
         return Err(CliError::Failed(format!("{failed} of {} records were not written", written + failed)));
@@ -182,6 +188,8 @@ struct Batches {
     filling_bytes: usize,
     /// When the oldest record in `filling` came.
     oldest: Option<Instant>,
+    /// When the first record after the last commit came.
+    transaction_start: Option<Instant>,
     budget: Arc<Semaphore>,
     senders: HashMap<i32, mpsc::Sender<Sealed>>,
     tasks: JoinSet<()>,
@@ -218,6 +226,9 @@ impl Batches {
                             }
                         }
                         progress.set_position(position);
+                        if self.is_transaction_over() {
+                            self.finish().await?;
+                        }
                         if self.filling_bytes > FILLING_BYTES {
                             self.seal_all().await;
                         }
@@ -268,6 +279,13 @@ impl Batches {
     fn count(&mut self, line: u64) {
         self.taken += 1;
         self.last_line = line;
+        self.transaction_start.get_or_insert_with(Instant::now);
+    }
+
+    fn is_transaction_over(&self) -> bool {
+        self.shared.transactions.as_ref().zip(self.transaction_start).is_some_and(|(transactions, start)| {
+            start.elapsed() >= transactions.duration || self.shared.failed.load(Ordering::Relaxed) > 0
+        })
     }
 
     fn spread_over(&mut self, topic: &Topic) {
@@ -350,11 +368,23 @@ impl Batches {
         })
     }
 
-    /// Sends what is left and waits for every answer.
-    async fn finish(&mut self) {
+    /// Sends what is left, waits for every response, and ends the transaction, if any. Later records get new senders.
+    async fn finish(&mut self) -> Result<(), CliError> {
         self.seal_all().await;
         self.senders.clear();
         while self.tasks.join_next().await.is_some() {}
+        let Some(transactions) = self.shared.transactions.as_ref().filter(|_| self.transaction_start.is_some()) else {
+            return Ok(());
+        };
+        let failed = self.shared.failed.load(Ordering::Relaxed);
+        let ended = transactions.end(failed == 0).await;
+        self.transaction_start = None;
+        if failed > 0 {
+            return Err(CliError::Failed(format!(
+                "the transaction was not committed: {failed} records were not written"
+            )));
+        }
+        Ok(ended?)
     }
 }
 

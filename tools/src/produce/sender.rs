@@ -19,7 +19,8 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, stamp_producer};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::Instant;
 
-use crate::client::{Client, ClientError, is_retriable, topic_name};
+use super::transaction::Transactions;
+use crate::client::{Client, ClientError, is_retriable, text, topic_name};
 use crate::output;
 
 /// What brokers remember of a producer, hence how many batches may be under way (KIP-98).
@@ -43,6 +44,7 @@ pub(super) struct Shared {
     /// How long a batch is tried.
     pub(super) timeout: Duration,
     pub(super) observer: Option<Observer>,
+    pub(super) transactions: Option<Transactions>,
     pub(super) written: AtomicU64,
     pub(super) failed: AtomicU64,
 }
@@ -126,7 +128,7 @@ impl PartitionSender {
     }
 
     async fn accept(&mut self, sealed: Sealed) {
-        let mut builder = sealed.builder;
+        let mut builder = sealed.builder.transactional(self.shared.transactions.is_some());
         if self.shared.acks == -1 {
             match self.identity(builder.count() as i32).await {
                 Ok(Identity { id, epoch, next_sequence }) => builder = builder.producer(id, epoch, next_sequence),
@@ -154,6 +156,15 @@ impl PartitionSender {
     }
 
     async fn new_identity(&self) -> Result<Identity, ClientError> {
+        if let Some(transactions) = &self.shared.transactions {
+            // After a lost batch, the sequence cannot restart within the epoch.
+            if self.shared.failed.load(Ordering::Relaxed) > 0 {
+                let (code, reason) = (ResponseError::OperationNotAttempted.code(), "an earlier batch failed");
+                return Err(ClientError::kafka(format!("transactional id {}", transactions.id), code, Some(reason)));
+            }
+            let (id, epoch) = transactions.producer();
+            return Ok(Identity { id, epoch, next_sequence: 0 });
+        }
         let deadline = Instant::now() + self.shared.timeout;
         let request = InitProducerIdRequest::default()
             .with_transactional_id(None)
@@ -192,7 +203,7 @@ impl PartitionSender {
         let data = PartitionProduceData::default().with_index(self.partition).with_records(Some(bytes.clone()));
         let topic = TopicProduceData::default().with_name(topic_name(&shared.topic)).with_partition_data(vec![data]);
         let request = ProduceRequest::default()
-            .with_transactional_id(None)
+            .with_transactional_id(shared.transactions.as_ref().map(|transactions| text(&transactions.id).into()))
             .with_acks(shared.acks)
             .with_timeout_ms(shared.timeout.as_millis() as i32)
             .with_topic_data(vec![topic]);
@@ -375,6 +386,7 @@ fn result(response: &ProduceResponse, expired: bool) -> SendResult {
         // Written by an earlier attempt, so long ago that the broker forgot its offset.
         code if code == ResponseError::DuplicateSequenceNumber.code() => SendResult::Written,
         code if is_retriable(code) && !expired => SendResult::Again,
+        code if code == ResponseError::ConcurrentTransactions.code() && !expired => SendResult::Again,
         _ => SendResult::Refused(partition.clone()),
     }
 }

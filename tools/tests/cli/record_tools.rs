@@ -77,7 +77,7 @@ fn console_consumers_of_one_group_share_the_partitions_and_commit() {
     cli.broker.wait_for("two members with the console consumer's client id", || {
         let groups: Value = serde_json::from_str(&cli.ok(&["group", "describe", "console-shared", "--json"])).unwrap();
         let members = groups[0]["members"].as_array().unwrap();
-        groups[0]["state"] == "Stable" && members.iter().filter(|it| it["client_id"] == "console-consumer").count() == 2
+        groups[0]["state"] == "Stable" && members.iter().filter(|it| it["client"] == "console-consumer").count() == 2
     });
     produce("0", "zero\n");
     produce("1", "one\n");
@@ -142,6 +142,21 @@ fn the_producer_performance_test_keeps_its_rate() {
     // The third record is due after 200 ms.
     assert!(rate <= 15.0, "{summary}");
     assert_eq!(sorted(&cli.ok(&["consume", "throttled", "--exit"])), ["0", "1", "2"]);
+}
+
+#[test]
+fn the_producer_performance_test_commits_its_transactions_and_aborts_a_failed_one() {
+    let cli = Cli::new();
+    cli.ok(&["topic", "create", "perf-transactions", "-p", "1", "-c", "max.message.bytes=200"]);
+    let line = "kafka-producer-perf-test --topic perf-transactions --transaction-duration-ms 1 --throughput 20";
+    let failed = cli.run_record_tool(&format!("{line} --num-records 2 --record-size 300"), "").expect(1);
+    assert!(failed.err.contains("the transaction was not committed"), "{}", failed.err);
+    cli.run_record_tool(&format!("{line} --num-records 4 --payload-monotonic"), "").expect(0);
+    let committed = ["consume", "perf-transactions", "--exit"];
+    cli.broker.wait_for("the last commit marker", || cli.ok(&committed) == "0\n1\n2\n3\n");
+    let described: Value =
+        serde_json::from_str(&cli.ok(&["topic", "describe", "perf-transactions", "--json"])).unwrap();
+    assert!(described[0]["partitions"][0]["end_offset"].as_i64().unwrap() > 4, "no marker: {described}");
 }
 
 #[test]
