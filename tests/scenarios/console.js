@@ -146,6 +146,10 @@ async function main() {
     await click("link", "Clients");
     await see("User:ANONYMOUS");
   });
+  await check("mirrors", async () => {
+    await click("link", "Mirrors");
+    await see("No mirrors");
+  });
   await check("dark", async () => {
     await page.keyboard.press("t");
     await page.reload();

@@ -1,10 +1,12 @@
 //! `jackdaw acl`: lists, adds and removes ACLs.
 
+mod copy;
 mod flags;
 
 use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
+pub(crate) use copy::copy;
 use flags::{Entries, Resources};
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::delete_acls_request::DeleteAclsFilter;
@@ -299,7 +301,7 @@ fn deletion_filters(
     acls.into_iter().map(|acl| (exact(acl), 1)).collect()
 }
 
-/// The JSON entry of `acl remove --dry-run`.
+/// The JSON entry of a dry run.
 #[derive(Serialize)]
 struct Planned<'a> {
     #[serde(flatten)]

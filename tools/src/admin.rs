@@ -16,6 +16,8 @@
 //! | `groups::describe(&client, name)` | `GroupLag`: the same for one group |
 //! | `groups::reset::plan(&client, &request)`, `apply(&client, &plan)` | `Plan`, and the result for each partition |
 //! | `clients::list(&client)` | `Clients`: connections with their rates, and the brokers' misuse findings |
+//! | `mirrors::describe(&client, names)` | `Mirrors`: states, problems and lag; `mirrors::change::send` changes one |
+//! | `mirrors::verify::topic(&source, &client, &request)` | a `Verified` for each partition: the first difference from the source |
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
 //! | `records::read(&client, topic, &scan)`, `records::produce(&client, topic, &record)` | a `Page` of records; the new offset |
@@ -27,6 +29,7 @@ pub(crate) mod groups;
 pub(crate) mod health;
 pub(crate) mod liveness;
 pub(crate) mod members;
+pub(crate) mod mirrors;
 pub(crate) mod nodes;
 mod offsets;
 pub(crate) mod quorum;

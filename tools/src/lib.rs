@@ -20,6 +20,7 @@ mod human;
 mod kafka_tools;
 mod log;
 mod log_facts;
+mod mirror;
 mod output;
 mod pattern;
 mod position;
@@ -66,6 +67,7 @@ enum Command {
     Txn(txn::TxnArgs),
     Broker(broker::BrokerArgs),
     Cluster(cluster::ClusterArgs),
+    Mirror(mirror::MirrorArgs),
     Client(client_list::ClientArgs),
     Doctor(doctor::DoctorArgs),
     Top(top::TopArgs),
@@ -104,6 +106,7 @@ pub fn run() -> ExitCode {
         Command::Txn(args) => talk(txn::run(args)),
         Command::Broker(args) => talk(broker::run(args)),
         Command::Cluster(args) => talk(cluster::run(args)),
+        Command::Mirror(args) => talk(mirror::run(args)),
         Command::Client(args) => talk(client_list::run(args)),
         Command::Doctor(args) => talk(doctor::run(args)),
         Command::Top(args) => talk(top::run(args)),

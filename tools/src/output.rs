@@ -276,6 +276,32 @@ pub(crate) fn confirmed_if_interactive(question: &str) -> Result<bool, CliError>
     if io::stdin().is_terminal() { confirmed(question) } else { Ok(true) }
 }
 
+/// Whether a person can respond to a question.
+pub(crate) fn is_interactive() -> bool {
+    io::stdin().is_terminal()
+}
+
+/// The options of a command that shows its effect and then asks for confirmation.
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct Confirmation {
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+    /// Only show what would change
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}
+
+impl Confirmation {
+    /// Fails unless `--yes` is given, or the question is confirmed on a terminal.
+    pub(crate) fn require(self, question: &str) -> Result<(), CliError> {
+        match self.yes || confirmed(&format!("{question} [y/N] "))? {
+            true => Ok(()),
+            false => Err(CliError::Failed("nothing was changed".to_owned())),
+        }
+    }
+}
+
 /// Counts what failed; each failure is told when it happens.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {

@@ -2,34 +2,13 @@
 
 use std::collections::BTreeMap;
 
+pub(crate) use jackdaw_broker_core::pattern::matches;
+
 use crate::client::Topic;
 
 /// Whether several names may be meant.
 pub(crate) fn is_pattern(text: &str) -> bool {
     text.contains(['*', '?'])
-}
-
-/// Whether `name` is as the pattern says: `*` stands for any text, `?` for one letter.
-pub(crate) fn matches(pattern: &str, name: &str) -> bool {
-    let (pattern, name) = (pattern.as_bytes(), name.as_bytes());
-    let (mut at, mut in_name) = (0, 0);
-    // Behind the last star, and where it ends in the name so far.
-    let mut star: Option<(usize, usize)> = None;
-    while in_name < name.len() {
-        match pattern.get(at) {
-            Some(b'*') => {
-                at += 1;
-                star = Some((at, in_name));
-            }
-            Some(letter) if *letter == b'?' || *letter == name[in_name] => (at, in_name) = (at + 1, in_name + 1),
-            _ => {
-                let Some((behind, end)) = star else { return false };
-                (at, in_name) = (behind, end + 1);
-                star = Some((behind, end + 1));
-            }
-        }
-    }
-    pattern[at..].iter().all(|letter| *letter == b'*')
 }
 
 /// The topics that are meant, each once, and what means none. A pattern leaves out Kafka's internal topics, which have to be named.

@@ -1,8 +1,11 @@
 //! `jackdaw quota`: what clients may use, by user, client id and address.
 
+mod copy;
+
 use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
+pub(crate) use copy::copy;
 use jackdaw_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use jackdaw_protocol::messages::describe_client_quotas_request::ComponentData;
 use jackdaw_protocol::messages::{
@@ -138,7 +141,7 @@ pub(crate) async fn run(args: QuotaArgs) -> Result<(), CliError> {
         QuotaCommand::Set { whose, limits, dry_run } => {
             let changes = limits.into_iter().map(|(key, value)| (key, Some(value))).collect();
             let mut report = Report::new(args.output);
-            let result = alter(&client, &whose, changes, dry_run, &mut report).await;
+            let result = alter(&client, &whose.names(), changes, dry_run, &mut report).await;
             report.end(result)
         }
         QuotaCommand::Remove { whose, keys, yes, dry_run } => {
@@ -158,7 +161,7 @@ pub(crate) async fn run(args: QuotaArgs) -> Result<(), CliError> {
             }
             let changes = keys.into_iter().map(|key| (key, None)).collect();
             let mut report = Report::new(args.output);
-            let result = alter(&client, &whose, changes, dry_run, &mut report).await;
+            let result = alter(&client, &whose.names(), changes, dry_run, &mut report).await;
             report.end(result)
         }
     }
@@ -248,14 +251,13 @@ pub(crate) async fn alter_quotas(
 
 async fn alter(
     client: &Client,
-    whose: &Whose,
+    names: &[(&str, Option<&str>)],
     changes: Vec<(String, Option<f64>)>,
     dry_run: bool,
     report: &mut Report,
 ) -> Result<(), CliError> {
-    let names = whose.names();
-    alter_quotas(client, &names, &changes, dry_run).await?;
-    let who = named(&names);
+    alter_quotas(client, names, &changes, dry_run).await?;
+    let who = named(names);
     for (key, value) in changes {
         let (line, result) = match value {
             Some(value) if dry_run => (format!("would set {key}={value} for {who}"), "would set"),

@@ -7,6 +7,7 @@ mod escaping;
 mod group_files;
 mod group_types;
 mod health;
+mod mirror;
 mod record_tools;
 mod share_groups;
 mod shell;

@@ -136,6 +136,25 @@ fn a_long_list_of_topics_is_searched_and_paged() {
 }
 
 #[test]
+fn a_mirror_is_listed_with_its_topics_and_what_it_skips() {
+    let (source, broker) = (Broker::start(), Broker::start());
+    assert!(Console::start(&broker, &[]).page("/mirrors").contains("No mirrors"));
+    run(&source, &["topic", "create", "orders"], "");
+    run(&broker, &["topic", "create", "taken"], "");
+    run(&broker, &["mirror", "create", "old", "--from", &source.address().to_string(), "--topics", "*"], "");
+    run(&source, &["topic", "create", "taken"], "");
+    broker
+        .wait_for("the skipped topic", || run(&broker, &["mirror", "describe", "old"], "").out.contains("topic taken"));
+    let console = Console::start(&broker, &[]);
+    assert_eq!(between(&console.page("/mirrors"), "/mirrors/detail?name=", "\""), ["old"]);
+    let page = console.page("/mirrors/detail?name=old");
+    assert_eq!(between(&page, "<a href=\"/topics/", "\""), ["orders"]);
+    assert!(page.contains("Topic <bdi>taken</bdi>") && page.contains("Mirroring"), "{page}");
+    assert!(console.page("/topics/orders").contains("read-only copy in mirror"));
+    assert_eq!(console.get("/mirrors/detail?name=absent").status, 404);
+}
+
+#[test]
 fn the_console_outlives_its_cluster_and_says_that_it_is_unreachable() {
     let mut broker = Broker::start();
     let console = Console::start(&broker, &[]);

@@ -156,11 +156,24 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
         "",
         r#"echo '{"time":1,"process":0,"type":"invoke","f":"poll","ops":[["poll"]]}' >history.jsonl"#,
     ),
+    ("docs/mirroring.md", "", "two_clusters; shop 19092; jackdaw topic create customers -b 127.0.0.1:19092"),
+    ("docs/mirroring.md", "## Check a mirror", "copied 9092"),
+    ("docs/disaster-recovery.md", "", "two_clusters; shop 9092"),
+    // The primary acknowledges records that never reach the standby, and crashes.
+    (
+        "docs/disaster-recovery.md",
+        "## Fail over",
+        "copied 19092; jackdaw mirror pause primary -b 127.0.0.1:19092; seq 30 | jackdaw produce orders; \
+         end data/9092 -KILL",
+    ),
+    ("docs/disaster-recovery.md", "## Fail back", "begin data/9092 \"${commands[data/9092]}\""),
+    // Jackdaw stands in for Kafka.
+    ("docs/migrate.md", "", "two_clusters; shop 19092"),
     // A topic, in a log directory without the metadata of KRaft.
     (
         "docs/migrate.md",
-        "",
-        "mount -t tmpfs tmpfs /var/lib; begin old 'jackdaw serve --data-dir /var/lib/kafka'; settle; \
+        "## Import log directories",
+        "end data/9092; end data/19092; mount -t tmpfs tmpfs /var/lib; begin old 'jackdaw serve --data-dir /var/lib/kafka'; settle; \
          jackdaw topic create orders; seq 9 | jackdaw produce orders; end old; rm -r /var/lib/kafka/quorum",
     ),
     (
@@ -194,6 +207,12 @@ const ASKING: &[&str] = &[
     "jackdaw topic delete",
     "jackdaw acl remove",
     "jackdaw broker drain",
+    "jackdaw mirror create",
+    "jackdaw mirror copy-",
+    "jackdaw mirror promote",
+    "jackdaw mirror failover",
+    "jackdaw mirror rewind",
+    "jackdaw mirror delete",
     "jackdaw cluster rebalance",
     "jackdaw cluster recover",
     "jackdaw cluster remove-voter",
@@ -251,6 +270,30 @@ end_three_nodes() { # together, because the last nodes would wait for a controll
   for n in 1 2 3; do end data/$n -0 2>/dev/null; done
 }
 full_isr() { until [[ $(jackdaw cluster status --json | grep -cE '"(without_leader|under_replicated)": 0') == 2 ]]; do sleep 0.1; done; }
+two_clusters() { # single brokers with an authorizer, on the ports 9092 and 19092
+  for port in 9092 19092; do
+    begin data/$port "jackdaw serve --data-dir data/$port --listen 127.0.0.1:$port --override super.users=User:ANONYMOUS \
+      --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+      --override group.initial.rebalance.delay.ms=0 --override offsets.topic.num.partitions=3"
+  done
+  settle
+}
+shop() { # PORT: 1,000 records in orders, of which the group billing has consumed 600; an ACL and a quota
+  local -x JACKDAW_BOOTSTRAP_SERVER=127.0.0.1:$1
+  jackdaw topic create orders --partitions 3
+  seq 600 | jackdaw produce orders
+  jackdaw consume orders --group billing --from-beginning --exit >consumed
+  seq 601 1000 | jackdaw produce orders
+  jackdaw acl add --allow-principal User:billing --operation read --topic orders
+  jackdaw quota set --user billing consumer_byte_rate=10MiB
+}
+copied() { # PORT: waits until its mirror has the records and the offsets of `shop`
+  local -x JACKDAW_BOOTSTRAP_SERVER=127.0.0.1:$1
+  until [[ $(jackdaw mirror list | awk 'NR == 2 { print $4 }') == 0 ]]; do sleep 0.05; done
+  until jackdaw group describe billing --json 2>&1 | grep -o '"current_offset": [0-9]*' | awk '{ sum += $2 } END { exit sum != 600 }'; do
+    sleep 0.05
+  done
+}
 corrupt() { printf XXXX | dd of="$1/orders-0/00000000000000000000.log" bs=1 seek=30 conv=notrunc status=none; } # DATA_DIR
 listens() { until grep -q 'controller listener started' "said-data_$1"; do sleep 0.02; done; } # ID
 settle() {

@@ -4,6 +4,7 @@ mod consumers;
 mod facts;
 mod finding;
 mod machines;
+mod mirrors;
 mod misuse;
 mod replication;
 mod storage;
@@ -27,6 +28,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("certificates", machines::certificates, &[Source::Stats]),
     ("versions", machines::versions, &[Source::Stats]),
     ("client misuse", misuse::findings, &[Source::Clients]),
+    ("mirrors", mirrors::findings, &[Source::Mirrors]),
 ];
 
 /// Gathers the facts and runs all checks.

@@ -6,6 +6,7 @@ mod doctor;
 mod groups;
 mod listing;
 mod messages;
+mod mirrors;
 mod overview;
 mod produce;
 mod reset;
@@ -46,6 +47,8 @@ pub(super) fn router(gate: Arc<Gate>) -> Router {
         .route("/groups/detail", get(groups::detail))
         .route("/groups/reset", get(reset::form).post(reset::submit))
         .route("/clients", get(clients::list))
+        .route("/mirrors", get(mirrors::list))
+        .route("/mirrors/detail", get(mirrors::detail))
         .route("/doctor", get(doctor::page))
         .fallback(|| async { Problem::not_found("The console has no page at this address.") })
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))

@@ -12,6 +12,7 @@ use super::history::{History, Series, Subject};
 use crate::admin::clients::{self, Clients};
 use crate::admin::doctor::{self, Diagnosis};
 use crate::admin::groups::{self, Groups};
+use crate::admin::mirrors::{self, Mirrors};
 use crate::admin::rates::{self, Rates};
 use crate::admin::status::{self, Status};
 use crate::admin::topics::{self, TopicList};
@@ -38,6 +39,7 @@ pub(super) struct Viewer {
     topics: Cached<TopicList>,
     groups: Cached<Groups>,
     clients: Cached<Clients>,
+    mirrors: Cached<Mirrors>,
     diagnosis: Cached<Diagnosis>,
     /// `None` while nothing is sampled.
     sampled: parking_lot::Mutex<Option<Sampled>>,
@@ -85,6 +87,7 @@ impl Viewer {
             topics: Cached::new(),
             groups: Cached::new(),
             clients: Cached::new(),
+            mirrors: Cached::new(),
             diagnosis: Cached::new(),
             sampled: parking_lot::Mutex::new(None),
         })
@@ -136,6 +139,11 @@ impl Viewer {
     pub(super) async fn clients(&self) -> Shared<Clients> {
         let client = self.client().await?;
         self.clients.get(Box::pin(clients::list(&client))).await
+    }
+
+    pub(super) async fn mirrors(&self) -> Shared<Mirrors> {
+        let client = self.client().await?;
+        self.mirrors.get(Box::pin(mirrors::describe(&client, &[]))).await
     }
 
     pub(super) async fn diagnosis(&self) -> Shared<Diagnosis> {

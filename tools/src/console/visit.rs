@@ -13,12 +13,13 @@ use super::viewer::Viewer;
 use crate::client::ClientError;
 
 /// The navigation: path, label, and the key that follows `g`.
-const SECTIONS: [(&str, &str, char); 6] = [
+const SECTIONS: [(&str, &str, char); 7] = [
     ("/", "Overview", 'o'),
     ("/brokers", "Brokers", 'b'),
     ("/topics", "Topics", 't'),
     ("/groups", "Groups", 'g'),
     ("/clients", "Clients", 'c'),
+    ("/mirrors", "Mirrors", 'm'),
     ("/doctor", "Doctor", 'd'),
 ];
 

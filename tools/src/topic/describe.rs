@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::{SOURCE_TOPIC, id_list};
 use crate::admin::liveness;
+use crate::admin::mirrors::{self, Membership};
 use crate::admin::topics::id_text;
 use crate::client::{Client, ClientError, EARLIEST, LATEST, Partition, READ_UNCOMMITTED, Topic, code_name};
 use crate::log_facts::{self, LogDescription};
@@ -17,6 +18,8 @@ struct DescribedTopic {
     name: String,
     id: String,
     internal: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<Membership>,
     configs: BTreeMap<String, Option<String>>,
     partitions: Vec<DescribedPartition>,
 }
@@ -49,10 +52,12 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
     {
         tally.failed(&liveness::no_controller(&error));
     }
+    // Apache Kafka has no mirrors, and a principal that may describe a topic may not be allowed to describe them.
+    let mut mirrored = mirrors::memberships(client).await.unwrap_or_default();
     let mut described = Vec::new();
     for topic in topics {
         match describe_one(client, topic, &silent).await {
-            Ok(topic) => described.push(topic),
+            Ok(topic) => described.push(DescribedTopic { mirror: mirrored.remove(&topic.name), ..topic }),
             Err(error) => tally.failed(&error),
         }
     }
@@ -109,7 +114,14 @@ async fn describe_one(
         error: (found.error_code != 0).then(|| code_name(found.error_code)),
     };
     let partitions = all.iter().map(partition).collect();
-    Ok(DescribedTopic { name: topic.name, id: id_text(topic.id), internal: topic.internal, configs, partitions })
+    Ok(DescribedTopic {
+        name: topic.name,
+        id: id_text(topic.id),
+        internal: topic.internal,
+        mirror: None,
+        configs,
+        partitions,
+    })
 }
 
 /// First and next offset of each partition.
@@ -130,6 +142,11 @@ async fn changed_configs(client: &Client, name: &str) -> Result<BTreeMap<String,
 fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
     output::field("topic    ", &topic.name)?;
     output::line(&format!("id       {}", topic.id))?;
+    if let Some(mirror) = &topic.mirror {
+        let access = if mirror.read_only { "read-only" } else { "writable" };
+        let reason = mirror.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        output::field("mirror   ", format!("{} ({}, {access}){reason}", mirror.name, mirror.state))?;
+    }
     let configs: Vec<String> =
         topic.configs.iter().map(|(key, value)| format!("{key}={}", value.as_deref().unwrap_or("null"))).collect();
     output::field("configs  ", if configs.is_empty() { "all default".to_owned() } else { configs.join(" ") })?;

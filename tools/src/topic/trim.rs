@@ -100,8 +100,9 @@ async fn delete(client: &Client, leader: i32, due: &[&Trimmed<'_>], report: &mut
     let mut deleted = 0;
     for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
         let Some(it) = due.iter().find(|it| it.partition == result.partition_index) else { continue };
-        let compacted = result.error_code == ResponseError::PolicyViolation.code();
-        let why = compacted.then_some("its cleanup.policy does not include delete, so only compaction removes records");
+        let why = (result.error_code == ResponseError::PolicyViolation.code()).then_some(
+            "its cleanup.policy does not include delete, so only compaction removes records, or it is a mirror topic",
+        );
         match ClientError::check(format!("{}[{}]", it.topic, it.partition), result.error_code, why) {
             Ok(()) => {
                 deleted += it.after - it.before;

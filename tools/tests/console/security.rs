@@ -5,7 +5,7 @@ use jackdaw_test_support::Options;
 use super::*;
 
 const TOKEN: &str = "a-token-of-some-length";
-const PAGES: [&str; 14] = [
+const PAGES: [&str; 16] = [
     "/",
     "/history",
     "/brokers",
@@ -19,6 +19,8 @@ const PAGES: [&str; 14] = [
     "/groups/detail?name=absent",
     "/groups/reset?name=absent&to=end&topic=absent",
     "/clients",
+    "/mirrors",
+    "/mirrors/detail?name=absent",
     "/doctor",
 ];
 

@@ -61,6 +61,7 @@ fn near_limit(facts: &Facts, group: &str, partitions: &[PartitionLag]) -> Option
     };
     let summary = format!("group {group} is near the retention limit of {topic}");
     let raised = limit.max(most as i64).saturating_mul(2);
+    let command = format!("jackdaw topic alter --config {key}={raised} {}", escape::last_argument(topic));
     let finding = Finding::new(Severity::Warning, "lag-near-retention", summary)
         .with_evidence(format!(
             "it is {} behind in partition {partition}, and {key} is {}",
@@ -69,6 +70,6 @@ fn near_limit(facts: &Facts, group: &str, partitions: &[PartitionLag]) -> Option
         ))
         .with_consequence("Retention will delete records that the group has not read.")
         .with_fix("Start or add consumers, and extend the retention until the group has caught up.")
-        .with_command(format!("jackdaw topic alter --config {key}={raised} {}", escape::last_argument(topic)));
+        .with_optional_command(Some(command).filter(|_| !facts.is_mirrored(topic)));
     Some(finding)
 }

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::metadata::mirrors::MirrorState;
 
 use crate::admin::clients::{self, Misused};
 use crate::admin::groups::lag::GroupLag;
+use crate::admin::mirrors::{self, Mirror};
 use crate::admin::offsets::{self, Key, Lookups, Topics};
 use crate::admin::settings::{self, Values};
 use crate::admin::status::{self, MIN_ISR, Node, Status};
@@ -36,6 +38,7 @@ pub(super) enum Source {
     Growth,
     Groups,
     Clients,
+    Mirrors,
 }
 
 /// Everything that the checks know.
@@ -49,6 +52,7 @@ pub(super) struct Facts {
     pub(super) growth: BTreeMap<Key, f64>,
     pub(super) groups: Vec<GroupLag>,
     pub(super) misuse: Vec<Misused>,
+    pub(super) mirrors: Vec<Mirror>,
     pub(super) unknown: Vec<(Source, Unknown)>,
 }
 
@@ -72,7 +76,12 @@ impl Facts {
 
     /// Whether a command may limit the topic's size.
     pub(super) fn may_shrink(&self, topic: &str) -> bool {
-        self.has_retention(topic) && self.topics.get(topic).is_some_and(|topic| !topic.internal)
+        self.has_retention(topic) && !self.is_mirrored(topic) && self.topics.get(topic).is_some_and(|it| !it.internal)
+    }
+
+    /// Whether the topic's retention is that of a mirror's source, so that it cannot be changed here.
+    pub(super) fn is_mirrored(&self, topic: &str) -> bool {
+        self.mirrors.iter().filter_map(|mirror| mirror.topic(topic)).any(|topic| !topic.is(MirrorState::Stopped))
     }
 
     /// The command that starts a stopped node, if the cluster is known to run Jackdaw. It is harmless on another host.
@@ -137,6 +146,13 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     let clients = clients::misuse(&survey, &active).await;
     facts.misuse = clients.misuse;
     facts.add_unknown(Source::Clients, clients.unknown);
+
+    let mirrors = mirrors::gather(&survey, &active, &[]).await.unwrap_or_else(|error| {
+        let unknown = vec![Unknown::new("the mirrors", &error)];
+        mirrors::Mirrors { mirrors: Vec::new(), unknown }
+    });
+    facts.mirrors = mirrors.mirrors;
+    facts.add_unknown(Source::Mirrors, mirrors.unknown);
     Ok(facts)
 }
 

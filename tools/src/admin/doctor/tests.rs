@@ -9,6 +9,7 @@ use crate::admin::clients::Misused;
 use crate::admin::disks::Disk;
 use crate::admin::groups::find::Group;
 use crate::admin::groups::lag::{GroupLag, PartitionLag};
+use crate::admin::mirrors::{Mirror, MirrorPartition, MirrorTopic};
 use crate::admin::nodes::{Certificate, NodeStats};
 use crate::admin::settings::Values;
 use crate::admin::status::{Node, Status};
@@ -77,6 +78,14 @@ fn partitions(facts: &mut Facts) -> impl Iterator<Item = &mut Partition> {
     facts.topics.values_mut().flat_map(|topic| topic.partitions.values_mut())
 }
 
+/// Adds a healthy mirror of one topic.
+fn mirror(facts: &mut Facts) -> &mut Mirror {
+    let (name, state, partitions) = ("copy".to_owned(), "mirroring".to_owned(), vec![MirrorPartition::default()]);
+    let topics = vec![MirrorTopic { name, state: state.clone(), partitions, ..MirrorTopic::default() }];
+    facts.mirrors = vec![Mirror { name: "-old".to_owned(), state, topics, ..Mirror::default() }];
+    &mut facts.mirrors[0]
+}
+
 fn kinds(facts: &Facts) -> Vec<String> {
     examine(facts).findings.into_iter().map(|finding| finding.kind).collect()
 }
@@ -119,6 +128,24 @@ fn each_fault_has_one_finding_whose_command_parses() {
         ("lag-near-retention", |facts| facts.groups[0].offsets[0].lag_seconds = Some(6.0 * 86_400.0)),
         ("lag-near-retention", |facts| set(facts, "retention.bytes", GIB)),
         ("lag-beyond-retention", |facts| facts.groups[0].offsets[0].current_offset = Some(5)),
+        ("mirror-failed", |facts| mirror(facts).topics[0].state = "failed".to_owned()),
+        ("mirror-paused", |facts| mirror(facts).topics[0].state = "paused".to_owned()),
+        ("mirror-lagging", |facts| mirror(facts).topics[0].progress.lag_seconds = Some(600.0)),
+        ("mirror-lost-records", |facts| mirror(facts).topics[0].partitions[0].lost_offsets = 5),
+        ("mirror-offsets-stale", |facts| mirror(facts).offsets_error = Some("denied".to_owned())),
+        ("mirror-skipped-topics", |facts| {
+            mirror(facts).skipped_topics = [("a".to_owned(), "exists".to_owned())].into()
+        }),
+        ("mirror-source-unreachable", |facts| mirror(facts).poll_error = Some("timeout".to_owned())),
+        ("mirror-source-unreachable", |facts| {
+            let topic = &mut mirror(facts).topics[0];
+            topic.progress.lag_seconds = Some(600.0);
+            topic.partitions[0].progress.last_contact_seconds = Some(600.0);
+        }),
+        ("mirror-source-moved", |facts| {
+            let topic = &mut mirror(facts).topics[0];
+            (topic.state, topic.cause) = ("stopped".to_owned(), Some("source_moved".to_owned()));
+        }),
     ];
     for (kind, fault) in faults {
         let mut facts = healthy();

@@ -9,6 +9,7 @@ use super::groups::GroupTable;
 use super::listing::{Column, Listing, Pager, Unknowns, sort_descending};
 use super::settings::Settings;
 use crate::admin::groups::lag::GroupLag;
+use crate::admin::mirrors::{self, Membership};
 use crate::admin::rates::Traffic;
 use crate::admin::settings::Resource;
 use crate::admin::topics::{self, PartitionState, TopicSummary};
@@ -67,6 +68,8 @@ impl<'a> Heading<'a> {
 struct Topic<'a> {
     heading: Heading<'a>,
     summary: TopicSummary,
+    /// Its mirror, while that makes it read-only.
+    mirror: Option<Membership>,
     partitions: Vec<PartitionState>,
     pager: Pager,
     groups: GroupTable<'a>,
@@ -120,7 +123,8 @@ pub(super) async fn detail(
     Query(listing): Query<Listing>,
 ) -> Outcome {
     let client = visit.viewer.client().await?;
-    let (detail, groups) = tokio::join!(topics::describe(&client, &name), visit.viewer.groups());
+    let (detail, groups, mirrored) =
+        tokio::join!(topics::describe(&client, &name), visit.viewer.groups(), mirrors::memberships(&client));
     let (detail, groups) = (detail?, groups?);
     // The lag of each group in this topic alone.
     let readers = groups.groups.iter().filter_map(|group| {
@@ -133,6 +137,7 @@ pub(super) async fn detail(
     let topic = Topic {
         heading: Heading::new(&visit, &name, "overview"),
         summary: detail.summary,
+        mirror: mirrored.unwrap_or_default().remove(&name).filter(|mirror| mirror.read_only),
         partitions,
         pager,
         groups: GroupTable { rows: readers.iter().take(MAX_GROUPS).collect() },
