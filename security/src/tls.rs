@@ -2,26 +2,39 @@
 //!
 //! - [`settings`]: parses the settings and builds the configurations.
 //! - [`reload`]: checks whether a new keystore or truststore may replace the one in use.
-//! - [`store`]: keystores and truststores in PEM, PKCS12 ([`p12_keystore`]) and JKS, detected by content. `pem`, `jks` and
-//!   `elliptic` decode the formats.
-//! - [`trust`]: verifies the peer's certificate. `x509_v1` does so for version 1 certificates.
-//! - [`names`]: distinguished names in Java's format, and the rules that map them to principals.
+//! - [`store`]: keystores and truststores, detected by content. `pem`, `pkcs12`, `jks` and `elliptic` decode the formats.
+//! - `signing`: loads private keys. `selection`: chooses one for a handshake.
+//! - `trust`: verifies the peer's certificate, with `path` (the chain to a CA), `revocation` (CRLs), and `signatures` and `pss`
+//!   (the algorithms). `x509` splits certificates into their fields.
+//! - [`names`]: distinguished names in Java's format. `rules` maps them to principals, with the patterns of `java_regex`.
 //! - `suites`: the supported cipher suites. `explain`: error messages for failed handshakes.
 
 mod elliptic;
 mod explain;
+mod java_regex;
 mod jks;
 pub mod names;
+mod path;
 mod pem;
+mod pkcs12;
+mod pss;
 pub mod reload;
+mod revocation;
+mod rules;
+mod selection;
 pub mod settings;
+mod signatures;
+mod signing;
 pub mod store;
 mod suites;
+#[cfg(test)]
+mod testing;
 mod trust;
-mod x509_v1;
+mod x509;
 
 pub use explain::explain;
-pub use names::{NoRule, Rules};
+pub use rules::{NoRule, Rules};
 pub use settings::{Dialer, Server, Settings, TlsError};
+pub use signatures::Unacceptable;
 pub use store::{Identity, StoreError};
 pub use suites::cryptography;

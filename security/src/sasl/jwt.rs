@@ -3,9 +3,12 @@
 use std::collections::HashSet;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
-use jsonwebtoken::jwk::{AlgorithmParameters, Jwk, KeyAlgorithm, PublicKeyUse};
+use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, KeyAlgorithm, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
+use p521::ecdsa::signature::Verifier;
 use serde_json::{Map, Value};
+
+const BAD_SIGNATURE: &str = "its signature is invalid";
 
 type Claims = Map<String, Value>;
 
@@ -41,7 +44,7 @@ impl Keys {
     pub fn parse(json: &[u8]) -> Result<Keys, String> {
         let set: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
         let keys = set.get("keys").and_then(Value::as_array).ok_or("it has no list named keys")?;
-        let keys = keys.iter().filter_map(|key| serde_json::from_value::<Jwk>(key.clone()).ok());
+        let keys = keys.iter().filter_map(|key| serde_json::from_value::<Jwk>(normalized(key.clone())?).ok());
         let signs = |key: &Jwk| {
             !matches!(key.algorithm, AlgorithmParameters::OctetKey(_))
                 && !matches!(key.common.public_key_use, Some(PublicKeyUse::Encryption))
@@ -61,7 +64,7 @@ impl Keys {
         let fields = fields.ok_or_else(|| other("it is not a signed JSON Web Token"))?;
         check_critical(&fields)?;
         if fields.get("alg").and_then(Value::as_str) == Some("ES512") {
-            return Err(other("it is signed with ES512, which is not supported: use ES256, ES384, EdDSA or RSA"));
+            return self.open_es512(token, fields.get("kid").and_then(Value::as_str));
         }
         let header = jsonwebtoken::decode_header(token).map_err(|_| other("it is not a signed JSON Web Token"))?;
         let fits = |key: &&Jwk| {
@@ -71,18 +74,73 @@ impl Keys {
         let mut validation = Validation::new(header.alg);
         (validation.validate_exp, validation.validate_aud) = (false, false);
         validation.required_spec_claims = HashSet::new();
-        let mut found = false;
+        let mut failure = unknown_key(header.kid.as_deref());
         for key in self.0.iter().filter(fits) {
-            let Ok(key) = DecodingKey::from_jwk(key) else { continue };
-            found = true;
-            if let Ok(opened) = jsonwebtoken::decode::<Claims>(token, &key, &validation) {
+            let Ok(decoding) = DecodingKey::from_jwk(key) else { continue };
+            if let Ok(opened) = jsonwebtoken::decode::<Claims>(token, &decoding, &validation) {
                 return Ok(opened.claims);
             }
+            failure = match &key.algorithm {
+                AlgorithmParameters::RSA(rsa) if rsa.n.len() * 6 < 2048 => {
+                    other("its key in the JWKS is too weak: an RSA key needs at least 2048 bits")
+                }
+                _ => other(BAD_SIGNATURE),
+            };
         }
-        // It is for the log, and anybody may have written it.
-        let kid = header.kid.map(|kid| kid.chars().take(40).collect());
-        if found { Err(other("its signature is invalid")) } else { Err(Invalid::UnknownKey(kid)) }
+        Err(failure)
     }
+
+    /// The same for ECDSA on P-521, which `jsonwebtoken` lacks.
+    fn open_es512(&self, token: &str, kid: Option<&str>) -> Result<Claims, Invalid> {
+        let keys = self.0.iter().filter(|key| kid.is_none() || key.common.key_id.as_deref() == kid);
+        let keys = keys.filter(|key| key.common.key_algorithm.is_none()).filter_map(|key| match &key.algorithm {
+            AlgorithmParameters::EllipticCurve(point) if point.curve == EllipticCurve::P521 => {
+                p521::ecdsa::VerifyingKey::from_sec1_bytes(&[vec![4], decode(&point.x)?, decode(&point.y)?].concat())
+                    .ok()
+            }
+            _ => None,
+        });
+        let keys: Vec<_> = keys.collect();
+        if keys.is_empty() {
+            return Err(unknown_key(kid));
+        }
+        let claims = token.rsplit_once('.').and_then(|(message, signature)| {
+            let signature = p521::ecdsa::Signature::from_slice(&decode(signature)?).ok()?;
+            keys.iter().find(|key| key.verify(message.as_bytes(), &signature).is_ok())?;
+            json_part(message.split_once('.')?.1)
+        });
+        claims.ok_or_else(|| other(BAD_SIGNATURE))
+    }
+}
+
+fn unknown_key(kid: Option<&str>) -> Invalid {
+    // The client chose it, and it is logged.
+    Invalid::UnknownKey(kid.map(|kid| kid.chars().take(40).collect()))
+}
+
+/// Rewrites the numbers of a key in the form of RFC 7518. Providers that are written in Java publish them with a leading zero or
+/// without one that a coordinate needs, and some in padded or standard base64. Kafka accepts all of these.
+fn normalized(mut key: Value) -> Option<Value> {
+    let key_fields = key.as_object_mut()?;
+    let (numbers, len) = match (key_fields.get("kty")?.as_str()?, key_fields.get("crv").and_then(Value::as_str)) {
+        ("RSA", _) => (&["n", "e"][..], 0usize),
+        ("EC", Some("P-256")) => (&["x", "y"][..], 32),
+        ("EC", Some("P-384")) => (&["x", "y"][..], 48),
+        ("EC", Some("P-521")) => (&["x", "y"][..], 66),
+        ("OKP", _) => (&["x"][..], 32),
+        _ => return None,
+    };
+    for name in numbers {
+        let field = key_fields.get_mut(*name)?;
+        let bytes = decode(&field.as_str()?.replace('+', "-").replace('/', "_"))?;
+        let digits = &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..];
+        *field = BASE64_URL_SAFE_NO_PAD.encode([&vec![0; len.saturating_sub(digits.len())], digits].concat()).into();
+    }
+    // `jsonwebtoken` does not know the name, and the curve implies it.
+    if len == 66 && key_fields.get("alg").is_some_and(|name| name == "ES512") {
+        key_fields.remove("alg");
+    }
+    Some(key)
 }
 
 /// What a signed token must say.
@@ -158,7 +216,11 @@ impl Unsecured {
 
 /// Decodes the header or the claims of a token.
 fn json_part(part: &str) -> Option<Claims> {
-    serde_json::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(part.trim_end_matches('=')).ok()?).ok()
+    serde_json::from_slice(&decode(part)?).ok()
+}
+
+fn decode(base64url: &str) -> Option<Vec<u8>> {
+    BASE64_URL_SAFE_NO_PAD.decode(base64url.trim_end_matches('=')).ok()
 }
 
 /// RFC 7515, 4.1.11: a token with a critical extension that the recipient does not implement is invalid. None is implemented.

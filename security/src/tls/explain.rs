@@ -2,6 +2,8 @@
 
 use rustls::{AlertDescription as Alert, CertificateError, Error};
 
+use super::signatures::Unacceptable;
+
 /// Cause and cure.
 pub fn explain(error: &Error) -> String {
     let known = match error {
@@ -42,17 +44,17 @@ fn of_certificate(error: &CertificateError) -> String {
             "the peer's certificate does not match its host name: issue one that includes the host (subjectAltName), \
              or set ssl.endpoint.identification.algorithm to an empty value to disable host name verification"
         }
-        other => {
-            let text = format!("{other:?}");
-            let cure = match text.contains("UnsupportedCertVersion") {
-                true => "issue an X.509 version 3 certificate, with extensions",
-                false if text.contains("CaUsedAsEndEntity") => {
-                    "it is a CA certificate: issue another, or add it to the truststore"
-                }
-                false => "issue another",
-            };
-            return format!("the peer's certificate is rejected ({text}): {cure}");
+        CertificateError::Revoked => {
+            "the peer's certificate, or that of its CA, is revoked (ssl.crl.location): issue a new one"
         }
+        CertificateError::InvalidPurpose => {
+            "the extended key usage of the peer's certificate, or of its CA, does not allow this use: a client needs \
+             clientAuth, a listener serverAuth, and a node with mutual TLS both"
+        }
+        CertificateError::Other(other) if other.0.is::<Unacceptable>() => {
+            return format!("the peer's certificate chain is rejected, because {other}");
+        }
+        other => return format!("the peer's certificate is rejected ({other:?}): issue another"),
     };
     known.to_owned()
 }
@@ -64,6 +66,7 @@ fn of_alert(alert: Alert) -> String {
              certificate must include the host that the peer connected to"
         }
         Alert::CertificateExpired => "the peer reports that the certificate of this node has expired: renew it",
+        Alert::CertificateRevoked => "the peer reports that the certificate of this node is revoked: issue a new one",
         Alert::CertificateRequired => "the peer requires a client certificate: set ssl.keystore.location",
         Alert::HandshakeFailure | Alert::ProtocolVersion => {
             "the peer has no protocol or cipher suite in common with this node, or requires a client certificate: \

@@ -8,12 +8,11 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs1KeyDer, Priva
 use x509_cert::der::asn1::{Any, ContextSpecific, ObjectIdentifier};
 use x509_cert::der::{self, Decode, Encode, Tag, TagMode, TagNumber};
 
+use super::pkcs12::DATA;
 use super::store::{KEY_PASSWORD, StoreError};
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
-/// The content type `data` of PKCS7.
-const DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.7.1");
 /// `pkcs8ShroudedKeyBag` of PKCS12.
 const ENCRYPTED_KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.2");
 
@@ -56,12 +55,21 @@ pub(super) fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
     Ok(sections.map(|section| section.bytes.into()).collect())
 }
 
+/// All certificate revocation lists.
+pub(super) fn revocation_lists(text: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
+    Ok(sections(text)?.into_iter().filter(|section| section.label == "X509 CRL").map(|section| section.bytes).collect())
+}
+
 /// The first private key.
 pub(super) fn key(text: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, StoreError> {
     for Section { label, bytes } in sections(text)? {
         return Ok(match label.as_str() {
             "PRIVATE KEY" => PrivatePkcs8KeyDer::from(bytes).into(),
-            "ENCRYPTED PRIVATE KEY" => PrivatePkcs8KeyDer::from(decrypt(&bytes, password)?).into(),
+            "ENCRYPTED PRIVATE KEY" => {
+                let password = password.unwrap_or_default();
+                let key = decrypt(&bytes, password).map_err(|error| error.for_password(password, KEY_PASSWORD))?;
+                PrivatePkcs8KeyDer::from(key).into()
+            }
             "RSA PRIVATE KEY" => PrivatePkcs1KeyDer::from(bytes).into(),
             "EC PRIVATE KEY" => PrivateSec1KeyDer::from(bytes).into(),
             _ => continue,
@@ -70,8 +78,7 @@ pub(super) fn key(text: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'
     Err(StoreError::NoKey)
 }
 
-fn decrypt(bytes: &[u8], password: Option<&str>) -> Result<Vec<u8>, StoreError> {
-    let password = password.ok_or(StoreError::NoPassword(KEY_PASSWORD))?;
+fn decrypt(bytes: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
     let info = pkcs8::EncryptedPrivateKeyInfoRef::try_from(bytes).ok();
     let Some(info) = info.filter(|info| info.encryption_algorithm.pbes2().is_some()) else {
         return decrypt_as_in_pkcs12(bytes, password);

@@ -15,6 +15,8 @@ use super::{explain, names};
 const KEY_SETTINGS: &str = "ssl.key";
 /// The prefix of `ssl.truststore.*`.
 const TRUST_SETTINGS: &str = "ssl.trust";
+/// The prefix of `ssl.crl.location`.
+const CRL_SETTINGS: &str = "ssl.crl";
 
 /// What a node does with the settings of one listener name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,33 +89,41 @@ impl Active {
         self.check_trusted(&self.successor(settings, now_s)?.settings)
     }
 
-    /// An unusable key must not hold back a new truststore, which may revoke trust, nor the reverse.
+    /// An unusable key must not hold back a new truststore or revocation list, which may revoke trust, nor the reverse.
     fn replace(&self, settings: &Settings, build: impl Fn(Settings) -> Result<Active, TlsError>) -> Reloaded {
         let rejected = match build(settings.clone()) {
             Ok(active) => return Reloaded { active: Some(active), rejected: None },
             Err(error) => Some(error),
         };
-        let partial = [KEY_SETTINGS, TRUST_SETTINGS].map(|kept| settings.with_part_of(&self.settings, kept));
-        let mut partial = partial.into_iter().filter(|partial| partial != settings && *partial != self.settings);
+        let (key, trust, crl) = (KEY_SETTINGS, TRUST_SETTINGS, CRL_SETTINGS);
+        let kept: [&[&str]; 6] = [&[key], &[crl], &[trust], &[key, crl], &[key, trust], &[trust, crl]];
+        let keep = |mixed: Settings, part: &&str| mixed.with_part_of(&self.settings, part);
+        let partial = kept.into_iter().map(|parts| parts.iter().fold(settings.clone(), keep));
+        let mut partial = partial.filter(|partial| partial != settings && *partial != self.settings);
         Reloaded { active: partial.find_map(|partial| build(partial).ok()), rejected }
     }
 
     fn successor(&self, settings: Settings, now_s: u64) -> Result<Active, TlsError> {
         let next = Active::new(settings, self.usage)?;
-        let (new, old) = (next.settings.certificate()?, self.settings.certificate()?);
+        let (new, old) = (next.settings.certificates()?, self.settings.certificates()?);
         if new == old {
             return Ok(next);
         }
-        let new = new.ok_or(TlsError::NoKey)?;
-        if let Some(old) = old {
-            next.settings.check_names(&new, &old)?;
+        if new.is_empty() {
+            return Err(TlsError::NoKey);
         }
-        let fault = match names::validity(&new) {
-            Some((from, _)) if now_s < from => format!("is not valid for another {} s", from - now_s),
-            Some((_, until)) if now_s > until => format!("expired {} s ago: issue a new one", now_s - until),
-            _ => return self.check_trusted(&next.settings).map(|()| next),
+        next.settings.check_names(&new, &old)?;
+        let fault = |certificate| match names::validity(certificate)? {
+            (from, _) if now_s < from => Some(format!("is not valid for another {} s", from - now_s)),
+            (_, until) if now_s > until => Some(format!("expired {} s ago: issue a new one", now_s - until)),
+            _ => None,
         };
-        Err(TlsError::Rustls(format!("the new certificate {fault}")))
+        // The keystore may keep an expired certificate that it had, but not only such ones.
+        let has_valid = new.iter().any(|certificate| fault(certificate).is_none());
+        match new.iter().filter(|certificate| !has_valid || !old.contains(certificate)).find_map(fault) {
+            Some(fault) => Err(TlsError::Rustls(format!("the new certificate {fault}"))),
+            None => self.check_trusted(&next.settings).map(|()| next),
+        }
     }
 
     /// Checks that a node with these settings could connect to another node with the same settings. Nodes whose truststores

@@ -5,16 +5,18 @@ use std::sync::Arc;
 
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::CertificateDer;
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, Error, InconsistentKeys, ServerConfig};
+use rustls::{ClientConfig, ServerConfig};
 
-use super::names::{self, NoRule, Rules};
+use super::revocation::Revocations;
+use super::rules::{NoRule, Rules};
+use super::selection::Keys;
+use super::signing::{self, Unusable};
 use super::store::{self, Identity, StoreError};
-use super::suites;
-use super::trust::{self, Servers, Trust};
-use super::x509_v1;
+use super::trust::{Clients, Servers, Trust};
+use super::{names, suites};
 use crate::Principal;
 
 const KEYSTORE: &str = "ssl.keystore.location";
@@ -22,6 +24,7 @@ const KEY: &str = "ssl.keystore.key";
 const CHAIN: &str = "ssl.keystore.certificate.chain";
 const TRUSTSTORE: &str = "ssl.truststore.location";
 const TRUSTED: &str = "ssl.truststore.certificates";
+const CRL: &str = "ssl.crl.location";
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const RULES: &str = "ssl.principal.mapping.rules";
 const DN_CHANGES: &str = "ssl.allow.dn.changes";
@@ -90,7 +93,9 @@ pub struct Server {
     pub config: Arc<ServerConfig>,
     /// For clients that know a quick group: see [`Server::config_for`].
     quick: Arc<ServerConfig>,
-    certificate: CertificateDer<'static>,
+    /// The first certificate of each key.
+    certificates: Vec<CertificateDer<'static>>,
+    skipped: Vec<TlsError>,
     rules: Rules,
     may_rename: bool,
     may_lose_hosts: bool,
@@ -112,7 +117,7 @@ impl Settings {
         let values = values.into_iter().filter(|(name, _)| name.starts_with("ssl."));
         let values: BTreeMap<String, String> =
             values.map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect();
-        let paths = [KEYSTORE, TRUSTSTORE].into_iter().filter_map(|name| Some((name, values.get(name)?)));
+        let paths = [KEYSTORE, TRUSTSTORE, CRL].into_iter().filter_map(|name| Some((name, values.get(name)?)));
         let files = paths.filter(|(_, path)| !path.is_empty()).map(|(name, path)| (name, read(path))).collect();
         Settings { values, files }
     }
@@ -128,15 +133,15 @@ impl Settings {
         mixed
     }
 
-    /// The first certificate of the keystore; none without a keystore.
-    pub(super) fn certificate(&self) -> Result<Option<CertificateDer<'static>>, TlsError> {
-        Ok(self.identity()?.and_then(|(_, identity)| identity.chain.into_iter().next()))
+    /// The first certificate of each usable key.
+    pub(super) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+        Ok(self.keys()?.map(|(keys, _)| keys.certificates()).unwrap_or_default())
     }
 
-    /// Checks that `new`, the certificate of these settings, keeps the subject and the hosts of `old`, unless a setting allows
+    /// Checks that `new`, the certificates of these settings, keep the subjects and the hosts of `old`, unless a setting allows
     /// the change.
-    pub(super) fn check_names(&self, new: &CertificateDer<'_>, old: &CertificateDer<'_>) -> Result<(), TlsError> {
-        check_names(new, old, self.is_set(DN_CHANGES), self.is_set(SAN_CHANGES))
+    pub(super) fn check_names(&self, new: &[CertificateDer<'_>], old: &[CertificateDer<'_>]) -> Result<(), TlsError> {
+        check_successors(new, old, self.is_set(DN_CHANGES), self.is_set(SAN_CHANGES))
     }
 
     fn get(&self, name: &str) -> Option<&str> {
@@ -159,14 +164,15 @@ impl Settings {
         Some((place.clone(), bytes.map_err(|fault| TlsError::Store { place, fault })))
     }
 
-    fn identity(&self) -> Result<Option<(String, Identity)>, TlsError> {
+    fn identities(&self) -> Result<Option<(String, Vec<Identity>)>, TlsError> {
         let (password, key_password) = (self.get("ssl.keystore.password"), self.get("ssl.key.password"));
         let (place, identity) = match (self.get(KEY), self.get(CHAIN), self.file(KEYSTORE)) {
             (None, None, None) => return Ok(None),
-            (None, None, Some((place, bytes))) => (place, Identity::from_store(bytes?, password, key_password)),
-            (Some(key), Some(chain), None) => {
-                (KEY.to_owned(), Identity::from_pem(chain.as_bytes(), key.as_bytes(), key_password))
-            }
+            (None, None, Some((place, bytes))) => (place, Identity::all_from_store(bytes?, password, key_password)),
+            (Some(key), Some(chain), None) => (
+                KEY.to_owned(),
+                Identity::from_pem(chain.as_bytes(), key.as_bytes(), key_password).map(|only| vec![only]),
+            ),
             (Some(_), None, _) => (CHAIN.to_owned(), Err(StoreError::NoCertificate)),
             (None, Some(_), _) => (KEY.to_owned(), Err(StoreError::NoKey)),
             (Some(_), Some(_), Some((place, _))) => {
@@ -181,19 +187,42 @@ impl Settings {
         identity.map(|identity| Some((place.clone(), identity))).map_err(|fault| TlsError::Store { place, fault })
     }
 
-    /// What the truststore lists; without one, what this machine trusts.
+    /// The usable keys, and why the others are skipped; none without a keystore. Fails if no key is usable.
+    fn keys(&self) -> Result<Option<(Keys, Vec<TlsError>)>, TlsError> {
+        let Some((place, identities)) = self.identities()? else { return Ok(None) };
+        let (mut keys, mut skipped) = (Vec::new(), Vec::new());
+        for identity in &identities {
+            match signing::load(identity) {
+                Ok(key) => keys.push(Arc::new(key)),
+                Err(Unusable::Mismatch) => skipped.push(TlsError::Mismatch(place.clone())),
+                Err(Unusable::Store(fault)) => skipped.push(TlsError::Store { place: place.clone(), fault }),
+            }
+        }
+        if keys.is_empty() {
+            return Err(skipped.into_iter().next().unwrap_or(TlsError::NoKey));
+        }
+        Ok(Some((Keys(keys), skipped)))
+    }
+
+    /// The truststore or, without one, the CAs of this machine: the only files that this crate reads.
     fn trust(&self) -> Result<Trust, TlsError> {
         let password = self.get("ssl.truststore.password");
         let (place, listed) = match (self.get(TRUSTED), self.file(TRUSTSTORE)) {
             (Some(text), _) => (TRUSTED.to_owned(), store::trusted(text.as_bytes(), None)),
             (None, Some((place, bytes))) => (place, store::trusted(bytes?, password)),
-            (None, None) => return Ok(Trust::of_system()),
+            (None, None) => return self.with_revocations(rustls_native_certs::load_native_certs().certs),
         };
-        let trust = listed.map(Trust::new).map_err(|fault| TlsError::Store { place: place.clone(), fault })?;
+        let trust = self.with_revocations(listed.map_err(|fault| TlsError::Store { place: place.clone(), fault })?)?;
         if trust.is_empty() {
             return Err(TlsError::Store { place, fault: StoreError::NoCertificate });
         }
         Ok(trust)
+    }
+
+    fn with_revocations(&self, listed: Vec<CertificateDer<'static>>) -> Result<Trust, TlsError> {
+        let Some((place, bytes)) = self.file(CRL) else { return Ok(Trust::new(listed, Revocations::default())) };
+        let revoked = Revocations::parse(bytes?, &listed).map_err(|fault| TlsError::Store { place, fault })?;
+        Ok(Trust::new(listed, revoked))
     }
 
     /// For a listener.
@@ -203,20 +232,25 @@ impl Settings {
     pub fn server(&self) -> Result<Server, TlsError> {
         let provider = suites::provider(self.get("ssl.cipher.suites"))?;
         let protocols = suites::protocols(self.get("ssl.enabled.protocols"))?;
-        let (place, Identity { chain, key }) = self.identity()?.ok_or(TlsError::NoKey)?;
-        let certificate = chain.first().cloned().ok_or(TlsError::NoKey)?;
-        let verifier = match self.get(CLIENT_AUTH).unwrap_or("none") {
+        let (keys, skipped) = self.keys()?.ok_or(TlsError::NoKey)?;
+        let keys = Arc::new(keys);
+        let verifier: Arc<dyn ClientCertVerifier> = match self.get(CLIENT_AUTH).unwrap_or("none") {
             "none" => WebPkiClientVerifier::no_client_auth(),
-            word => trust::clients(self.trust()?, &provider, word == "required").map_err(TlsError::Rustls)?,
+            word => match self.trust()? {
+                trust if trust.is_empty() => {
+                    let reason = format!("this machine has no trusted CA certificates: set {TRUSTSTORE}");
+                    return Err(TlsError::Setting { setting: CLIENT_AUTH, value: word.to_owned(), reason });
+                }
+                trust => Arc::new(Clients { trust, is_required: word == "required" }),
+            },
         };
         let text = self.get(RULES).unwrap_or("DEFAULT");
         let unread = |reason| TlsError::Setting { setting: RULES, value: text.to_owned(), reason };
         let rules = Rules::parse(text).map_err(unread)?;
         let config = |provider: Arc<CryptoProvider>| -> Result<Arc<ServerConfig>, TlsError> {
-            let own = certified(&chain, &key, &provider).map_err(|error| unusable(&place, &error))?;
             let builder = ServerConfig::builder_with_provider(provider).with_protocol_versions(&protocols);
             let builder = builder.map_err(|error| TlsError::Rustls(error.to_string()))?;
-            let mut config = builder.with_client_cert_verifier(verifier.clone()).with_cert_resolver(own);
+            let mut config = builder.with_client_cert_verifier(verifier.clone()).with_cert_resolver(keys.clone());
             if verifier.offer_client_auth() {
                 // A resumed session skips certificate validation, and would outlive the client's certificate.
                 config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -227,7 +261,8 @@ impl Settings {
         Ok(Server {
             quick: config(Arc::new(suites::without_slow_group(&provider)))?,
             config: config(provider)?,
-            certificate,
+            certificates: keys.certificates(),
+            skipped,
             rules,
             may_rename: self.is_set(DN_CHANGES),
             may_lose_hosts: self.is_set(SAN_CHANGES),
@@ -246,40 +281,17 @@ impl Settings {
     pub(super) fn dialer_with(&self, checks_host: bool) -> Result<Dialer, TlsError> {
         let provider = suites::provider(self.get("ssl.cipher.suites"))?;
         let protocols = suites::protocols(self.get("ssl.enabled.protocols"))?;
-        let algorithms = provider.signature_verification_algorithms;
-        let servers = Arc::new(Servers { trust: self.trust()?, algorithms, checks_host });
+        let servers = Arc::new(Servers { trust: self.trust()?, checks_host });
         let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&protocols);
         let builder = builder.map_err(|error| TlsError::Rustls(error.to_string()))?;
         let builder = builder.dangerous().with_custom_certificate_verifier(servers);
-        let mut config = match self.identity()? {
+        let mut config = match self.keys()? {
             None => builder.with_no_client_auth(),
-            Some((place, Identity { chain, key })) => {
-                let own = certified(&chain, &key, builder.crypto_provider());
-                builder.with_client_cert_resolver(own.map_err(|error| unusable(&place, &error))?)
-            }
+            Some((keys, _)) => builder.with_client_cert_resolver(Arc::new(keys)),
         };
         // A resumed session would outlive the server's certificate.
         config.resumption = Resumption::disabled();
         Ok(Dialer { config: Arc::new(config) })
-    }
-}
-
-/// A key with its certificates, the first of which was made for it.
-fn certified(
-    chain: &[CertificateDer<'static>],
-    key: &PrivateKeyDer<'static>,
-    provider: &CryptoProvider,
-) -> Result<Arc<SingleCertAndKey>, Error> {
-    let first = chain.iter().take(1).map(|first| x509_v1::readable(first).into_owned()).collect();
-    let mut certified = CertifiedKey::from_der(first, key.clone_key(), provider)?;
-    certified.cert = chain.to_vec();
-    Ok(Arc::new(SingleCertAndKey::from(certified)))
-}
-
-fn unusable(place: &str, error: &Error) -> TlsError {
-    match error {
-        Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => TlsError::Mismatch(place.to_owned()),
-        error => TlsError::Store { place: place.to_owned(), fault: StoreError::Damaged(error.to_string()) },
     }
 }
 
@@ -299,23 +311,51 @@ impl Server {
         self.rules.principal(certificate)
     }
 
-    /// Whom the own certificate is for.
+    /// The subject of the certificate that needs renewal first.
     pub fn subject(&self) -> String {
-        names::subject(&self.certificate).unwrap_or_default()
+        self.first_to_renew().and_then(names::subject).unwrap_or_default()
     }
 
-    /// From when and until when the own certificate holds, in seconds since 1970.
+    /// The validity of the certificate that needs renewal first, in seconds since 1970.
     pub fn validity(&self) -> Option<(u64, u64)> {
-        names::validity(&self.certificate)
+        self.first_to_renew().and_then(names::validity)
     }
 
-    /// Whether clients of the one before take this one for the same server: its name, and at least its hosts.
+    /// The certificate that expires first, of those that have no successor in the keystore.
+    fn first_to_renew(&self) -> Option<&CertificateDer<'static>> {
+        let expiry = |certificate: &CertificateDer<'_>| names::validity(certificate).map(|(_, until)| until);
+        let is_renewed = |old: &CertificateDer<'_>| {
+            self.certificates.iter().any(|new| expiry(new) > expiry(old) && check_names(new, old, false, false).is_ok())
+        };
+        self.certificates.iter().filter(|own| !is_renewed(own)).min_by_key(|own| expiry(own))
+    }
+
+    /// Why keys of the keystore are not used, if it has unusable ones among others.
+    pub fn skipped_keys(&self) -> &[TlsError] {
+        &self.skipped
+    }
+
+    /// Checks that clients of `before` would accept this as the same server: it has the same subjects, and at least its hosts.
     ///
     /// # Errors
     /// They would not, and no setting allows it.
     pub fn check_successor_of(&self, before: &Server) -> Result<(), TlsError> {
-        check_names(&self.certificate, &before.certificate, self.may_rename, self.may_lose_hosts)
+        check_successors(&self.certificates, &before.certificates, self.may_rename, self.may_lose_hosts)
     }
+}
+
+/// Each old certificate needs a successor, and no subject may be added: with mutual TLS it could become the node's principal.
+fn check_successors(
+    new: &[CertificateDer<'_>],
+    old: &[CertificateDer<'_>],
+    may_rename: bool,
+    may_lose_hosts: bool,
+) -> Result<(), TlsError> {
+    let kept = old
+        .iter()
+        .map(|old| new.iter().map(|new| check_names(new, old, may_rename, may_lose_hosts)).reduce(Result::or));
+    let added = new.iter().map(|new| old.iter().map(|old| check_names(new, old, may_rename, true)).reduce(Result::or));
+    kept.chain(added).flatten().collect()
 }
 
 fn check_names(

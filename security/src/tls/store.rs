@@ -1,10 +1,12 @@
 //! Keystores and truststores: what a file has, whatever its form.
 
-use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
+use p12_keystore::error::Error;
+use p12_keystore::{KeyStore, KeyStoreEntry};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use super::jks::{self, Entry};
-use super::{elliptic, pem};
+use super::signatures::Unacceptable;
+use super::{elliptic, pem, pkcs12};
 
 pub(super) const KEY_PASSWORD: &str = "ssl.key.password";
 const STORE_PASSWORD: &str = "ssl.keystore.password";
@@ -40,6 +42,23 @@ pub enum StoreError {
     /// It begins well.
     #[error("it is corrupt: {0}")]
     Damaged(String),
+    /// It is intact, but its algorithm is weak or unsupported.
+    #[error(transparent)]
+    Unacceptable(#[from] Unacceptable),
+    /// A file of certificate revocation lists cannot be used.
+    #[error("{0}")]
+    Revocation(String),
+}
+
+impl StoreError {
+    /// Names the setting that has the wrong password. An empty password is tried where none is set.
+    pub(super) fn for_password(self, tried: &str, setting: &'static str) -> StoreError {
+        match self {
+            StoreError::WrongPassword(_) if tried.is_empty() => StoreError::NoPassword(setting),
+            StoreError::WrongPassword(_) => StoreError::WrongPassword(setting),
+            other => other,
+        }
+    }
 }
 
 /// A private key, and the certificates that vouch for it, its own first.
@@ -70,7 +89,7 @@ impl Form {
 }
 
 impl Identity {
-    /// From the bytes of a keystore. The key has the password of the store, if it has none of its own.
+    /// The first key of a keystore. Without `key_password`, the key has the password of the store.
     ///
     /// # Errors
     /// It has no key, no certificate, or another password.
@@ -79,14 +98,29 @@ impl Identity {
         password: Option<&str>,
         key_password: Option<&str>,
     ) -> Result<Identity, StoreError> {
-        let identity = match Form::of(bytes)? {
-            Form::Pem => return Identity::from_pem(bytes, bytes, key_password),
-            Form::Pkcs12 => Identity::from_pkcs12(bytes, password.ok_or(StoreError::NoPassword(STORE_PASSWORD))?)?,
-            Form::Jks => {
-                Identity::from_jks(bytes, password.ok_or(StoreError::NoPassword(STORE_PASSWORD))?, key_password)?
-            }
+        Identity::all_from_store(bytes, password, key_password)?.into_iter().next().ok_or(StoreError::NoKey)
+    }
+
+    /// All keys of a keystore that the passwords open; at least one.
+    pub(super) fn all_from_store(
+        bytes: &[u8],
+        password: Option<&str>,
+        key_password: Option<&str>,
+    ) -> Result<Vec<Identity>, StoreError> {
+        let password = password.unwrap_or_default();
+        let found = match Form::of(bytes)? {
+            Form::Pem => return Ok(vec![Identity::from_pem(bytes, bytes, key_password)?]),
+            Form::Pkcs12 => Identity::from_pkcs12(bytes, password)?,
+            Form::Jks => Identity::from_jks(bytes, password, key_password.unwrap_or(password))?,
         };
-        identity.completed()
+        let (mut opened, mut first_error) = (Vec::new(), None);
+        for identity in found {
+            match identity.and_then(Identity::completed) {
+                Ok(identity) => opened.push(identity),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        if opened.is_empty() { Err(first_error.unwrap_or(StoreError::NoKey)) } else { Ok(opened) }
     }
 
     fn completed(mut self) -> Result<Identity, StoreError> {
@@ -109,24 +143,31 @@ impl Identity {
         Identity { chain, key }.completed()
     }
 
-    fn from_pkcs12(bytes: &[u8], password: &str) -> Result<Identity, StoreError> {
+    fn from_pkcs12(bytes: &[u8], password: &str) -> Result<Vec<Result<Identity, StoreError>>, StoreError> {
         let store = open_pkcs12(bytes, password, STORE_PASSWORD)?;
-        let (_, found) = store.private_key_chain().ok_or(StoreError::NoKey)?;
-        let chain = found.certs().iter().map(|certificate| certificate.as_der().to_vec().into()).collect();
-        Ok(Identity { chain, key: PrivatePkcs8KeyDer::from(found.key().as_der().to_vec()).into() })
+        let keys = store.entries().filter_map(|(_, entry)| {
+            let KeyStoreEntry::PrivateKeyChain(found) = entry else { return None };
+            let chain = found.certs().iter().map(|certificate| certificate.as_der().to_vec().into()).collect();
+            Some(Ok(Identity { chain, key: PrivatePkcs8KeyDer::from(found.key().as_der().to_vec()).into() }))
+        });
+        Ok(keys.collect())
     }
 
-    fn from_jks(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<Identity, StoreError> {
-        let entries = jks::entries(bytes, Some(password)).map_err(|error| naming(error, STORE_PASSWORD))?;
-        let found = entries.into_iter().find_map(|entry| match entry {
-            Entry::Key { protected, chain } => Some((protected, chain)),
-            Entry::Certificate(_) => None,
+    fn from_jks(
+        bytes: &[u8],
+        password: &str,
+        key_password: &str,
+    ) -> Result<Vec<Result<Identity, StoreError>>, StoreError> {
+        let entries =
+            jks::entries(bytes, Some(password)).map_err(|error| error.for_password(password, STORE_PASSWORD))?;
+        let keys = entries.into_iter().filter_map(|entry| {
+            let Entry::Key { protected, chain } = entry else { return None };
+            let key =
+                jks::unlock(protected, key_password).map_err(|error| error.for_password(key_password, KEY_PASSWORD));
+            let chain = chain.into_iter().map(|certificate| certificate.to_vec().into()).collect();
+            Some(key.map(|key| Identity { chain, key: PrivatePkcs8KeyDer::from(key).into() }))
         });
-        let (protected, chain) = found.ok_or(StoreError::NoKey)?;
-        let key =
-            jks::unlock(protected, key_password.unwrap_or(password)).map_err(|error| naming(error, KEY_PASSWORD))?;
-        let chain = chain.into_iter().map(|certificate| certificate.to_vec().into()).collect();
-        Ok(Identity { chain, key: PrivatePkcs8KeyDer::from(key).into() })
+        Ok(keys.collect())
     }
 }
 
@@ -147,7 +188,8 @@ pub fn trusted(bytes: &[u8], password: Option<&str>) -> Result<Vec<CertificateDe
             listed.map(|certificate| certificate.as_der().to_vec().into()).collect()
         }
         Form::Jks => {
-            let entries = jks::entries(bytes, password).map_err(|error| naming(error, TRUST_PASSWORD))?;
+            let entries = jks::entries(bytes, password)
+                .map_err(|error| error.for_password(password.unwrap_or_default(), TRUST_PASSWORD))?;
             let listed = entries.into_iter().filter_map(|entry| match entry {
                 Entry::Certificate(certificate) => Some(certificate),
                 Entry::Key { chain, .. } => chain.first().copied(),
@@ -159,25 +201,15 @@ pub fn trusted(bytes: &[u8], password: Option<&str>) -> Result<Vec<CertificateDe
 }
 
 fn open_pkcs12(bytes: &[u8], password: &str, setting: &'static str) -> Result<KeyStore, StoreError> {
-    let open = |policy| {
-        KeyStore::from_pkcs12(bytes, password, policy).map_err(|error| match error {
-            p12_keystore::error::Error::MacError(_) | p12_keystore::error::Error::Pkcs5Error(_) => {
-                if password.is_empty() { StoreError::NoPassword(setting) } else { StoreError::WrongPassword(setting) }
-            }
-            other => StoreError::Damaged(other.to_string()),
-        })
-    };
-    let store = open(Pkcs12ImportPolicy::Strict)?;
-    // Java marks the certificates that it trusts. Where nothing is marked, openssl made the file, and all are meant.
-    if store.entries_len() == 0 { open(Pkcs12ImportPolicy::Raw) } else { Ok(store) }
-}
-
-/// A wrong password, with the setting that gives it.
-fn naming(error: StoreError, setting: &'static str) -> StoreError {
-    match error {
-        StoreError::WrongPassword(_) => StoreError::WrongPassword(setting),
-        other => other,
-    }
+    pkcs12::open(bytes, password).map_err(|error| match error {
+        Error::MacError(_) | Error::Pkcs5Error(_) | Error::UnpadError => {
+            StoreError::WrongPassword(setting).for_password(password, setting)
+        }
+        Error::UnsupportedEncryptionScheme => StoreError::Unreadable(
+            "its cipher or MAC is weak or not supported: export it again with openssl pkcs12 -export".to_owned(),
+        ),
+        other => StoreError::Damaged(other.to_string()),
+    })
 }
 
 #[cfg(test)]

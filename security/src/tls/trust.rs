@@ -1,29 +1,30 @@
-//! Whom a certificate must be vouched for by.
+//! Verifies the certificate of a client or a server.
 //!
-//! Beside what authorities signed, a certificate is taken that the truststore itself lists, as Java does: many who have no authority
-//! give each side the other's certificate. Who is listed so vouches for nobody else, unless his certificate is that of an authority.
+//! As in Java, a certificate is trusted if a CA in the truststore has issued it, or if the truststore lists it: clusters without a
+//! CA give each side the other's certificate. A listed certificate can issue others only if it is a CA certificate.
 
 use std::fmt;
-use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use x509_cert::der::Encode;
 
-use super::names;
-use super::x509_v1::{Old, readable};
+use super::path::{Authorities, Role, StandIn};
+use super::revocation::Revocations;
+use super::x509::Certificate;
+use super::{names, signatures};
 
-/// Certificates that are trusted.
-#[derive(Clone)]
+/// A truststore, and the certificates that are revoked.
 pub(super) struct Trust {
-    roots: Arc<RootCertStore>,
-    /// Those of them that may sign others.
-    authorities: Arc<RootCertStore>,
-    listed: Arc<Vec<CertificateDer<'static>>>,
+    listed: Vec<CertificateDer<'static>>,
+    /// The subjects of `listed`. A client chooses its certificate by them.
+    subjects: Vec<DistinguishedName>,
+    authorities: Authorities,
+    revoked: Revocations,
 }
 
 impl fmt::Debug for Trust {
@@ -33,92 +34,81 @@ impl fmt::Debug for Trust {
 }
 
 impl Trust {
-    pub(super) fn new(listed: Vec<CertificateDer<'static>>) -> Trust {
-        let (mut roots, mut authorities) = (RootCertStore::empty(), RootCertStore::empty());
-        roots.add_parsable_certificates(listed.iter().cloned());
-        authorities.add_parsable_certificates(listed.iter().filter(|own| names::is_authority(own)).cloned());
-        Trust { roots: Arc::new(roots), authorities: Arc::new(authorities), listed: Arc::new(listed) }
+    pub(super) fn new(listed: Vec<CertificateDer<'static>>, revoked: Revocations) -> Trust {
+        let parsed = || listed.iter().filter_map(|encoded| Certificate::parse(encoded));
+        let subjects = parsed().filter_map(|certificate| Some(certificate.subject.to_der().ok()?.into())).collect();
+        let authorities = Authorities::new(parsed().filter(names::is_authority), &revoked);
+        Trust { listed, subjects, authorities, revoked }
     }
 
-    /// The authorities that this machine trusts: the only files that are read in this crate.
-    pub(super) fn of_system() -> Trust {
-        Trust::new(rustls_native_certs::load_native_certs().certs)
-    }
-
+    /// Whether it has no certificate that can be parsed.
     pub(super) fn is_empty(&self) -> bool {
-        self.roots.is_empty()
+        self.subjects.is_empty()
     }
 
-    /// Whether the truststore has this very certificate.
-    ///
-    /// # Errors
-    /// It has, but its time is over, or has not come.
-    fn lists(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Result<bool, Error> {
-        if !self.listed.iter().any(|listed| **listed == **certificate) {
-            return Ok(false);
-        }
-        names::validity(certificate).map_or(Ok(true), |validity| holds(validity, now).map(|()| true))
-    }
-
-    /// Whether an authority itself has signed a certificate of X.509 version 1; none for one of another version.
-    ///
-    /// # Errors
-    /// None has, or the certificate's time is over, or has not come.
-    fn vouches_for_old(
+    fn verify(
         &self,
-        certificate: &CertificateDer<'_>,
+        peer: Role,
+        encoded: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
-        algorithms: &WebPkiSupportedAlgorithms,
-    ) -> Option<Result<(), Error>> {
-        let old = Old::parse(certificate)?;
-        let validity = names::validity(certificate)?;
-        let is_signed = self.authorities.roots.iter().any(|authority| old.is_signed_by(authority, algorithms));
-        Some(if is_signed { holds(validity, now) } else { Err(CertificateError::UnknownIssuer.into()) })
+    ) -> Result<(), Error> {
+        let certificate = Certificate::parse(encoded).ok_or(CertificateError::BadEncoding)?;
+        if !self.listed.iter().any(|listed| **listed == **encoded) {
+            return self.authorities.validate((certificate, peer), intermediates, &self.revoked, now);
+        }
+        signatures::check_key(certificate.key)?;
+        self.revoked.check(&certificate)?;
+        match names::validity(encoded) {
+            Some((from, _)) if now.as_secs() < from => Err(CertificateError::NotValidYet.into()),
+            Some((_, until)) if now.as_secs() > until => Err(CertificateError::Expired.into()),
+            _ => Ok(()),
+        }
     }
 }
 
-fn holds((from, until): (u64, u64), now: UnixTime) -> Result<(), Error> {
-    match now.as_secs() {
-        now if now < from => Err(CertificateError::NotValidYet.into()),
-        now if now > until => Err(CertificateError::Expired.into()),
-        _ => Ok(()),
-    }
-}
+/// The methods that the verifiers of clients and of servers share.
+macro_rules! handshake_signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            cert: &CertificateDer<'_>,
+            dss: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            signatures::verify_tls12(message, cert, dss)
+        }
 
-/// Judges clients. `is_required`: one without a certificate is turned away.
-pub(super) fn clients(
-    trust: Trust,
-    provider: &Arc<CryptoProvider>,
-    is_required: bool,
-) -> Result<Arc<dyn ClientCertVerifier>, String> {
-    let verifier = |roots: &Arc<RootCertStore>| {
-        let builder = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
-        let builder = if is_required { builder } else { builder.allow_unauthenticated() };
-        builder.build().map_err(|error| error.to_string())
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            cert: &CertificateDer<'_>,
+            dss: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            signatures::verify_tls13(message, cert, dss)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            signatures::schemes()
+        }
     };
-    let by_all = verifier(&trust.roots)?;
-    // It is not made without any.
-    let has_authorities = !trust.authorities.is_empty();
-    let by_authority = has_authorities.then(|| verifier(&trust.authorities)).transpose()?;
-    Ok(Arc::new(Clients { trust, by_all, by_authority, algorithms: provider.signature_verification_algorithms }))
 }
 
+/// Verifies clients.
 #[derive(Debug)]
-struct Clients {
-    trust: Trust,
-    /// Tells clients whose certificates are taken, and checks signatures.
-    by_all: Arc<dyn ClientCertVerifier>,
-    by_authority: Option<Arc<dyn ClientCertVerifier>>,
-    algorithms: WebPkiSupportedAlgorithms,
+pub(super) struct Clients {
+    pub(super) trust: Trust,
+    /// A client without a certificate is rejected.
+    pub(super) is_required: bool,
 }
 
 impl ClientCertVerifier for Clients {
     fn client_auth_mandatory(&self) -> bool {
-        self.by_all.client_auth_mandatory()
+        self.is_required
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.by_all.root_hint_subjects()
+        &self.trust.subjects
     }
 
     fn verify_client_cert(
@@ -127,76 +117,18 @@ impl ClientCertVerifier for Clients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        if self.trust.lists(end_entity, now)? {
-            return Ok(ClientCertVerified::assertion());
-        }
-        if let Some(vouched) = self.trust.vouches_for_old(end_entity, now, &self.algorithms) {
-            return vouched.map(|()| ClientCertVerified::assertion());
-        }
-        let by_authority = self.by_authority.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-        by_authority.verify_client_cert(end_entity, intermediates, now)
+        self.trust.verify(Role::Client, end_entity, intermediates, now).map(|()| ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.by_all.verify_tls12_signature(message, &readable(cert), dss)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.by_all.verify_tls13_signature(message, &readable(cert), dss)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.by_all.supported_verify_schemes()
-    }
+    handshake_signatures!();
 }
 
-/// Judges servers.
+/// Verifies servers.
 #[derive(Debug)]
 pub(super) struct Servers {
     pub(super) trust: Trust,
-    pub(super) algorithms: WebPkiSupportedAlgorithms,
-    /// The certificate must be for the host that was dialled.
+    /// The certificate must be for the host that the client connected to.
     pub(super) checks_host: bool,
-}
-
-impl Servers {
-    /// Whoever it is for.
-    fn check_trust(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<(), Error> {
-        if self.trust.lists(certificate, now)? {
-            return Ok(());
-        }
-        if let Some(vouched) = self.trust.vouches_for_old(certificate, now, &self.algorithms) {
-            return vouched;
-        }
-        let parsed = ParsedCertificate::try_from(certificate)?;
-        let (roots, algorithms) = (&self.trust.authorities, self.algorithms.all);
-        verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)
-    }
-
-    /// Where a certificate names no host in its extension, its common name counts, as in Java.
-    fn check_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> Result<(), Error> {
-        let checked = verify_server_name(&ParsedCertificate::try_from(&readable(certificate))?, host);
-        let ServerName::DnsName(wanted) = host else { return checked };
-        match names::common_name_as_host(certificate) {
-            Some(name) if name.eq_ignore_ascii_case(wanted.as_ref()) => Ok(()),
-            _ => checked,
-        }
-    }
 }
 
 impl ServerCertVerifier for Servers {
@@ -208,33 +140,25 @@ impl ServerCertVerifier for Servers {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.check_trust(end_entity, intermediates, now)?;
+        self.trust.verify(Role::Server, end_entity, intermediates, now)?;
         if self.checks_host {
-            Servers::check_host(end_entity, server_name)?;
+            check_host(end_entity, server_name)?;
         }
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, &readable(cert), dss, &self.algorithms)
-    }
+    handshake_signatures!();
+}
 
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, &readable(cert), dss, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
+/// Checks that a certificate is for this host. As in Java, its common name counts if it has no DNS name among its alternative names.
+pub(super) fn check_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> Result<(), Error> {
+    let parsed = Certificate::parse(certificate).ok_or(CertificateError::BadEncoding)?;
+    let stand_in = StandIn::new(&parsed, Role::Server)?;
+    let checked = verify_server_name(&ParsedCertificate::try_from(&stand_in.encoded)?, host);
+    let ServerName::DnsName(wanted) = host else { return checked };
+    match names::common_name_as_host(certificate) {
+        Some(name) if name.eq_ignore_ascii_case(wanted.as_ref()) => Ok(()),
+        _ => checked,
     }
 }
 

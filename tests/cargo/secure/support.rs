@@ -55,6 +55,25 @@ impl Authority {
         Identity { chain: certificate.pem(), key: key.serialize_pem() }
     }
 
+    /// A list that revokes the certificates with these serial numbers, as PEM.
+    pub(crate) fn revocation_list(&self, serials: &[u64]) -> String {
+        let entry = |serial: &u64| rcgen::RevokedCertParams {
+            serial_number: (*serial).into(),
+            revocation_time: rcgen::date_time_ymd(2020, 1, 1),
+            reason_code: None,
+            invalidity_date: None,
+        };
+        let params = rcgen::CertificateRevocationListParams {
+            this_update: rcgen::date_time_ymd(2020, 1, 1),
+            next_update: rcgen::date_time_ymd(2100, 1, 1),
+            crl_number: 1.into(),
+            issuing_distribution_point: None,
+            revoked_certs: serials.iter().map(entry).collect(),
+            key_identifier_method: rcgen::KeyIdMethod::Sha256,
+        };
+        params.signed_by(&self.issuer).unwrap().pem().unwrap()
+    }
+
     /// A client that trusts this authority, and says who it is if it has a certificate.
     pub(crate) fn client(&self, identity: Option<&Identity>) -> Arc<ClientConfig> {
         self.client_with(jackdaw_security::tls::cryptography(), identity)

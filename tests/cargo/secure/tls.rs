@@ -249,6 +249,20 @@ fn a_new_truststore_is_taken_without_a_restart() {
 }
 
 #[test]
+fn certificate_is_rejected_once_the_revocation_list_names_it() {
+    let (files, authority) = (Files::new(), Authority::new("test"));
+    let list = files.write("revoked.pem", authority.revocation_list(&[]));
+    let broker = with_certificate(&files, &authority, &[("ssl.client.auth", "required"), ("ssl.crl.location", &list)]);
+    let address = address_of(&broker, "SSL");
+    let alice = authority.client(Some(&authority.issue_with("alice", |params| params.serial_number = Some(7.into()))));
+    handshake(address, &alice).unwrap();
+    files.write("revoked.pem", authority.revocation_list(&[7]));
+    broker.wait_for("the new revocation list", || handshake(address, &alice).is_err());
+    broker.wait_for_log("is revoked (ssl.crl.location)");
+    handshake(address, &authority.client(Some(&authority.issue("bob")))).unwrap();
+}
+
+#[test]
 fn keys_and_certificates_may_stand_in_the_settings_themselves() {
     let authority = Authority::new("test");
     let (own, trusted) = (authority.issue("broker"), authority.pem());

@@ -82,6 +82,9 @@ impl Endpoint {
     }
 
     fn activate(&self, active: Active) {
+        for reason in active.server().into_iter().flat_map(|server| server.skipped_keys()) {
+            tracing::warn!(listener = &*self.listener, %reason, "skipped one of the keys in the keystore");
+        }
         let subject = active.server().map(|server| server.subject());
         self.active.store(Some(Arc::new(active)));
         if let Some(subject) = subject {

@@ -150,7 +150,7 @@ fn what_is_no_set_of_keys_says_why() {
 }
 
 #[test]
-fn critical_header_extension_and_es512_are_rejected_by_name() {
+fn critical_header_extension_is_rejected_by_name() {
     let (key, public) = signer("one");
     let check = |header: Value| {
         let message = [header, claims()].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
@@ -159,5 +159,51 @@ fn critical_header_extension_and_es512_are_rejected_by_name() {
     };
     check(json!({"alg": "ES256", "tenant": "a"})).unwrap();
     assert!(check(json!({"alg": "ES256", "tenant": "a", "crit": ["tenant"]})).unwrap_err().contains("(crit)"));
-    assert!(check(json!({"alg": "ES512"})).unwrap_err().contains("ES512"));
+}
+
+fn signed_with(algorithm: &str, sign: impl Fn(&[u8]) -> Vec<u8>) -> String {
+    let token = unsigned(algorithm, &claims());
+    let signature = BASE64_URL_SAFE_NO_PAD.encode(sign(token.trim_end_matches('.').as_bytes()));
+    token + &signature
+}
+
+#[test]
+fn rsa_modulus_may_have_a_leading_zero_padding_or_the_standard_alphabet() {
+    use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE};
+    use pkcs8::der::Decode;
+
+    let keystore = include_bytes!("../../../tests/fixtures/tls/generated/key-pss.pem");
+    let key = crate::tls::Identity::from_store(keystore, None, None).unwrap().key;
+    let key = pkcs8::PrivateKeyInfoRef::from_der(key.secret_der()).unwrap().private_key;
+    let pair = ring::rsa::KeyPair::from_der(key.as_bytes()).unwrap();
+    let token = signed_with("RS256", |message| {
+        let mut signature = vec![0; 256];
+        pair.sign(&ring::signature::RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature).unwrap();
+        signature
+    });
+    let check = |n: String| rules().check(&token, &set(&[&json!({"kty": "RSA", "n": n, "e": "AAEAAQ=="})]), NOW);
+    let modulus = ring::rsa::PublicKeyComponents::<Vec<u8>>::from(pair.public()).n;
+    for modulus in [modulus.clone(), [&[0], &modulus[..]].concat()] {
+        for engine in [BASE64_URL_SAFE_NO_PAD, BASE64_URL_SAFE, BASE64_STANDARD] {
+            check(engine.encode(&modulus)).unwrap();
+        }
+    }
+    assert!(check(BASE64_URL_SAFE.encode(&modulus[..128])).unwrap_err().to_string().contains("too weak"));
+}
+
+#[test]
+fn es512_tokens_are_verified() {
+    use p521::ecdsa::signature::Signer;
+    use p521::ecdsa::{Signature, SigningKey};
+
+    let key = SigningKey::from_slice(&[7; 65]).unwrap();
+    let point = key.verifying_key().to_sec1_point(false);
+    // As Java writes a number: with a sign byte.
+    let [x, y] = [1..67, 67..133].map(|range| BASE64_URL_SAFE_NO_PAD.encode([&[0], &point.as_bytes()[range]].concat()));
+    let keys = set(&[&json!({"kty": "EC", "crv": "P-521", "alg": "ES512", "x": x, "y": y})]);
+    let sign = |message: &[u8]| Signer::<Signature>::sign(&key, message).to_bytes().to_vec();
+    let token = signed_with("ES512", sign);
+    assert_eq!(rules().check(&token, &keys, NOW).unwrap().name, "alice");
+    assert_eq!(rules().check(&signed_with("ES512", |_| sign(b"other")), &keys, NOW), Err(other(BAD_SIGNATURE)));
+    assert_eq!(rules().check(&token, &set(&[&signer("one").1]), NOW), Err(Invalid::UnknownKey(None)));
 }

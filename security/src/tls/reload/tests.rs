@@ -1,6 +1,7 @@
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
+use rcgen::date_time_ymd;
 
 use super::*;
+use crate::tls::testing::{ca, issue, named, stores};
 
 /// In 2027.
 const NOW: u64 = 1_800_000_000;
@@ -8,29 +9,8 @@ const NODES: Usage = Usage { accepts: true, connects: true };
 const OUTGOING: Usage = Usage { accepts: false, connects: true };
 const CLIENTS: Usage = Usage { accepts: true, connects: false };
 
-type Ca = CertifiedIssuer<'static, KeyPair>;
-
-fn named(name: &str) -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, name);
-    params
-}
-
-fn ca(name: &str) -> Ca {
-    let mut params = named(name);
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
-}
-
-/// A PEM keystore.
-fn issue(ca: &Ca, params: &CertificateParams) -> String {
-    let key = KeyPair::generate().unwrap();
-    key.serialize_pem() + &params.signed_by(&key, ca).unwrap().pem()
-}
-
 fn settings(keystore: &str, truststore: &str) -> Settings {
-    let values = [("ssl.keystore.location", "k"), ("ssl.truststore.location", "t"), ("ssl.client.auth", "required")];
-    Settings::new(values, |path| Ok(if path == "k" { keystore } else { truststore }.as_bytes().to_vec()))
+    stores(keystore.as_bytes(), truststore.as_bytes(), &[])
 }
 
 #[test]

@@ -1,5 +1,5 @@
 use rcgen::{CertificateParams, DnType, KeyPair};
-use rustls::{CertificateError, HandshakeKind};
+use rustls::{CertificateError, Error, HandshakeKind};
 
 use super::*;
 use crate::tls::reload::handshake;

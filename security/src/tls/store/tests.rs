@@ -1,6 +1,7 @@
 //! The stores in `stores/` are keytool's: the key of `CN=alice`, with the store's password or, in JKS, one of its own.
 
 use super::*;
+use crate::tls::testing::generated;
 
 const STORE: Option<&str> = Some("storepass");
 const KEY: Option<&str> = Some("keypass1");
@@ -75,6 +76,15 @@ fn a_password_that_is_wrong_or_missing_is_told_with_its_setting() {
     let of_trust = StoreError::WrongPassword("ssl.truststore.password");
     assert_eq!(trusted(include_bytes!("../../../tests/fixtures/tls/t.jks"), wrong), Err(of_trust.clone()));
     assert_eq!(trusted(include_bytes!("../../../tests/fixtures/tls/t.p12"), wrong), Err(of_trust));
+}
+
+#[test]
+fn empty_password_may_be_set_or_omitted() {
+    for store in [generated!("empty-password.p12"), generated!("empty-password.pem")] {
+        let [omitted, set] = [None, Some("")].map(|password| Identity::from_store(store, password, password).unwrap());
+        assert_eq!((omitted.chain, omitted.key), (set.chain, set.key));
+    }
+    assert_eq!(Identity::from_store(PKCS12, None, None).unwrap_err(), StoreError::NoPassword("ssl.keystore.password"));
 }
 
 #[test]

@@ -5,7 +5,6 @@ use std::time::Duration;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
 use super::*;
-use crate::tls::cryptography;
 
 fn named(name: &str, is_ca: IsCa) -> CertificateParams {
     let mut params = CertificateParams::default();
@@ -16,10 +15,10 @@ fn named(name: &str, is_ca: IsCa) -> CertificateParams {
 
 /// Whether a client and a server with this certificate are taken where that one is listed.
 fn are_taken(certificate: &CertificateDer<'_>, listed: &CertificateDer<'static>) -> [bool; 2] {
-    let (provider, now) = (Arc::new(cryptography()), UnixTime::since_unix_epoch(Duration::from_secs(1_800_000_000)));
-    let (trust, algorithms) = (Trust::new(vec![listed.clone()]), provider.signature_verification_algorithms);
-    let client = clients(trust.clone(), &provider, true).unwrap().verify_client_cert(certificate, &[], now);
-    let (servers, host) = (Servers { trust, algorithms, checks_host: false }, ServerName::try_from("a").unwrap());
+    let now = UnixTime::since_unix_epoch(Duration::from_secs(1_800_000_000));
+    let trust = || Trust::new(vec![listed.clone()], Revocations::default());
+    let client = Clients { trust: trust(), is_required: true }.verify_client_cert(certificate, &[], now);
+    let (servers, host) = (Servers { trust: trust(), checks_host: false }, ServerName::try_from("a").unwrap());
     [client.is_ok(), servers.verify_server_cert(certificate, &[], &host, &[], now).is_ok()]
 }
 
@@ -42,7 +41,7 @@ fn a_certificate_is_for_the_hosts_that_it_lists_and_without_any_for_its_common_n
         let mut params = CertificateParams::new(listed).unwrap();
         params.distinguished_name.push(DnType::CommonName, "common");
         let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        Servers::check_host(certificate.der(), &ServerName::try_from(host).unwrap()).is_ok()
+        check_host(certificate.der(), &ServerName::try_from(host).unwrap()).is_ok()
     };
     assert!(is_for(&["listed", "127.0.0.1"], "listed") && is_for(&["listed", "127.0.0.1"], "127.0.0.1"));
     assert!(!is_for(&["listed"], "common") && !is_for(&["listed"], "127.0.0.1"));

@@ -53,6 +53,7 @@ const OWN: &[&str] = &[
     "retention.hold.groups",
     "retention.hold.max.bytes",
     "retention.hold.max.ms",
+    "ssl.crl.location",
     "transaction.state.max.bytes",
     "transactional.id.eviction.idle.ms",
     "write.caching",

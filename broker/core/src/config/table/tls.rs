@@ -47,6 +47,16 @@ pub(super) const DEFS: &[Def] = &[
          For SASL_SSL it applies only if set with the listener's prefix.",
     ),
     row(
+        "ssl.crl.location",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        PerBroker,
+        "Jackdaw only. A file of certificate revocation lists: any number in PEM, or one in DER. A peer whose \
+         certificate or CA is revoked cannot connect. A new file is loaded without a restart.",
+    ),
+    row(
         "ssl.enabled.protocols",
         List,
         Some("TLSv1.2,TLSv1.3"),
@@ -81,7 +91,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Has no effect: there is only one key manager.",
+        "Has no effect: among several keys, the one that suits the peer is always chosen, as with PKIX.",
     ),
     row(
         "ssl.keystore.certificate.chain",

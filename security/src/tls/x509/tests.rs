@@ -1,17 +1,15 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-use rustls::RootCertStore;
-
 use super::*;
-use crate::tls::{cryptography, pem};
+use crate::tls::{pem, signatures};
 
 #[test]
 fn a_signature_covers_every_byte_of_a_certificate_without_extensions() {
     let certificate = |text: &[u8]| pem::certificates(text).unwrap().remove(0);
-    let mut roots = RootCertStore::empty();
-    roots.add(certificate(include_bytes!("../../../tests/fixtures/tls/authority.pem"))).unwrap();
-    let algorithms = cryptography().signature_verification_algorithms;
-    let is_signed = |bytes: &[u8]| Old::parse(bytes).is_some_and(|old| old.is_signed_by(&roots.roots[0], &algorithms));
+    let authority = certificate(include_bytes!("../../../tests/fixtures/tls/authority.pem"));
+    let key = Certificate::parse(&authority).unwrap().key;
+    let is_signed =
+        |bytes: &[u8]| Certificate::parse(bytes).is_some_and(|own| signatures::is_signed_by(&own.signed, key));
     let own = certificate(include_bytes!("../../../tests/fixtures/tls/version-1.pem"));
     assert!(is_signed(&own));
     for at in 0..own.len() {
@@ -24,8 +22,8 @@ fn a_signature_covers_every_byte_of_a_certificate_without_extensions() {
 #[test]
 fn trailing_bytes_and_non_minimal_lengths_are_rejected() {
     let own = pem::certificates(include_bytes!("../../../tests/fixtures/tls/version-1.pem")).unwrap().remove(0);
-    assert!(Old::parse(&own).is_some());
-    assert!(Old::parse(&[&own[..], &[0]].concat()).is_none());
+    assert!(Certificate::parse(&own).is_some());
+    assert!(Certificate::parse(&[&own[..], &[0]].concat()).is_none());
     // The same length with a leading zero.
-    assert!(Old::parse(&[&[own[0], own[1] + 1, 0], &own[2..]].concat()).is_none());
+    assert!(Certificate::parse(&[&[own[0], own[1] + 1, 0], &own[2..]].concat()).is_none());
 }

@@ -1,0 +1,237 @@
+//! Validates the path from a peer's certificate to a trusted CA.
+//!
+//! Rustls builds and checks the path, but by the rules of the web, which exclude certificates that Java accepts: version 1,
+//! critical certificate policies, a client whose certificate says `CA:TRUE`. So it gets a *stand-in* for each certificate,
+//! with the same names, key, validity and constraints. Where it would verify the signature of a stand-in, [`Originals`] verifies
+//! that of the original.
+
+use std::fmt;
+
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::pki_types::alg_id::AlgorithmIdentifier;
+use rustls::pki_types::{CertificateDer, DnsName, InvalidSignature, SignatureVerificationAlgorithm, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, Error, RootCertStore};
+use x509_cert::der::asn1::{AnyRef, BitStringRef, ObjectIdentifier};
+use x509_cert::der::{self, Encode, Tag, TagNumber, Tagged};
+
+use super::names;
+use super::revocation::Revocations;
+use super::signatures::{self, KEY_FAMILIES};
+use super::x509::{self, ALTERNATIVE_NAMES, BASIC_CONSTRAINTS, Certificate, Extension, PublicKey, Signed, explicit};
+
+const NAME_CONSTRAINTS: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.30");
+const POLICY_CONSTRAINTS: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.36");
+const EXTENDED_KEY_USAGE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.37");
+const ANY_PURPOSE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.37.0");
+const SERVER_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1");
+const CLIENT_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.2");
+
+/// Extensions that may be critical, and that rustls need not see. Every policy is acceptable, as in Java.
+const OMITTED: [ObjectIdentifier; 6] = [
+    x509::KEY_USAGE,
+    EXTENDED_KEY_USAGE,                        // see `check_purpose`
+    ObjectIdentifier::new_unwrap("2.5.29.31"), // cRLDistributionPoints
+    ObjectIdentifier::new_unwrap("2.5.29.32"), // certificatePolicies
+    ObjectIdentifier::new_unwrap("2.5.29.33"), // policyMappings
+    ObjectIdentifier::new_unwrap("2.5.29.54"), // inhibitAnyPolicy
+];
+
+/// The signature algorithm of all stand-ins: a NULL, which no real algorithm has in the place of its OID.
+const STAND_IN: &[u8] = &[5, 0];
+
+/// The place of a certificate in a path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Client,
+    Server,
+    Issuer,
+}
+
+/// A certificate in the form that rustls accepts.
+pub(super) struct StandIn {
+    pub(super) encoded: CertificateDer<'static>,
+    /// Its `tbsCertificate`.
+    message: Vec<u8>,
+}
+
+impl StandIn {
+    pub(super) fn new(original: &Certificate<'_>, role: Role) -> Result<StandIn, Error> {
+        StandIn::encode(original, role).map_err(|_| CertificateError::BadEncoding.into())
+    }
+
+    fn encode(original: &Certificate<'_>, role: Role) -> der::Result<StandIn> {
+        let algorithm = encode(Tag::Sequence, &[STAND_IN])?;
+        let family = encode(Tag::Sequence, &[original.key.family()])?;
+        let key = encode(Tag::Sequence, &[&family, &BitStringRef::from_bytes(original.key.bytes)?.to_der()?])?;
+        let fields: [&[u8]; 8] = [
+            &encode(explicit(0), &[&2u8.to_der()?])?,
+            &original.serial.to_der()?,
+            &algorithm,
+            &original.issuer.to_der()?,
+            &original.validity.to_der()?,
+            &original.subject.to_der()?,
+            &key,
+            &encode(explicit(3), &[&encode(Tag::Sequence, &[&extensions(original, role)?])?])?,
+        ];
+        let message = encode(Tag::Sequence, &fields)?;
+        let encoded = encode(Tag::Sequence, &[&message, &algorithm, &BitStringRef::from_bytes(&[0])?.to_der()?])?;
+        Ok(StandIn { encoded: encoded.into(), message })
+    }
+}
+
+fn encode(tag: Tag, parts: &[&[u8]]) -> der::Result<Vec<u8>> {
+    AnyRef::new(tag, &parts.concat())?.to_der()
+}
+
+/// The extensions of a stand-in. An unknown critical extension stays, so that rustls rejects the certificate.
+fn extensions(original: &Certificate<'_>, role: Role) -> der::Result<Vec<u8>> {
+    let mut encoded = Vec::new();
+    let mut add = |id: &[u8], value: &[u8]| -> der::Result<()> {
+        let (id, value) = (encode(Tag::ObjectIdentifier, &[id])?, encode(Tag::OctetString, &[value])?);
+        encoded.extend(encode(Tag::Sequence, &[&id, &true.to_der()?, &value])?);
+        Ok(())
+    };
+    for extension in original.extensions.iter().filter(|extension| is_kept(extension, role)) {
+        match x509::sequence(extension.value).as_deref() {
+            // Rustls reads path lengths up to 255, and Java writes 2^31 - 1 for "unlimited".
+            Some([is_ca, limit]) if extension.is(BASIC_CONSTRAINTS) && matches!(limit.value(), [1..0x80, _, ..]) => {
+                add(extension.id, &encode(Tag::Sequence, &[&is_ca.to_der()?])?)?;
+            }
+            _ => add(extension.id, extension.value)?,
+        }
+    }
+    // A common name that takes the place of the alternative names is subject to the name constraints of the CAs.
+    if (role == Role::Server || !original.is_version_3)
+        && original.extension(ALTERNATIVE_NAMES).next().is_none()
+        && let Some(host) = names::common_name(original).filter(|name| DnsName::try_from(name.as_str()).is_ok())
+    {
+        let name = encode(Tag::ContextSpecific { constructed: false, number: TagNumber(2) }, &[host.as_bytes()])?;
+        add(ALTERNATIVE_NAMES.as_bytes(), &encode(Tag::Sequence, &[&name])?)?;
+    }
+    Ok(encoded)
+}
+
+fn is_kept(extension: &Extension<'_>, role: Role) -> bool {
+    if extension.is(BASIC_CONSTRAINTS) || extension.is(NAME_CONSTRAINTS) {
+        return role == Role::Issuer;
+    }
+    // Only `requireExplicitPolicy`, field 0, could make a path invalid.
+    let is_harmless = |field: &AnyRef<'_>| matches!(field.tag(), Tag::ContextSpecific { number: TagNumber(1), .. });
+    let is_omitted = OMITTED.iter().any(|id| extension.is(*id))
+        || extension.is(POLICY_CONSTRAINTS)
+            && x509::sequence(extension.value).is_some_and(|fields| fields.iter().all(is_harmless));
+    extension.is(ALTERNATIVE_NAMES) || extension.is_critical && !is_omitted
+}
+
+/// Checks that the extended key usage, if there is one, allows the role of the peer.
+fn check_purpose(certificate: &Certificate<'_>, peer: Role) -> Result<(), Error> {
+    let required = if peer == Role::Server { SERVER_AUTH } else { CLIENT_AUTH };
+    let allows = |purpose: &AnyRef<'_>| [required, ANY_PURPOSE].iter().any(|id| purpose.value() == id.as_bytes());
+    let mut usages = certificate.extension(EXTENDED_KEY_USAGE);
+    match usages.all(|usage| x509::sequence(usage).is_some_and(|purposes| purposes.iter().any(allows))) {
+        true => Ok(()),
+        false => Err(CertificateError::InvalidPurpose.into()),
+    }
+}
+
+/// Verifies the signatures that keys of one family have made on the originals of a chain.
+struct Originals<'a> {
+    family: AlgorithmIdentifier,
+    chain: &'a [(StandIn, Signed<'a>)],
+}
+
+impl fmt::Debug for Originals<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the signatures of {} certificates", self.chain.len())
+    }
+}
+
+impl SignatureVerificationAlgorithm for Originals<'_> {
+    fn verify_signature(&self, key: &[u8], message: &[u8], _: &[u8]) -> Result<(), InvalidSignature> {
+        let (_, original) = self.chain.iter().find(|(own, _)| own.message == message).ok_or(InvalidSignature)?;
+        let key = PublicKey { algorithm: &self.family, bytes: key };
+        signatures::is_signed_by(original, key).then_some(()).ok_or(InvalidSignature)
+    }
+
+    fn public_key_alg_id(&self) -> AlgorithmIdentifier {
+        self.family
+    }
+
+    fn signature_alg_id(&self) -> AlgorithmIdentifier {
+        AlgorithmIdentifier::from_slice(STAND_IN)
+    }
+}
+
+/// The trusted CAs.
+pub(super) struct Authorities {
+    roots: RootCertStore,
+    /// The subjects of those that cannot be used, with the reason.
+    rejected: Vec<(Vec<u8>, Error)>,
+}
+
+impl Authorities {
+    pub(super) fn new<'a>(listed: impl Iterator<Item = Certificate<'a>>, revoked: &Revocations) -> Authorities {
+        let (mut roots, mut rejected) = (RootCertStore::empty(), Vec::new());
+        for authority in listed {
+            let mut add = || {
+                signatures::check_key(authority.key)?;
+                // A root CA cannot revoke itself, and may have issued a certificate with its own serial number.
+                if !authority.is_self_issued() {
+                    revoked.check(&authority)?;
+                }
+                roots.add(StandIn::new(&authority, Role::Issuer)?.encoded)
+            };
+            if let Err(reason) = add() {
+                rejected.push((authority.subject.value().to_vec(), reason));
+            }
+        }
+        Authorities { roots, rejected }
+    }
+
+    /// Checks that one of the CAs has issued `own`, the certificate of a peer, directly or through `intermediates`.
+    pub(super) fn validate<'a>(
+        &self,
+        (own, peer): (Certificate<'a>, Role),
+        intermediates: &'a [CertificateDer<'_>],
+        revoked: &Revocations,
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let admit = |certificate: Certificate<'a>, role| -> Result<_, Error> {
+            signatures::check_key(certificate.key)?;
+            signatures::check_algorithm(&certificate.signed)?;
+            revoked.check(&certificate)?;
+            check_purpose(&certificate, peer)?;
+            Ok((StandIn::new(&certificate, role)?, certificate.signed))
+        };
+        // A path may not need the certificates that are left out. If none is found, they explain why.
+        let (mut issuers, mut left_out) = (vec![own.issuer.value()], None);
+        let mut chain = vec![admit(own, peer)?];
+        for certificate in intermediates.iter().filter_map(|encoded| Certificate::parse(encoded)) {
+            let (is_root, issuer) = (certificate.is_self_issued(), certificate.issuer.value());
+            issuers.push(issuer);
+            match admit(certificate, Role::Issuer) {
+                Ok(admitted) => chain.push(admitted),
+                Err(reason) => left_out = left_out.or((!is_root).then_some(reason)),
+            }
+        }
+        self.find_path(&chain, now).map_err(|error| {
+            let rejected = self.rejected.iter().find(|(subject, _)| issuers.contains(&subject.as_slice()));
+            let reason = left_out.or_else(|| rejected.map(|(_, reason)| reason.clone()));
+            reason.filter(|_| error == CertificateError::UnknownIssuer.into()).unwrap_or(error)
+        })
+    }
+
+    /// The chain starts with the peer's certificate.
+    fn find_path(&self, chain: &[(StandIn, Signed<'_>)], now: UnixTime) -> Result<(), Error> {
+        let stand_ins: Vec<CertificateDer<'_>> = chain.iter().map(|(own, _)| own.encoded.as_ref().into()).collect();
+        let originals = KEY_FAMILIES.map(|family| Originals { family, chain });
+        let algorithms = originals.each_ref().map(|algorithm| algorithm as &dyn SignatureVerificationAlgorithm);
+        let own = ParsedCertificate::try_from(&stand_ins[0])?;
+        // This serves clients too, because stand-ins have no extended key usage.
+        verify_server_cert_signed_by_trust_anchor(&own, &self.roots, &stand_ins[1..], now, &algorithms)
+    }
+}
+
+#[cfg(test)]
+mod tests;

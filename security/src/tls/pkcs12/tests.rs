@@ -1,0 +1,76 @@
+use x509_cert::der::Tagged;
+use x509_cert::der::asn1::AnyRef;
+
+use super::*;
+use crate::tls::testing::generated;
+use crate::tls::{Identity, StoreError, x509};
+
+const STORE: &[u8] = generated!("empty-password.p12");
+
+fn definite(tag: u8, content: &[u8]) -> Vec<u8> {
+    Value { tag, content: content.to_vec() }.to_der().unwrap()
+}
+
+fn indefinite(tag: u8, content: &[u8]) -> Vec<u8> {
+    [&[tag, 0x80], content, &[0, 0]].concat()
+}
+
+fn in_pieces(tag: u8, string: &[u8]) -> Vec<u8> {
+    indefinite(
+        tag | CONSTRUCTED,
+        &string.chunks(50).flat_map(|piece| definite(OCTET_STRING, piece)).collect::<Vec<_>>(),
+    )
+}
+
+/// Uses BER wherever it is allowed; with `Payload::Converted` also in the payloads.
+fn as_ber(value: AnyRef<'_>, payload: Payload) -> Vec<u8> {
+    let tag = value.to_der().unwrap()[0];
+    match AnyRef::from_der(value.value()) {
+        Ok(inner) if tag == OCTET_STRING && payload == Payload::Converted && has_sequences(inner) => {
+            in_pieces(tag, &as_ber(inner, payload))
+        }
+        _ if matches!(tag, OCTET_STRING | IMPLICIT_0) => in_pieces(tag, value.value()),
+        _ if tag & CONSTRUCTED == 0 => definite(tag, value.value()),
+        _ => {
+            let elements = x509::elements(value.value()).unwrap();
+            indefinite(tag, &elements.into_iter().flat_map(|element| as_ber(element, payload)).collect::<Vec<_>>())
+        }
+    }
+}
+
+fn has_sequences(value: AnyRef<'_>) -> bool {
+    x509::elements(value.value()).is_some_and(|all| !all.is_empty() && all.iter().all(|it| it.tag() == Tag::Sequence))
+}
+
+fn key(store: &[u8], password: Option<&str>) -> Result<Vec<u8>, StoreError> {
+    Identity::from_store(store, password, None).map(|found| [found.key.secret_der(), &found.chain[0]].concat())
+}
+
+#[test]
+fn store_in_ber_has_the_same_key_and_certificate() {
+    let mut without_mac = Pfx::from_der(STORE).unwrap();
+    without_mac.mac_data = None;
+    for (store, payload) in [(STORE, Payload::Kept), (&without_mac.to_der().unwrap(), Payload::Converted)] {
+        let ber = as_ber(AnyRef::from_der(store).unwrap(), payload);
+        assert_eq!(key(&ber, None).unwrap(), key(STORE, None).unwrap());
+    }
+}
+
+#[test]
+fn mac_of_a_store_in_ber_is_verified() {
+    let store = AnyRef::from_der(STORE).unwrap();
+    let wrong = Err(StoreError::WrongPassword("ssl.keystore.password"));
+    assert_eq!(key(&as_ber(store, Payload::Kept), Some("wrong")), wrong);
+    // The MAC is that of the payload in DER.
+    assert!(matches!(open(&as_ber(store, Payload::Converted), ""), Err(Error::MacError(_))));
+}
+
+#[test]
+fn truncated_or_deeply_nested_ber_is_rejected() {
+    let ber = as_ber(AnyRef::from_der(STORE).unwrap(), Payload::Converted);
+    for len in (0..ber.len()).step_by(7) {
+        assert!(to_der(&ber[..len], Payload::Kept).is_err(), "{len}");
+    }
+    assert!(to_der(&[SEQUENCE, 0x80].repeat(100_000), Payload::Kept).is_err());
+    assert!(to_der(&[[SEQUENCE, 0x89].as_slice(), &[0xff; 9]].concat(), Payload::Kept).is_err());
+}
