@@ -65,7 +65,7 @@ fn formatted_controllers_form_their_cluster_with_its_id_and_user() {
         let user = "SCRAM-SHA-512=[name=admin,password=hunter2,iterations=8192]";
         run(directory, &format!("kafka-storage format -t {CLUSTER_ID} -c {node} -I {initial} -S {user}")).expect(0);
         let line = format!("kafka-server-start.sh {node} --override num.partitions=5");
-        Background(command(directory, &line).stdout(Stdio::piped()).spawn().unwrap())
+        Background(command(directory, &line).stdout(Stdio::piped()).env("JACKDAW_LOG", "warn").spawn().unwrap())
     };
     let mut nodes = [start(0), start(1)];
     let mut lines = BufReader::new(nodes[0].0.stdout.take().unwrap()).lines().map(Result::unwrap);
@@ -115,4 +115,11 @@ fn admin_tools_wait_for_a_broker_and_the_health_check_does_not() {
     assert!(report.starts_with("Retrying: cannot connect"), "{report}");
     let _broker = Options::new().argument("--listen").argument(&address).start();
     assert_eq!(commands::finish(create, "").expect(0).out, "Created topic early.\n");
+}
+
+#[test]
+fn a_command_config_may_be_a_pipe() {
+    let line = format!("kafka-topics --bootstrap-server {} --list --command-config /dev/stdin", free_address());
+    let rejected = commands::run(&mut command(repository(), &line), "security.protocol=NONSENSE\n").expect(1);
+    assert!(rejected.err.contains("security.protocol"), "{}", rejected.err);
 }

@@ -39,8 +39,9 @@ async fn list(options: &Options) -> Result<(), CliError> {
 }
 
 async fn versions(client: &Client, node: i32) -> Result<ApiVersionsResponse, ClientError> {
+    // A broker lists Jackdaw's own APIs only for the software name `jackdaw`.
     let request = ApiVersionsRequest::default()
-        .with_client_software_name(text("jackdaw"))
+        .with_client_software_name(text(TOOL.name))
         .with_client_software_version(text(env!("CARGO_PKG_VERSION")));
     let response = client.broker(node).await?.send(&request).await?;
     ClientError::check("ApiVersions", response.error_code, None)?;

@@ -192,8 +192,8 @@ async fn delete(client: &Client, options: &Options) -> Result<(), CliError> {
     for (name, error) in &failed {
         print(&format!("* Group '{name}' could not be deleted due to: {}", exception(error)))?;
     }
-    print("")?;
     if !deleted.is_empty() {
+        print("")?;
         print(&format!("These consumer groups were deleted successfully: {}", deleted.join(", ")))?;
     }
     let is_expected =

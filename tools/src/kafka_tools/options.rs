@@ -201,8 +201,10 @@ impl Options {
 
     /// Connects as the flags of [`CONNECTION`] specify, and waits for a broker for `default.api.timeout.ms`.
     pub(super) async fn client(&self) -> Result<Client, CliError> {
-        let configured = self.properties("command-config", "")?.remove("default.api.timeout.ms");
-        let timeout = configured.map(|ms| {
+        // A pipe, as in `--command-config <(...)`, can be read only once, and TLS and SASL need it.
+        let is_file = self.value("command-config")?.is_some_and(|path| Path::new(path).is_file());
+        let mut properties = if is_file { self.properties("command-config", "")? } else { BTreeMap::new() };
+        let timeout = properties.remove("default.api.timeout.ms").map(|ms| {
             ms.trim().parse().map_err(|_| usage(format!("Invalid value {ms} for configuration default.api.timeout.ms")))
         });
         self.client_within(timeout.transpose()?.map_or(API_TIMEOUT, Duration::from_millis)).await
@@ -211,11 +213,9 @@ impl Options {
     /// Like [`Options::client`], with another timeout.
     pub(super) async fn client_within(&self, timeout: Duration) -> Result<Client, CliError> {
         let bootstrap = addresses(self.required("bootstrap-server")?)?;
-        retry(Some(timeout), async || {
-            let entrance = self.value("command-config")?.map(|path| client::read_entrance(Path::new(path))).transpose();
-            Ok(Client::connect_by(&bootstrap, entrance.map_err(usage)?.unwrap_or_default()).await?)
-        })
-        .await
+        let entrance = self.value("command-config")?.map(|path| client::read_entrance(Path::new(path))).transpose();
+        let entrance = entrance.map_err(usage)?.unwrap_or_default();
+        retry(Some(timeout), async || Ok(Client::connect_by(&bootstrap, entrance.clone()).await?)).await
     }
 
     /// Connects with client properties. `--bootstrap-server` overrides their `bootstrap.servers`.

@@ -31,11 +31,12 @@ impl Formatted {
         parsed.map(Some).map_err(|error| format!("cannot read {}: {error}", path.display()))
     }
 
-    /// Creates the directory and writes the file atomically. Only its owner can read it.
+    /// Creates the directory and writes the file atomically. If it has users, only its owner can read it.
     pub(crate) fn write(&self, directory: &Path) -> io::Result<()> {
         std::fs::create_dir_all(directory)?;
         let temporary = directory.join(format!("{FILE}.tmp"));
-        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
+        let mode = if self.users.is_empty() { 0o644 } else { 0o600 };
+        let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(&temporary)?;
         file.write_all(&serde_json::to_vec_pretty(self)?)?;
         file.sync_all()?;
         std::fs::rename(&temporary, directory.join(FILE))?;

@@ -99,13 +99,13 @@ async fn state(client: &Client, group: &Group, verbose: bool) -> Result<(), CliE
 }
 
 fn members(group: &Group, verbose: bool) -> Result<(), CliError> {
-    const COLUMNS: &[Column] = &[
+    let columns: &[Column] = &[
         GROUP,
         CONSUMER_ID,
         ("GROUP-INSTANCE-ID", 17, true),
         HOST,
         ("CLIENT-ID", 15, true),
-        ("#PARTITIONS", 15, false),
+        ("#PARTITIONS", if verbose { 15 } else { 16 }, false),
         ("CURRENT-EPOCH", 15, false),
         ("CURRENT-ASSIGNMENT", 20, true),
         ("TARGET-EPOCH", 15, false),
@@ -135,7 +135,7 @@ fn members(group: &Group, verbose: bool) -> Result<(), CliError> {
     if group.members.iter().all(|member| member.instance.is_none()) {
         hidden.push("GROUP-INSTANCE-ID");
     }
-    if group.members.is_empty() { Ok(()) } else { table(COLUMNS, &hidden, group.members.iter().map(cells).collect()) }
+    table(columns, &hidden, group.members.iter().map(cells).collect())
 }
 
 async fn offsets(client: &Client, Found { group, committed, .. }: &Found, verbose: bool) -> Result<(), CliError> {

@@ -153,6 +153,12 @@ async fn changes(
                 Target::File(_) => nearest(in_file[&key]),
             };
             let lag = (bounds.place(partition, Start::End) - after).max(0);
+            if lag == 0 && matches!(target, Target::Position(Start::Time(_))) && !options.has("export") {
+                print("")?;
+                print(&format!(
+                    "Warn: Partition {partition} from topic {topic} is empty. Falling back to latest known offset."
+                ))?;
+            }
             changes.push(Change { topic: topic.clone(), partition, before, after, lag });
         }
     }
