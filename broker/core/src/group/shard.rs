@@ -5,6 +5,7 @@ mod consumer_groups;
 mod deleted_topics;
 mod kinds;
 mod membership;
+mod mirrored;
 mod subscribers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,7 @@ use crate::budget::{Account, Usage};
 use crate::{AsTopicPartition, TopicPartition};
 pub use deleted_topics::Successors;
 use membership::Membership;
+pub use mirrored::{CopyHistory, MirroredOffset, NotCopied};
 use subscribers::Subscribers;
 
 /// The groups of one partition, in memory.

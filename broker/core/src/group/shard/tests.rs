@@ -8,6 +8,7 @@ use crate::group::{Effects, GroupConfig, Token};
 
 mod budget;
 mod deleted_topics;
+mod mirrored;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
