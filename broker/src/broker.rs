@@ -19,6 +19,7 @@ use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::cluster::channel::{BROKER_PREFIX, Channel};
 use crate::cluster::metadata_cache::MetadataCache;
+use crate::cluster::mirror_status::MirrorStatuses;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds};
 use crate::coordinator::share_calls::ShareCalls;
 use crate::coordinator::share_states::ShareStates;
@@ -95,6 +96,7 @@ pub struct Broker {
     pub(crate) flushers: Vec<Arc<Flusher>>,
     pub(crate) cluster_id: String,
     pub(crate) metadata_cache: MetadataCache,
+    pub(crate) mirror_status: MirrorStatuses,
     pub(crate) share_leader: ShareLeader,
     pub(crate) ports: ArcSwap<Vec<(Arc<str>, u16)>>,
 }

@@ -25,6 +25,7 @@ use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
 use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
+use crate::cluster::mirror_status::MirrorStatuses;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::control_plane::{growth, join, lifecycle, members};
@@ -258,6 +259,7 @@ impl Broker {
             requests: Arc::new(RequestMetrics::new(TABLE.iter().map(|row| (row.key, row.name)))),
             worker_load: WorkerLoad::of(&tokio::runtime::Handle::current()),
             metadata_cache: MetadataCache::default(),
+            mirror_status: MirrorStatuses::default(),
             cleaner: Arc::new(
                 Cleaner::new(config.clone(), clock.clone(), flushers.clone()).with_topics(topics.clone()),
             ),
@@ -386,6 +388,7 @@ impl Running {
         tasks.push(self.liveness.spawn(members::run(broker.clone())));
         tasks.push(tokio::spawn(growth::run(broker.clone())));
         tasks.push(tokio::spawn(credential_upkeep::run(broker.clone())));
+        tasks.push(tokio::spawn(crate::mirror::tasks::run(broker.clone())));
         if broker.cluster.roles().broker {
             monitor.enter(Phase::Starting("registering with the active controller"));
             // This opens the connection for heartbeats, whose task stays on the runtime that opened it.

@@ -1,15 +1,16 @@
 //! AlterMirror, 0: creates, alters or deletes a mirror, or changes the state of its topics. The API is specific to Jackdaw.
 //!
 //! The active controller reads what the decision needs from the source first, so that it never holds the command lock
-//! while it waits for another cluster.
+//! while it waits for another cluster. A promotion is checked by the broker that receives it (`promote`).
 
 mod change;
+mod promote;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous, SourceTopic};
-use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState};
+use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous};
+use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_protocol::messages::alter_mirror_response::AlteredMirrorTopic;
 use jackdaw_protocol::messages::{AlterMirrorRequest, AlterMirrorResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::Operation;
@@ -19,9 +20,11 @@ use super::shared::group::wire;
 use super::shared::response_budget::Room;
 use super::{ConnectionInfo, Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
-use crate::mirror::source::{Source, SourceError};
+use crate::mirror::discovery::{Found, NO_SETTINGS, inspect};
+use crate::mirror::source::SourceError;
 use crate::topics::Caller;
 use change::Change;
+use promote::Promote;
 
 /// Shorter than the time for which another broker waits for the response to a forwarded request.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(15);
@@ -30,6 +33,10 @@ impl Handler for AlterMirrorRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterMirrorResponse> {
         let allowed = ctx.check_cluster(Operation::Alter);
         match allowed.and_then(|()| Change::parse(&self).map_err(|error| errors::mirror(&error))) {
+            Ok(_) if needs_check(&self) => match Promote::new(&self, ctx) {
+                Ok(promote) => Reply::later(async move { promote.run().await.unwrap_or_else(rejected) }),
+                Err(failure) => Reply::Now(rejected(failure)),
+            },
             Ok(change) => {
                 let (broker, connection, api_key) = (ctx.broker.clone(), ctx.connection.clone(), ctx.api_key);
                 Reply::later(async move { apply(&broker, &connection, api_key, change).await.unwrap_or_else(rejected) })
@@ -43,6 +50,15 @@ impl Forwarded for AlterMirrorRequest {
     fn refuse(self, _version: i16, error: ResponseError, message: &str) -> AlterMirrorResponse {
         rejected(Failure::with(error, message.to_owned()))
     }
+
+    fn is_local(&self, _ctx: &Context<'_>) -> bool {
+        needs_check(self)
+    }
+}
+
+/// A client that sets `is_checked` itself gains nothing: `failover` needs the same permission.
+fn needs_check(request: &AlterMirrorRequest) -> bool {
+    request.action.as_str() == "promote" && !request.is_checked
 }
 
 async fn apply(
@@ -52,21 +68,23 @@ async fn apply(
     change: Change,
 ) -> Result<AlterMirrorResponse, Failure> {
     let image = broker.topics.store().active_catalog().map_err(|error| errors::change(&error))?.image().clone();
-    let (cluster_id, source) = match change.mirror_to_inspect(&image).map_err(|error| errors::mirror(&error))? {
+    let found = match change.mirror_to_inspect(&image).map_err(|error| errors::mirror(&error))? {
         Some(mirror) => {
-            let inspected = tokio::time::timeout(INSPECTION_TIMEOUT, inspect(&change.name, &mirror)).await;
+            let inspected = tokio::time::timeout(INSPECTION_TIMEOUT, inspect(broker, &change.name, &mirror)).await;
             let late =
                 |_| SourceError::Unavailable(format!("the source did not respond within {INSPECTION_TIMEOUT:?}"));
-            inspected.map_err(late).flatten().map_err(|error| source_failure(&error))?
+            Some(inspected.map_err(late).flatten().map_err(|error| source_failure(&error))?)
         }
-        None => {
-            (image.mirrors.get(&change.name).map(|it| it.source_cluster_id.clone()).unwrap_or_default(), Vec::new())
-        }
+        None => None,
+    };
+    let (cluster_id, source) = match &found {
+        Some(found) => (found.metadata.cluster_id.as_str(), found.topics.as_slice()),
+        None => (image.mirrors.get(&change.name).map_or("", |mirror| mirror.source_cluster_id.as_str()), &[][..]),
     };
     let permit = broker.topics.store().permits(Caller::Admin).acquire().await;
     let decided = broker.blocking(|| {
         broker.topics.change_mirror(change.validate_only, |catalog, surroundings| {
-            change.decide(catalog, surroundings, &cluster_id, &source)
+            change.decide(catalog, surroundings, cluster_id, source)
         })
     });
     drop(permit);
@@ -76,20 +94,29 @@ async fn apply(
         let ctx = Context { broker, connection, client_id: None, api_key, api_version: 0 };
         ctx.tell_set(change.verb, &topics, &format!("mirror {}", change.name));
     }
-    Ok(response(&change, &plan).with_source_cluster_id(wire(&cluster_id)))
+    let mut response = response(&change, &plan).with_source_cluster_id(wire(cluster_id));
+    if let Some(found) = found.as_ref().filter(|_| change.skips_topics()) {
+        add_findings(&mut response, found);
+    }
+    Ok(response)
 }
 
-/// The source's cluster id, and its topics that match the mirror's patterns.
-async fn inspect(name: &str, mirror: &Mirror) -> Result<(String, Vec<SourceTopic>), SourceError> {
-    let cluster_id = Some(mirror.source_cluster_id.as_str()).filter(|id| !id.is_empty());
-    let source = Source::new(name, &mirror.bootstrap_servers.join(","), &mirror.properties.0, cluster_id)?;
-    let metadata = source.metadata(None).await?;
-    let topics = metadata.topics.iter().filter(|(name, _)| mirror.matches_topic(name)).filter_map(|(name, topic)| {
-        let topic = topic.as_ref().ok()?;
-        let leader_epochs = topic.partitions.iter().map(|partition| partition.leader_epoch).collect();
-        Some(SourceTopic { name: name.to_string(), id: topic.id, leader_epochs, ..SourceTopic::default() })
-    });
-    Ok((metadata.cluster_id.clone(), topics.collect()))
+/// Adds the topics that the source does not let the mirror read, and a warning for those without settings.
+fn add_findings(response: &mut AlterMirrorResponse, found: &Found) {
+    for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
+        if found.without_settings.contains(topic.name.as_str()) {
+            topic.error_message = Some(StrBytes::from_static_str(NO_SETTINGS));
+        }
+    }
+    for (name, reason) in &found.skipped {
+        let partitions = found.metadata.topic(name).map_or(0, |topic| topic.partitions.len());
+        let topic = AlteredMirrorTopic::default()
+            .with_name(TopicName(wire(name)))
+            .with_partitions(i32::try_from(partitions).unwrap_or(i32::MAX))
+            .with_error_code(ResponseError::InvalidRequest.code())
+            .with_error_message(Some(wire(reason)));
+        response.topics.push(topic);
+    }
 }
 
 /// None of these codes is retriable: the operator has to check the source.

@@ -3,6 +3,8 @@
 //!
 //! The response is built on a blocking thread. It has no client property but the security protocol and the SASL mechanism.
 
+mod status;
+
 use std::collections::HashSet;
 
 use jackdaw_broker_core::metadata::image::TopicImage;
@@ -20,21 +22,34 @@ use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
 use crate::topics::Registry;
+use status::Gathered;
 
 impl Handler for DescribeMirrorsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeMirrorsResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             return Reply::Now(rejected(denied));
         }
-        let response =
-            ctx.offload(move |ctx| describe(ctx, &self.names).unwrap_or_else(|error| rejected(error.into())));
-        Reply::later(
-            async move { response.await.unwrap_or_else(|| rejected(ResponseError::UnknownServerError.into())) },
-        )
+        if !self.copy_offsets_of.is_empty()
+            && let Err(denied) = ctx.check_cluster(Operation::ClusterAction)
+        {
+            return Reply::Now(rejected(denied));
+        }
+        let (broker, connection) = (ctx.broker.clone(), ctx.connection.clone());
+        let (api_key, api_version) = (ctx.api_key, ctx.api_version);
+        Reply::later(async move {
+            let gathered = Gathered::for_request(&broker, &self).await;
+            let describe = move |ctx: &Context<'_>| describe(ctx, &self.names, &gathered);
+            let response = Context { broker: &broker, connection: &connection, client_id: None, api_key, api_version }
+                .offload(describe);
+            match response.await {
+                Some(response) => response.unwrap_or_else(|error| rejected(error.into())),
+                None => rejected(ResponseError::UnknownServerError.into()),
+            }
+        })
     }
 }
 
-fn describe(ctx: &Context<'_>, names: &[StrBytes]) -> Result<DescribeMirrorsResponse, TooLarge> {
+fn describe(ctx: &Context<'_>, names: &[StrBytes], gathered: &Gathered) -> Result<DescribeMirrorsResponse, TooLarge> {
     let (registry, mut limit) = (ctx.broker.topics.registry(), ResponseLimit::new(ctx));
     let (image, names) = (&registry.image, names.iter().map(StrBytes::as_str).collect::<HashSet<_>>());
     let (mut mirrors, now_ms) = (Vec::new(), ctx.broker.clock.now_ms());
@@ -46,7 +61,9 @@ fn describe(ctx: &Context<'_>, names: &[StrBytes]) -> Result<DescribeMirrorsResp
         let visible = topics.filter(|(it, _)| ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, &it.name));
         let mut topics = limit.collect(visible.map(|(image, state)| topic(&registry, image, state, now_ms)))?;
         topics.sort_unstable_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
-        mirrors.push(limit.admit(|| mirror(name, stored))?.with_topics(topics));
+        let status = gathered.status(ctx.broker, name);
+        status::add_warnings(&mut topics, &status);
+        mirrors.push(limit.admit(|| status::with_status(mirror(name, stored), &status, ctx))?.with_topics(topics));
     }
     Ok(DescribeMirrorsResponse::default()
         .with_node_id(ctx.broker.node_id())

@@ -14,7 +14,7 @@ use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::{
     AlterMirrorRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateTopicsRequest, DescribeClusterRequest,
-    EnvelopeRequest, Request,
+    DescribeMirrorsRequest, EnvelopeRequest, Request,
 };
 use parking_lot::Mutex;
 
@@ -174,7 +174,7 @@ impl Channel {
     pub(crate) fn controller_for(&self, key: i16, host: &str, port: u16) -> Arc<Peer> {
         let calls = match key {
             BrokerHeartbeatRequest::KEY | BrokerRegistrationRequest::KEY => Calls::Heartbeats,
-            EnvelopeRequest::KEY | CreateTopicsRequest::KEY => Calls::Forwarded,
+            EnvelopeRequest::KEY | CreateTopicsRequest::KEY | DescribeMirrorsRequest::KEY => Calls::Forwarded,
             AlterMirrorRequest::KEY => Calls::Mirrors,
             _ => Calls::Short,
         };

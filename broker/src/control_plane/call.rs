@@ -200,8 +200,12 @@ async fn attempt<R: ControllerRequest>(
     Ok(Attempt::Answered(answer))
 }
 
-/// Asks this process, which is the controller.
-async fn call_here<R: Request>(broker: &Arc<Broker>, request: &R, version: i16) -> Result<R::Response, String> {
+/// Sends a request to this process itself.
+pub(crate) async fn call_here<R: Request>(
+    broker: &Arc<Broker>,
+    request: &R,
+    version: i16,
+) -> Result<R::Response, String> {
     let mut body = BytesMut::new();
     request.encode(&mut body, version).map_err(|error| error.to_string())?;
     let mut answer = (broker.ask_here)(broker.clone(), R::KEY, version, body.freeze()).await?;

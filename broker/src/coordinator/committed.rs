@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use jackdaw_broker_core::AsTopicPartition;
-use jackdaw_broker_core::group::shard::FetchedOffset;
+use jackdaw_broker_core::group::shard::{CopyHistory, FetchedOffset, MirroredOffset, NotCopied};
 use jackdaw_broker_core::group::{GroupError, GroupId};
 
 use super::groups::Groups;
@@ -47,6 +47,19 @@ impl Groups {
             return Outcome::Now(Err(error));
         }
         self.read(group, |shard, below| shard.fetch_all_below(below, group, require_stable))
+    }
+
+    /// Stores offsets that the group has committed at the source of a mirror.
+    pub(crate) fn copy_offsets(
+        &self,
+        group: &GroupId,
+        offsets: Vec<MirroredOffset>,
+        history: &mut CopyHistory,
+    ) -> Outcome<Result<Option<NotCopied>, GroupError>> {
+        if let Err(error) = self.shards.takes_writes(group) {
+            return Outcome::Now(Err(error.into()));
+        }
+        self.step(group, |shard, step| shard.copy_offsets(group, offsets, history, step))
     }
 
     /// What all groups have committed in these topics; `None` while some group is not loaded yet. Groups whose

@@ -128,13 +128,7 @@ impl Copier {
             review_at: broker.clock.monotonic() + REVIEW_EVERY,
             broker,
             name: name.to_owned(),
-            source: Source::new(
-                name,
-                &mirror.bootstrap_servers.join(","),
-                &mirror.properties.0,
-                Some(&mirror.source_cluster_id),
-            )
-            .map(Arc::new),
+            source: Source::of(name, mirror).map(Arc::new),
             reports,
             budget,
             rate: mirror.throttle,

@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::copier::{self, Copier, Update};
 use super::led::{Key, Led};
 use super::reports::Reports;
+use super::source::Source;
 use super::stop;
 use crate::broker::Broker;
 use crate::topics::{Registry, Topic};
@@ -155,10 +156,6 @@ impl CopierTask {
             self.mirror.throttle = mirror.throttle;
             self.send(Update::Throttle(mirror.throttle));
         }
-        let known = &self.mirror;
-        !self.updates.is_closed()
-            && known.bootstrap_servers == mirror.bootstrap_servers
-            && known.properties == mirror.properties
-            && known.source_cluster_id == mirror.source_cluster_id
+        !self.updates.is_closed() && Source::is_same(&self.mirror, mirror)
     }
 }

@@ -3,19 +3,24 @@
 //! - `connection`: one connection, with version negotiation, the cluster id check and the source's throttle.
 //! - `settings`: addresses, TLS and SASL from Kafka's client properties.
 //! - `metadata`: the source's topics and leaders.
+//! - `groups`: the source's groups and their offsets.
+//! - `offsets`: the ends of its partitions.
 //! - `error`: why a call failed.
 
 mod connection;
 mod error;
+mod groups;
 mod metadata;
+mod offsets;
 mod settings;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use jackdaw_broker_core::metadata::mirrors::Mirror;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_protocol::messages::{MetadataRequest, StrBytes, TopicName};
 use parking_lot::Mutex;
@@ -24,7 +29,9 @@ use crate::peer::PeerConfig;
 use connection::Identity;
 pub(crate) use connection::{SourceConnection, SourceRequest};
 pub(crate) use error::SourceError;
-pub(crate) use metadata::{SourceMetadata, SourceTopic};
+pub(crate) use groups::SourceGroup;
+pub(crate) use metadata::SourceMetadata;
+pub(crate) use offsets::Isolation;
 
 /// The time that the source has to respond to a request that does not wait for records.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -43,31 +50,48 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// Prepares a client without connecting. `servers` is a list of `host:port`, separated by commas. Without a
-    /// `cluster_id`, the client takes that of the first broker that responds.
+    /// Prepares a client without connecting. A mirror that is being created has no cluster id yet, and takes that of the
+    /// first broker that responds.
     ///
     /// # Errors
     /// [`SourceError::Settings`]: an address or a property is invalid.
-    pub(crate) fn new(
-        mirror: &str,
-        servers: &str,
-        properties: &BTreeMap<String, String>,
-        cluster_id: Option<&str>,
-    ) -> Result<Source, SourceError> {
-        let config = settings::peer_config(mirror, properties)?;
-        let cluster_id = cluster_id.map_or_else(OnceLock::new, |id| OnceLock::from(id.to_owned()));
+    pub(crate) fn of(name: &str, mirror: &Mirror) -> Result<Source, SourceError> {
+        let config = settings::peer_config(name, &mirror.properties.0)?;
+        let cluster_id = Some(mirror.source_cluster_id.clone()).filter(|id| !id.is_empty());
+        let cluster_id = cluster_id.map_or_else(OnceLock::new, OnceLock::from);
         let identity = Arc::new(Identity { cluster_id });
         let connect = |(host, port)| Arc::new(SourceConnection::new(host, port, config.clone(), identity.clone()));
-        let bootstrap = settings::addresses(servers)?.into_iter().map(connect).collect();
+        let bootstrap = settings::addresses(&mirror.bootstrap_servers)?.into_iter().map(connect).collect();
         Ok(Source { config, identity, bootstrap, brokers: Mutex::default(), preferred: Mutex::default() })
+    }
+
+    /// Whether the client of one mirror serves the other as well.
+    pub(crate) fn is_same(one: &Mirror, other: &Mirror) -> bool {
+        one.bootstrap_servers == other.bootstrap_servers
+            && one.properties == other.properties
+            && one.source_cluster_id == other.source_cluster_id
     }
 
     /// Reads the metadata of `topics`, or of all topics that the principal may describe. It creates no topic.
     pub(crate) async fn metadata(&self, topics: Option<&[Arc<str>]>) -> Result<SourceMetadata, SourceError> {
+        self.read_metadata(topics, false).await
+    }
+
+    /// Like [`Source::metadata`], with the principal's permissions on each topic, which cost the source more.
+    pub(crate) async fn permissions(&self, topics: &[Arc<str>]) -> Result<SourceMetadata, SourceError> {
+        self.read_metadata(Some(topics), true).await
+    }
+
+    async fn read_metadata(
+        &self,
+        topics: Option<&[Arc<str>]>,
+        permissions: bool,
+    ) -> Result<SourceMetadata, SourceError> {
         let named = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
         let request = MetadataRequest::default()
             .with_topics(topics.map(|names| names.iter().map(named).collect()))
-            .with_allow_auto_topic_creation(false);
+            .with_allow_auto_topic_creation(false)
+            .with_include_topic_authorized_operations(permissions);
         let metadata = SourceMetadata::new(self.call_any(&request).await?)?;
         let mut brokers = self.brokers.lock();
         brokers.retain(|id, known| metadata.brokers.get(id).is_some_and(|(host, port)| known.is_at(host, *port)));

@@ -177,7 +177,7 @@ pub(crate) fn gave_way<H: Forwarded>(version: i16, data: &Bytes) -> bool {
 }
 
 /// The controller's answer, whose throttle time holds on this connection.
-fn read_answer<H: Handler>(version: i16, data: &Bytes) -> Option<H::Response> {
+pub(crate) fn read_answer<H: Handler>(version: i16, data: &Bytes) -> Option<H::Response> {
     guard::check_response(H::KEY, version, data).ok()?;
     H::Response::decode(&mut data.clone(), version).ok()
 }

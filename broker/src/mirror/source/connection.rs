@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
-    ApiVersionsRequest, DescribeConfigsRequest, FetchRequest, FindCoordinatorRequest, ListGroupsRequest,
-    ListOffsetsRequest, MetadataRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest, Request,
+    ApiVersionsRequest, DescribeConfigsRequest, FetchRequest, ListGroupsRequest, ListOffsetsRequest, MetadataRequest,
+    OffsetFetchRequest, Request,
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -50,9 +50,7 @@ source_requests! {
     ListOffsetsRequest: 4..=7,
     MetadataRequest: 10..=12,
     OffsetFetchRequest: 7..=8,
-    FindCoordinatorRequest: 3..=4,
     ListGroupsRequest: 4..=5,
-    OffsetForLeaderEpochRequest: 3..=4,
     DescribeConfigsRequest: 1..=4,
 }
 

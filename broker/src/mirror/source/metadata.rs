@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jackdaw_protocol::messages::metadata_response::MetadataResponseTopic;
 use jackdaw_protocol::messages::{MetadataResponse, ResponseError};
+use jackdaw_security::acl::Operation;
 use uuid::Uuid;
 
 use super::SourceError;
@@ -25,6 +26,10 @@ pub(crate) struct SourceTopic {
     /// Nil if the source assigns no topic ids, as with an `inter.broker.protocol.version` below 2.8.
     pub(crate) id: Uuid,
     pub(crate) is_internal: bool,
+    /// The most replicas of a partition.
+    pub(crate) replication_factor: usize,
+    /// A bit for each operation that the principal may perform; negative if they were not requested.
+    authorized_operations: i32,
     /// By partition index.
     pub(crate) partitions: Vec<SourcePartition>,
 }
@@ -36,6 +41,18 @@ pub(crate) struct SourcePartition {
     pub(crate) leader: i32,
     /// -1 if the source does not report it.
     pub(crate) leader_epoch: i32,
+}
+
+impl SourceTopic {
+    /// Whether [`Source::permissions`](super::Source::permissions) has reported that the principal lacks this one.
+    pub(crate) fn denies(&self, operation: Operation) -> bool {
+        u32::try_from(self.authorized_operations).is_ok_and(|allowed| allowed != 0 && allowed & operation.bit() == 0)
+    }
+
+    /// Whether this is not the topic that had the id `known`. Without topic ids that cannot be detected.
+    pub(crate) fn replaces(&self, known: Uuid) -> bool {
+        !self.id.is_nil() && !known.is_nil() && self.id != known
+    }
 }
 
 impl SourceMetadata {
@@ -58,12 +75,6 @@ impl SourceMetadata {
     pub(crate) fn topic(&self, name: &str) -> Option<&SourceTopic> {
         self.topics.get(name)?.as_ref().ok()
     }
-
-    /// The node id of a partition's leader, if it has one whose address is known.
-    pub(crate) fn leader(&self, topic: &str, index: i32) -> Option<i32> {
-        let partition = self.topic(topic)?.partitions.get(usize::try_from(index).ok()?)?;
-        self.brokers.contains_key(&partition.leader).then_some(partition.leader)
-    }
 }
 
 fn topic(topic: &MetadataResponseTopic) -> Result<SourceTopic, ResponseError> {
@@ -77,5 +88,11 @@ fn topic(topic: &MetadataResponseTopic) -> Result<SourceTopic, ResponseError> {
         return Err(ResponseError::LeaderNotAvailable);
     }
     let partitions = listed.iter().map(|it| SourcePartition { leader: it.leader_id.0, leader_epoch: it.leader_epoch });
-    Ok(SourceTopic { id: topic.topic_id, is_internal: topic.is_internal, partitions: partitions.collect() })
+    Ok(SourceTopic {
+        id: topic.topic_id,
+        is_internal: topic.is_internal,
+        replication_factor: listed.iter().map(|it| it.replica_nodes.len()).max().unwrap_or(0),
+        authorized_operations: topic.topic_authorized_operations,
+        partitions: partitions.collect(),
+    })
 }

@@ -50,8 +50,8 @@ pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -
     })
 }
 
-/// Parses `host:port,host:port`. An IPv6 address is in brackets.
-pub(super) fn addresses(servers: &str) -> Result<Vec<(String, u16)>, SourceError> {
+/// Parses entries of the form `host:port`. An IPv6 address is in brackets.
+pub(super) fn addresses(servers: &[String]) -> Result<Vec<(String, u16)>, SourceError> {
     let parse = |server: &str| {
         let address = server.rsplit_once(':').and_then(|(host, port)| {
             let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>().ok()?);
@@ -59,7 +59,7 @@ pub(super) fn addresses(servers: &str) -> Result<Vec<(String, u16)>, SourceError
         });
         address.ok_or_else(|| SourceError::Settings(format!("the source address {server:?} is not HOST:PORT")))
     };
-    let servers = servers.split(',').map(str::trim).filter(|server| !server.is_empty());
+    let servers = servers.iter().flat_map(|list| list.split(',')).map(str::trim).filter(|server| !server.is_empty());
     let addresses = servers.map(parse).collect::<Result<Vec<_>, _>>()?;
     if addresses.is_empty() { Err(no_servers()) } else { Ok(addresses) }
 }

@@ -1,0 +1,162 @@
+//! Promotes mirror topics, on the broker that received the request: a controller cannot always call the brokers.
+//!
+//! The controller first validates the request. This broker then checks that nothing is left to copy, has the controller
+//! stop the topics, and checks that the source has not moved meanwhile. The controller sees both requests as the client's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use jackdaw_broker_core::controller::mirrors::{Event, Report};
+use jackdaw_protocol::messages::alter_mirror_response::AlteredMirrorTopic;
+use jackdaw_protocol::messages::{
+    AlterMirrorRequest, AlterMirrorResponse, Encodable, EnvelopeRequest, ResponseError, TopicName,
+};
+
+use crate::api::Context;
+use crate::api::errors::Failure;
+use crate::api::shared::forward::{envelope, read_answer};
+use crate::api::shared::group::wire;
+use crate::api::shared::response_budget::Room;
+use crate::broker::Broker;
+use crate::control_plane::call::call_controller;
+use crate::control_plane::mirror_reports;
+use crate::mirror::promotion::{Checked, NotReady, Promotion};
+
+/// For the check before the promotion, and again for the one after it.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(12);
+const RECHECK_BACKOFF: Duration = Duration::from_millis(200);
+/// Retriable: the client may wait for the mirror to catch up.
+const NOT_READY: ResponseError = ResponseError::OffsetNotAvailable;
+const SOURCE_MOVED: ResponseError = ResponseError::InvalidRequest;
+
+/// A promotion that a client has requested.
+pub(super) struct Promote {
+    broker: Arc<Broker>,
+    promotion: Promotion,
+    version: i16,
+    validation: EnvelopeRequest,
+    /// None for a dry run.
+    change: Option<EnvelopeRequest>,
+}
+
+impl Promote {
+    pub(super) fn new(request: &AlterMirrorRequest, ctx: &Context<'_>) -> Result<Promote, Failure> {
+        if !ctx.broker.cluster.roles().broker {
+            let message = "only a broker can check a promotion: send it to a broker instead of a controller";
+            return Err(Failure::with(ResponseError::InvalidRequest, message));
+        }
+        let selected: BTreeSet<&str> = request.topics.iter().map(|topic| topic.as_str()).collect();
+        let promotion = Promotion::new(ctx.broker.topics.image(), &request.name, &selected);
+        let checked = request.clone().with_is_checked(true);
+        let checked = checked.with_checked_partitions(promotion.partitions().try_into().unwrap_or(i32::MAX));
+        let wrap = |validate_only| {
+            let mut body = BytesMut::new();
+            let encoded = checked.clone().with_validate_only(validate_only).encode(&mut body, ctx.api_version);
+            encoded.map_err(|error| Failure::with(ResponseError::InvalidRequest, error.to_string()))?;
+            Ok::<_, Failure>(envelope::<AlterMirrorRequest>(ctx, &body.freeze()))
+        };
+        let (validation, change) = (wrap(true)?, (!request.validate_only).then(|| wrap(false)).transpose()?);
+        Ok(Promote { broker: ctx.broker.clone(), promotion, version: ctx.api_version, validation, change })
+    }
+
+    pub(super) async fn run(self) -> Result<AlterMirrorResponse, Failure> {
+        let Promote { broker, promotion, version, validation, change } = self;
+        let effect = forward(&broker, &validation, version).await?;
+        if effect.error_code != 0 {
+            return Ok(effect);
+        }
+        let timed_out =
+            || NotReady::Unknown(format!("the source or a broker did not respond within {CHECK_TIMEOUT:?}"));
+        let checked = tokio::time::timeout(CHECK_TIMEOUT, promotion.check(&broker)).await;
+        let checked = match checked.unwrap_or_else(|_| Err(timed_out())) {
+            Ok(checked) => checked,
+            Err(NotReady::Unknown(reason)) => return Err(Failure::with(NOT_READY, reason)),
+            Err(NotReady::Topics(reasons)) => {
+                let mut response = with_errors(effect, NOT_READY, "nothing was changed, because of topic", reasons);
+                response.topics.iter_mut().for_each(|topic| topic.state = topic.previous_state.clone());
+                return Ok(response);
+            }
+        };
+        let Some(change) = change else { return Ok(effect) };
+        let response = forward(&broker, &change, version).await?;
+        match checked.filter(|_| response.error_code == 0) {
+            Some(checked) => Ok(recheck(&broker, &checked, response).await),
+            None => Ok(response),
+        }
+    }
+}
+
+async fn forward(
+    broker: &Arc<Broker>,
+    request: &EnvelopeRequest,
+    version: i16,
+) -> Result<AlterMirrorResponse, Failure> {
+    let response = call_controller(broker, request, Duration::from_millis(broker.config().request_timeout_ms)).await;
+    let response = response.map_err(|error| Failure::with(ResponseError::RequestTimedOut, error.to_string()))?;
+    let error = ResponseError::try_from_code(response.error_code).unwrap_or(ResponseError::UnknownServerError);
+    let decoded = response.response_data.and_then(|data| read_answer::<AlterMirrorRequest>(version, &data));
+    decoded.ok_or_else(|| Failure::with(error, "the controller did not accept the request"))
+}
+
+/// Adds to the response of a promotion, and stores with its topics, that the source has moved or may have.
+async fn recheck(broker: &Arc<Broker>, checked: &Checked, response: AlterMirrorResponse) -> AlterMirrorResponse {
+    let mut last_error = "it did not respond".to_owned();
+    let retrying = async {
+        loop {
+            match checked.moved().await {
+                Ok(moved) => return moved,
+                Err(error) => last_error = error.to_string(),
+            }
+            tokio::time::sleep(RECHECK_BACKOFF).await;
+        }
+    };
+    let moved = tokio::time::timeout(CHECK_TIMEOUT, retrying).await;
+    let Ok(moved) = moved else {
+        let message = format!(
+            "the topics are promoted, but the source could not be read again to confirm that it received nothing \
+             meanwhile: {last_error}"
+        );
+        return response.with_error_code(SOURCE_MOVED.code()).with_error_message(Some(wire(&message)));
+    };
+    if moved.is_empty() {
+        return response;
+    }
+    let (mut reports, mut reasons) = (Vec::new(), BTreeMap::new());
+    for (topic, reason) in moved {
+        reasons.insert(topic.name.to_string(), reason.clone());
+        reports.push(Report { topic: topic.id, partition: 0, leader_epoch: -1, event: Event::SourceMoved { reason } });
+    }
+    if let Err(error) = mirror_reports::send(broker, &reports).await {
+        tracing::warn!(error, topics = ?reasons, "cannot store that the source moved during a promotion");
+    }
+    with_errors(response, SOURCE_MOVED, "the topics are promoted, but check topic", reasons)
+}
+
+/// Sets `error` on the topics of `reasons`, and on the response with the first of them.
+fn with_errors(
+    mut response: AlterMirrorResponse,
+    error: ResponseError,
+    prefix: &str,
+    mut reasons: BTreeMap<String, String>,
+) -> AlterMirrorResponse {
+    response.error_code = error.code();
+    response.error_message =
+        reasons.first_key_value().map(|(topic, reason)| wire(&format!("{prefix} {topic:?}: {reason}")));
+    let mut room = Room::for_messages();
+    let mut failed = |topic: &mut AlteredMirrorTopic, reason: String| {
+        (topic.error_code, topic.error_message) = (error.code(), room.message(&Failure::with(error, reason)));
+    };
+    for topic in &mut response.topics {
+        if let Some(reason) = reasons.remove(topic.name.as_str()) {
+            failed(topic, reason);
+        }
+    }
+    for (name, reason) in reasons {
+        let mut topic = AlteredMirrorTopic::default().with_name(TopicName(wire(&name)));
+        failed(&mut topic, reason);
+        response.topics.push(topic);
+    }
+    response
+}

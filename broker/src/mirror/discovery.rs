@@ -1,0 +1,211 @@
+//! Finds the topics of a mirror at its source, with their settings and the principal's permissions on them.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::config::describe;
+use jackdaw_broker_core::controller::mirrors::SourceTopic;
+use jackdaw_broker_core::metadata::image::{Configs, Image};
+use jackdaw_broker_core::metadata::mirrors::Mirror;
+use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResult;
+use jackdaw_protocol::messages::{DescribeConfigsRequest, ResponseError};
+use jackdaw_security::acl::Operation;
+use uuid::Uuid;
+
+use super::source::{Source, SourceError, SourceMetadata, topic_name};
+use crate::broker::Broker;
+
+/// The settings of a topic are read again after this time.
+const SETTINGS_INTERVAL: Duration = Duration::from_secs(2);
+/// The topics of one DescribeConfigs request, and the most whose settings one poll reads again.
+const BATCH: usize = 200;
+const TOPIC_RESOURCE: i8 = 2;
+const NO_READ: &str = "the principal lacks the Read permission on this topic at the source";
+/// The warning for a topic of [`Found::without_settings`].
+pub(crate) const NO_SETTINGS: &str = "its settings are not copied, and it is created with unlimited retention: the \
+                                      principal lacks the DescribeConfigs permission on it at the source";
+
+/// What a mirror finds at its source.
+pub(crate) struct Found {
+    /// The metadata of all topics that the principal may describe.
+    pub(crate) metadata: SourceMetadata,
+    /// The topics to follow.
+    pub(crate) topics: Vec<SourceTopic>,
+    /// Matching topics that cannot be mirrored at present, with the reasons.
+    pub(crate) skipped: BTreeMap<String, String>,
+    /// Those of `topics` whose settings the principal may not read.
+    pub(crate) without_settings: BTreeSet<String>,
+}
+
+/// What a source has reported for one topic.
+struct Described {
+    id: Uuid,
+    /// When it was read, on the monotonic clock.
+    at: Duration,
+    settings: Settings,
+}
+
+enum Settings {
+    /// The topic's own settings, and the source's defaults where they differ from this cluster's.
+    Known(Configs),
+    /// The principal may consume the topic, but lacks DescribeConfigs.
+    Hidden,
+    /// The topic cannot be mirrored, for this reason.
+    Unavailable(String),
+}
+
+/// Reads a source repeatedly, and keeps the settings between the readings.
+#[derive(Default)]
+pub(super) struct Discovery {
+    described: HashMap<Arc<str>, Described>,
+}
+
+/// Reads the source of a mirror once, for a request that creates, alters or rewinds it.
+pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Result<Found, SourceError> {
+    let source = Source::of(name, mirror)?;
+    Discovery::default().read(broker, &source, name, mirror).await
+}
+
+impl Discovery {
+    pub(super) async fn read(
+        &mut self,
+        broker: &Broker,
+        source: &Source,
+        name: &str,
+        mirror: &Mirror,
+    ) -> Result<Found, SourceError> {
+        let metadata = source.metadata(None).await?;
+        if metadata.cluster_id == broker.cluster_id() {
+            return Err(SourceError::Settings(format!(
+                "the source has the id of this cluster, {}; give the address of the cluster to copy from",
+                metadata.cluster_id
+            )));
+        }
+        let image = broker.topics.image();
+        let (mut wanted, mut skipped) = (BTreeMap::new(), BTreeMap::new());
+        for (topic, listed) in metadata.topics.iter().filter(|(topic, _)| is_wanted(&image, name, mirror, topic)) {
+            match listed {
+                Ok(listed) if listed.is_internal => {}
+                Ok(listed) => _ = wanted.insert(topic.clone(), listed),
+                Err(error) => _ = skipped.insert(topic.to_string(), format!("the source reports {error}")),
+            }
+        }
+        self.described.retain(|topic, described| wanted.get(topic).is_some_and(|listed| listed.id == described.id));
+        let due = self.due(wanted.keys(), broker.clock.monotonic());
+        for topics in due.chunks(BATCH) {
+            for (topic, settings) in self.describe(broker, source, topics).await? {
+                if let Some(listed) = wanted.get(&topic) {
+                    self.described.insert(topic, Described { id: listed.id, at: broker.clock.monotonic(), settings });
+                }
+            }
+        }
+        let (mut topics, mut without_settings) = (Vec::new(), BTreeSet::new());
+        for (topic, listed) in wanted {
+            let is_new = image.topic(&topic).is_none();
+            let configs = match self.described.get(&topic).map(|described| &described.settings) {
+                Some(Settings::Known(configs)) => Some(configs.clone()),
+                Some(Settings::Hidden) => {
+                    without_settings.insert(topic.to_string());
+                    is_new.then(unlimited_retention)
+                }
+                Some(Settings::Unavailable(reason)) if is_new => {
+                    skipped.insert(topic.to_string(), reason.clone());
+                    continue;
+                }
+                None if is_new => continue,
+                Some(Settings::Unavailable(_)) | None => None,
+            };
+            topics.push(SourceTopic {
+                name: topic.to_string(),
+                id: listed.id,
+                leader_epochs: listed.partitions.iter().map(|partition| partition.leader_epoch).collect(),
+                replication_factor: listed.replication_factor,
+                configs,
+            });
+        }
+        Ok(Found { metadata, topics, skipped, without_settings })
+    }
+
+    /// All topics that were never described, and one batch of the stale ones, the oldest first.
+    fn due<'a>(&self, wanted: impl Iterator<Item = &'a Arc<str>>, now: Duration) -> Vec<Arc<str>> {
+        let mut stale: Vec<_> = self.described.iter().filter(|(_, it)| it.at + SETTINGS_INTERVAL <= now).collect();
+        stale.sort_unstable_by_key(|(_, described)| described.at);
+        let new = wanted.filter(|topic| !self.described.contains_key(*topic)).cloned();
+        new.chain(stale.into_iter().take(BATCH).map(|(topic, _)| topic.clone())).collect()
+    }
+
+    /// Reads the permissions first where they are in doubt, because the source logs each denied request.
+    async fn describe(
+        &self,
+        broker: &Broker,
+        source: &Source,
+        topics: &[Arc<str>],
+    ) -> Result<Vec<(Arc<str>, Settings)>, SourceError> {
+        let (mut permitted, mut doubtful, mut results) = (Vec::new(), Vec::new(), Vec::new());
+        for topic in topics {
+            match self.described.get(topic) {
+                Some(Described { settings: Settings::Known(_), .. }) => permitted.push(topic.clone()),
+                _ => doubtful.push(topic.clone()),
+            }
+        }
+        if !doubtful.is_empty() {
+            let metadata = source.permissions(&doubtful).await?;
+            for topic in doubtful {
+                match metadata.topic(&topic) {
+                    Some(it) if it.denies(Operation::Read) => {
+                        results.push((topic, Settings::Unavailable(NO_READ.into())))
+                    }
+                    Some(it) if it.denies(Operation::DescribeConfigs) => results.push((topic, Settings::Hidden)),
+                    _ => permitted.push(topic),
+                }
+            }
+        }
+        if permitted.is_empty() {
+            return Ok(results);
+        }
+        let mut request = DescribeConfigsRequest::default();
+        for topic in &permitted {
+            let resource = DescribeConfigsResource::default().with_resource_type(TOPIC_RESOURCE);
+            request.resources.push(resource.with_resource_name(topic_name(topic).0).with_configuration_keys(None));
+        }
+        let response = source.call_any(&request).await?;
+        let defaults = describe::topic(&Configs::new(), &broker.config());
+        let defaults: Configs = defaults.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect();
+        results.extend(response.results.iter().map(|it| (it.resource_name.as_str().into(), settings(it, &defaults))));
+        Ok(results)
+    }
+}
+
+/// Whether a source topic matches the mirror or is one of its topics, and is not stopped.
+fn is_wanted(image: &Image, name: &str, mirror: &Mirror, topic: &str) -> bool {
+    let mirrored = image.topic(topic).and_then(|local| image.mirrors.topic(local.id));
+    match mirrored.filter(|mirrored| mirrored.mirror == name) {
+        Some(mirrored) => !mirrored.state.is_final(),
+        None => mirror.matches_topic(topic),
+    }
+}
+
+fn settings(result: &DescribeConfigsResult, local_defaults: &Configs) -> Settings {
+    match ResponseError::try_from_code(result.error_code) {
+        None => {}
+        Some(ResponseError::TopicAuthorizationFailed) => return Settings::Hidden,
+        Some(error) => {
+            return Settings::Unavailable(SourceError::Rejected { api: "DescribeConfigs", error }.to_string());
+        }
+    }
+    let copied = result.configs.iter().filter_map(|config| {
+        let (name, value) = (config.name.as_str(), config.value.as_deref()?);
+        let is_override = config.config_source == describe::Source::Topic as i8;
+        let differs = local_defaults.get(name).is_some_and(|default| default != value);
+        (is_override || differs).then(|| (name.to_owned(), value.to_owned()))
+    });
+    Settings::Known(copied.collect())
+}
+
+/// For a topic whose settings are unknown. It may be compacted, so this cluster's retention could delete current values
+/// after the promotion.
+fn unlimited_retention() -> Configs {
+    ["retention.ms", "retention.bytes"].into_iter().map(|name| (name.to_owned(), "-1".to_owned())).collect()
+}

@@ -1,0 +1,305 @@
+//! Copies the offsets of a mirror's groups, once a second. Each broker copies those of the groups that it coordinates.
+//!
+//! `Shard::copy_offsets` decides which offsets replace local ones. The copies of one mirror run one at a time, so an
+//! older reading never overwrites a newer one.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use jackdaw_broker_core::group::assignors::Assignment;
+use jackdaw_broker_core::group::shard::{CommitOffset, CopyHistory, MirroredOffset};
+use jackdaw_broker_core::group::{GroupError, GroupId};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState};
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_protocol::messages::ResponseError;
+use tokio::sync::mpsc;
+use tokio::time::MissedTickBehavior;
+use uuid::Uuid;
+
+use super::source::{Source, SourceError, SourceGroup};
+use crate::broker::Broker;
+use crate::cluster::channel::Channel;
+use crate::cluster::mirror_status::{CopyRequest, MAX_SKIPPED};
+use crate::control_plane::auto_create;
+use crate::coordinator::partition_for;
+use crate::replication::leader_offsets::{ByPartition, Leaders};
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The time that a local leader has to report its high watermarks.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A mirror topic whose offsets are copied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Target {
+    id: Uuid,
+    source_id: Uuid,
+    since_ms: i64,
+}
+
+type Targets = HashMap<Arc<str>, Target>;
+
+/// The result of one copy.
+#[derive(Default)]
+struct Report {
+    /// The groups that keep other offsets than the source's, with the reasons.
+    skipped: BTreeMap<String, String>,
+    /// The first reason for which a group lacks an offset that it should have.
+    error: Option<String>,
+}
+
+impl Report {
+    fn skip(&mut self, group: &str, reason: impl ToString) {
+        if self.skipped.len() < MAX_SKIPPED {
+            self.skipped.insert(group.to_owned(), reason.to_string());
+        }
+    }
+
+    fn fail(&mut self, group: &str, reason: impl std::fmt::Display) {
+        self.error.get_or_insert_with(|| format!("group {group:?}: {reason}"));
+    }
+}
+
+struct Copier<'a> {
+    broker: &'a Arc<Broker>,
+    name: &'a str,
+    source: &'a Source,
+    histories: HashMap<GroupId, CopyHistory>,
+}
+
+/// Runs until it is dropped.
+pub(super) async fn run(broker: &Arc<Broker>, name: &str, source: &Source, mut requests: mpsc::Receiver<CopyRequest>) {
+    let mut copier = Copier { broker, name, source, histories: HashMap::new() };
+    let mut ticks = tokio::time::interval(INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => copier.copy_all().await,
+            Some(request) = requests.recv() => {
+                let result = copier.copy_exactly(&request.topics).await;
+                // The promotion may have stopped waiting.
+                let _ = request.result.send(result);
+            }
+        }
+    }
+}
+
+impl Copier<'_> {
+    async fn copy_all(&mut self) {
+        let (broker, name) = (self.broker, self.name);
+        let (image, started_at) = (broker.topics.image(), broker.clock.monotonic());
+        let targets = targets(&image, name);
+        let mirror = image.mirrors.get(name).filter(|mirror| !mirror.group_patterns.is_empty() && !targets.is_empty());
+        if mirror.is_some() {
+            create_offsets_topic(broker, &image).await;
+        }
+        self.histories.retain(|group, _| coordinates(&image, broker.node_id(), group));
+        let offsets_topic = image.topic(CONSUMER_OFFSETS);
+        let is_coordinator =
+            offsets_topic.is_some_and(|it| it.partitions.iter().any(|it| it.leader == broker.node_id()));
+        let (report, is_running) = match mirror.filter(|_| is_coordinator) {
+            Some(mirror) => (self.copy(&image, mirror, &targets, false).await, true),
+            None => (Report::default(), false),
+        };
+        broker.mirror_status.update(name, |status| {
+            if let (Some(error), None) = (&report.error, &status.offsets_error) {
+                tracing::warn!(mirror = name, error, "cannot copy all group offsets; retrying");
+            }
+            if report.error.is_none() {
+                status.offsets_copied_at = is_running.then_some(started_at);
+            }
+            (status.skipped_groups, status.offsets_error) = (report.skipped, report.error);
+        });
+    }
+
+    /// The last copy before a promotion, for which no offset may be missing or held by an open transaction.
+    async fn copy_exactly(&mut self, topics: &[Arc<str>]) -> Result<(), String> {
+        let image = self.broker.topics.image();
+        let (all, mut targets) = (targets(&image, self.name), Targets::new());
+        for topic in topics {
+            let target = all.get(topic).ok_or_else(|| format!("{topic} is not mirroring"))?;
+            targets.insert(topic.clone(), *target);
+        }
+        let mirror = image.mirrors.get(self.name).ok_or("the mirror does not exist")?;
+        self.copy(&image, mirror, &targets, true).await.error.map_or(Ok(()), Err)
+    }
+
+    async fn copy(&mut self, image: &Image, mirror: &Mirror, targets: &Targets, is_exact: bool) -> Report {
+        let mut report = Report::default();
+        let result = match self.read(image, mirror, targets, is_exact, &mut report).await {
+            Ok(groups) => self.store(groups, targets, &mut report).await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = result {
+            report.error = Some(error.to_string());
+        }
+        report
+    }
+
+    /// Reads the groups from all brokers of the source. One that fails does not prevent the copy of the others' groups.
+    async fn read(
+        &self,
+        image: &Image,
+        mirror: &Mirror,
+        targets: &Targets,
+        is_exact: bool,
+        report: &mut Report,
+    ) -> Result<Vec<SourceGroup>, SourceError> {
+        // No broker lists the groups of a partition without a leader. A principal that may not describe the topic cannot
+        // detect that, and would fill the source's audit log by trying every second.
+        let checked: Vec<Arc<str>> = if is_exact { vec![CONSUMER_OFFSETS.into()] } else { Vec::new() };
+        let metadata = self.source.metadata(Some(&checked)).await?;
+        let partitions = metadata.topic(CONSUMER_OFFSETS).map_or(&[][..], |topic| &topic.partitions);
+        if let Some(index) = partitions.iter().position(|partition| !metadata.brokers.contains_key(&partition.leader)) {
+            return Err(SourceError::Unavailable(format!("{CONSUMER_OFFSETS}-{index} has no leader at the source")));
+        }
+        let node = self.broker.node_id();
+        let is_wanted = |group: &str| mirror.matches_group(group) && coordinates(image, node, group);
+        let connections: Vec<_> = metadata.brokers.keys().filter_map(|id| self.source.broker(*id)).collect();
+        let mut calls = Vec::new();
+        for connection in &connections {
+            calls.push(connection.groups(&is_wanted, targets, is_exact));
+        }
+        let mut groups = Vec::new();
+        for result in join_all(calls).await {
+            match result {
+                Ok(listed) => groups.extend(listed),
+                Err(error) => report.error = Some(error.to_string()),
+            }
+        }
+        // A group that moves to another coordinator may be listed twice.
+        groups.sort_by(|one, other| one.id.cmp(&other.id));
+        groups.dedup_by(|one, other| one.id == other.id);
+        groups.retain(|group| is_wanted(&group.id));
+        Ok(groups)
+    }
+
+    async fn store(
+        &mut self,
+        groups: Vec<SourceGroup>,
+        targets: &Targets,
+        report: &mut Report,
+    ) -> Result<(), SourceError> {
+        let (valid, high_watermarks) = self.validate(&groups, targets).await?;
+        let mut writes = Vec::new();
+        for SourceGroup { id, is_share_group, offsets } in groups {
+            if is_share_group {
+                report.skip(&id, "the state of share groups is not copied");
+                continue;
+            }
+            let offsets = match offsets {
+                Ok(offsets) => offsets,
+                // It was deleted after it was listed.
+                Err(ResponseError::GroupIdNotFound) => continue,
+                Err(ResponseError::UnstableOffsetCommit) => {
+                    report.fail(&id, "a transaction with its offsets is open at the source");
+                    continue;
+                }
+                Err(error) => {
+                    report.fail(&id, SourceError::Rejected { api: "OffsetFetch", error });
+                    continue;
+                }
+            };
+            let mut mirrored = Vec::with_capacity(offsets.len());
+            for offset in offsets {
+                let (topic, partition) = (offset.topic, offset.partition);
+                let found = valid.get(&topic).and_then(|it| Some((it, high_watermarks.get(&(it.id, partition))?)));
+                let Some((target, &high_watermark)) = found else {
+                    report.fail(
+                        &id,
+                        format_args!("{topic}-{partition} has no leader here, or has changed at the source"),
+                    );
+                    continue;
+                };
+                let (leader_epoch, metadata, offset) = (offset.leader_epoch, offset.metadata, offset.offset);
+                let commit = CommitOffset { topic, topic_id: target.id, partition, offset, leader_epoch, metadata };
+                mirrored.push(MirroredOffset { commit, high_watermark, since_ms: target.since_ms });
+            }
+            if !mirrored.is_empty() {
+                let mut history = self.histories.remove(&id).unwrap_or_default();
+                let outcome = self.broker.groups.copy_offsets(&id, mirrored, &mut history);
+                writes.push((id, history, outcome));
+                // Requests of the coordinator go first.
+                tokio::task::coop::consume_budget().await;
+            }
+        }
+        for (id, history, outcome) in writes {
+            match outcome.wait().await {
+                Ok(not_copied) => {
+                    not_copied.into_iter().for_each(|reason| report.skip(&id, reason));
+                    self.histories.insert(id, history);
+                }
+                Err(error @ (GroupError::LoadInProgress | GroupError::NotCoordinator)) => report.fail(&id, error),
+                Err(error) => {
+                    report.skip(&id, &error);
+                    report.fail(&id, error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The topics of the groups' offsets that are still mirroring the same source topic, and their high watermarks.
+    ///
+    /// Offsets name their topic, so this follows their reading: an offset of a recreated topic must not be stored.
+    async fn validate(
+        &self,
+        groups: &[SourceGroup],
+        targets: &Targets,
+    ) -> Result<(Targets, ByPartition<i64>), SourceError> {
+        let (mut valid, mut partitions) = (Targets::new(), Assignment::new());
+        for offset in groups.iter().flat_map(|group| group.offsets.iter().flatten()) {
+            if let Some(target) = targets.get(&offset.topic) {
+                valid.insert(offset.topic.clone(), *target);
+                partitions.entry(target.id).or_default().insert(offset.partition);
+            }
+        }
+        if valid.is_empty() {
+            return Ok((valid, ByPartition::new()));
+        }
+        let names: Vec<Arc<str>> = valid.keys().cloned().collect();
+        let leaders = Leaders { broker: self.broker, connection: Channel::broker, timeout: LEADER_TIMEOUT };
+        let (metadata, high_watermarks) =
+            join(self.source.metadata(Some(&names)), leaders.high_watermarks(&partitions)).await;
+        let (metadata, current) = (metadata?, self::targets(&self.broker.topics.image(), self.name));
+        valid.retain(|name, target| {
+            current.get(name) == Some(&*target) && metadata.topic(name).is_some_and(|it| !it.replaces(target.source_id))
+        });
+        Ok((valid, high_watermarks))
+    }
+}
+
+/// The topics that are mirroring. In a topic that has diverged, the source's offsets may refer to other records.
+fn targets(image: &Image, mirror: &str) -> Targets {
+    let mirroring = image.mirrors.topics_of(mirror).filter(|(_, topic)| topic.state == MirrorState::Mirroring);
+    let targets = mirroring.filter_map(|(id, topic)| {
+        Some((image.topic_by_id(id)?.name.clone(), Target { id, source_id: topic.source_id, since_ms: topic.since_ms }))
+    });
+    targets.collect()
+}
+
+fn coordinates(image: &Image, node: i32, group: &str) -> bool {
+    let partitions = image.topic(CONSUMER_OFFSETS).map(|topic| &topic.partitions);
+    partitions
+        .and_then(|all| all.get(partition_for(group, all.len())))
+        .is_some_and(|partition| partition.leader == node)
+}
+
+/// A standby has no client whose first request would create `__consumer_offsets`.
+async fn create_offsets_topic(broker: &Arc<Broker>, image: &Image) {
+    if image.topic(CONSUMER_OFFSETS).is_some()
+        || auto_create::check_coordinators_topic(broker, CONSUMER_OFFSETS).is_err()
+    {
+        return;
+    }
+    let broker = broker.clone();
+    let create = move || {
+        if let Err(error) = broker.groups.ensure_open(&broker.topics, broker.cluster.is_alone()) {
+            auto_create::tell_not_made(&broker, CONSUMER_OFFSETS, &error);
+        }
+    };
+    // A panic has been reported by the panic hook.
+    let _ = tokio::task::spawn_blocking(create).await;
+}

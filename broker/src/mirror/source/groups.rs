@@ -1,0 +1,113 @@
+//! Reads the groups that one broker of the source coordinates, with their committed offsets.
+//!
+//! ListGroups returns the groups that the principal may describe, and each from its coordinator. So a consumer's
+//! permissions suffice, and no FindCoordinator is needed.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+use jackdaw_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest, ResponseError};
+
+use super::{REQUEST_TIMEOUT, SourceConnection, SourceError};
+
+/// The first version of OffsetFetch that takes several groups.
+const BATCHED_SINCE: i16 = 8;
+/// The groups of one request, and the requests in flight.
+const BATCH: usize = 128;
+const SHARE_PROTOCOL: &str = "share";
+
+/// A group of the source.
+pub(crate) struct SourceGroup {
+    pub(crate) id: Arc<str>,
+    /// Whether it is a share group, whose state is not read.
+    pub(crate) is_share_group: bool,
+    /// Its offsets in the wanted topics, or the first error among them.
+    pub(crate) offsets: Result<Vec<SourceOffset>, ResponseError>,
+}
+
+/// An offset that a group has committed at the source.
+pub(crate) struct SourceOffset {
+    pub(crate) topic: Arc<str>,
+    pub(crate) partition: i32,
+    pub(crate) offset: i64,
+    pub(crate) leader_epoch: i32,
+    pub(crate) metadata: Arc<str>,
+}
+
+/// Converts the topics of a response, whose types differ between the versions.
+macro_rules! group {
+    ($id:expr, $response:expr, $wanted:expr) => {{
+        let mut offsets = Vec::new();
+        let mut error = ResponseError::try_from_code($response.error_code);
+        for topic in &$response.topics {
+            let Some((name, _)) = $wanted.get_key_value(topic.name.as_str()) else { continue };
+            for partition in &topic.partitions {
+                error = error.or(ResponseError::try_from_code(partition.error_code));
+                if partition.committed_offset >= 0 {
+                    offsets.push(SourceOffset {
+                        topic: name.clone(),
+                        partition: partition.partition_index,
+                        offset: partition.committed_offset,
+                        leader_epoch: partition.committed_leader_epoch,
+                        metadata: partition.metadata.as_deref().unwrap_or_default().into(),
+                    });
+                }
+            }
+        }
+        SourceGroup { id: $id.as_str().into(), is_share_group: false, offsets: error.map_or(Ok(offsets), Err) }
+    }};
+}
+
+impl SourceConnection {
+    /// The groups that `is_wanted` selects, with their offsets in the keys of `topics`. With `require_stable`, an offset
+    /// that an open transaction holds is an error; otherwise the last committed one is returned.
+    pub(crate) async fn groups<T: Sync>(
+        &self,
+        is_wanted: &(dyn Fn(&str) -> bool + Sync),
+        topics: &HashMap<Arc<str>, T>,
+        require_stable: bool,
+    ) -> Result<Vec<SourceGroup>, SourceError> {
+        let listed = self.call(&ListGroupsRequest::default()).await?;
+        SourceError::check("ListGroups", listed.error_code)?;
+        let (mut groups, mut ids) = (Vec::new(), Vec::new());
+        for group in listed.groups.into_iter().filter(|group| is_wanted(&group.group_id)) {
+            if group.protocol_type.as_str() == SHARE_PROTOCOL {
+                let id = group.group_id.as_str().into();
+                groups.push(SourceGroup { id, is_share_group: true, offsets: Ok(Vec::new()) });
+            } else {
+                ids.push(group.group_id);
+            }
+        }
+        let request = OffsetFetchRequest::default().with_require_stable(require_stable);
+        let is_batched = self.version::<OffsetFetchRequest>().await? >= BATCHED_SINCE;
+        let per_request = if is_batched { BATCH } else { 1 };
+        for window in ids.chunks(per_request * BATCH) {
+            let mut calls = Vec::new();
+            for ids in window.chunks(per_request) {
+                calls.push(self.fetch_offsets(request.clone(), ids, is_batched, topics));
+            }
+            groups.extend(try_join_all(calls).await?.into_iter().flatten());
+        }
+        Ok(groups)
+    }
+
+    async fn fetch_offsets<T: Sync>(
+        &self,
+        request: OffsetFetchRequest,
+        ids: &[GroupId],
+        is_batched: bool,
+        topics: &HashMap<Arc<str>, T>,
+    ) -> Result<Vec<SourceGroup>, SourceError> {
+        if let (false, [id]) = (is_batched, ids) {
+            let request = request.with_group_id(id.clone()).with_topics(None);
+            let response = self.call_in(&request, BATCHED_SINCE - 1, REQUEST_TIMEOUT).await?;
+            return Ok(vec![group!(id, response, topics)]);
+        }
+        let all_topics = |id: &GroupId| OffsetFetchRequestGroup::default().with_group_id(id.clone()).with_topics(None);
+        let request = request.with_groups(ids.iter().map(all_topics).collect());
+        let response = self.call(&request).await?;
+        Ok(response.groups.iter().map(|group| group!(group.group_id, group, topics)).collect())
+    }
+}
