@@ -12,6 +12,7 @@ mod failover;
 mod formation;
 mod groups;
 mod health;
+mod mirror;
 mod monitoring;
 mod moves;
 mod old_versions;

@@ -5,6 +5,7 @@
 mod acl;
 mod cluster;
 mod command_config;
+mod mirror;
 mod quota;
 mod sasl;
 mod startup;

@@ -1,0 +1,175 @@
+//! The copy of group offsets, and the checks of a promotion.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use jackdaw_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use jackdaw_protocol::messages::{
+    AlterMirrorResponse, FetchRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
+    ResponseError,
+};
+use jackdaw_test_support::requests::{self, text};
+use jackdaw_test_support::{Broker, Client, Cluster, DATA_LOSS, transactions};
+
+use super::proxy::Proxy;
+use super::support::{Destination, options, request};
+use crate::numbered;
+
+/// A broker whose topic `t` has ten records.
+fn source() -> Broker {
+    let source = options().set(transactions::UNVERIFIED.0, transactions::UNVERIFIED.1).start();
+    requests::create_topic(&mut source.client(), "t", 1);
+    requests::produce(&mut source.client(), "t", 0, &numbered(0, 10));
+    source
+}
+
+fn commit(address: SocketAddr, group: &str, offset: i64, leader_epoch: i32) {
+    let client = &mut Client::connect(address);
+    requests::coordinator(client, group);
+    let partition = OffsetCommitRequestPartition::default()
+        .with_committed_offset(offset)
+        .with_committed_leader_epoch(leader_epoch)
+        .with_committed_metadata(Some(text("note")));
+    let topic = OffsetCommitRequestTopic::default().with_name(requests::topic("t")).with_partitions(vec![partition]);
+    let request = OffsetCommitRequest::default().with_group_id(GroupId(text(group))).with_topics(vec![topic]);
+    assert_eq!(client.call(7, &request).topics[0].partitions[0].error_code, 0);
+}
+
+/// The group's offset in `t-0` with its leader epoch, from whichever broker coordinates it.
+fn committed(target: &impl Destination, group: &str) -> Option<(i64, i32)> {
+    let request = OffsetFetchRequest::default().with_group_id(GroupId(text(group))).with_topics(None);
+    let partition =
+        target.clients().into_iter().find_map(|mut client| client.call(7, &request).topics.pop()?.partitions.pop())?;
+    assert_eq!(partition.metadata.as_deref(), Some("note"));
+    Some((partition.committed_offset, partition.committed_leader_epoch))
+}
+
+fn wait_committed(target: &impl Destination, group: &str, offset: i64) {
+    target.until(&format!("{group} to be at {offset}"), || committed(target, group).filter(|it| it.0 == offset));
+}
+
+fn leader_epoch(broker: &Broker) -> i32 {
+    requests::topic_id(&mut broker.client(), "t").partitions[0].leader_epoch
+}
+
+/// Waits until a promotion is rejected, with a retriable error, for this reason.
+fn wait_not_ready(target: &Broker, reason: &str) {
+    let has_reason =
+        |response: &AlterMirrorResponse| response.error_message.as_ref().is_some_and(|it| it.contains(reason));
+    let response = target.until(reason, || {
+        let response = target.try_alter(&request("promote"));
+        assert_ne!(response.error_code, 0, "{DATA_LOSS} promoted despite: {reason}");
+        Some(response).filter(has_reason)
+    });
+    assert!(ResponseError::try_from_code(response.error_code).unwrap().is_retriable(), "{response:?}");
+}
+
+#[test]
+fn a_group_resumes_at_the_offset_and_epoch_that_it_committed_at_the_source() {
+    let (mut source, target) = (source(), options().start());
+    source.stop();
+    source.start_again();
+    requests::produce(&mut source.client(), "t", 0, &numbered(10, 10));
+    let (epoch, proxy) = (leader_epoch(&source), Proxy::to(source.address()));
+    assert!(epoch > 0);
+    proxy.act_as_kafka_2_8();
+    commit(source.address(), "app", 12, epoch);
+    target.create_mirror(proxy.address(), "t");
+    wait_committed(&target, "app", 12);
+
+    // The promotion does not depend on the next periodic copy.
+    commit(source.address(), "app", 15, epoch);
+    commit(source.address(), "late", 20, epoch);
+    target.alter(&request("promote"));
+    assert_eq!((committed(&target, "app"), committed(&target, "late")), (Some((15, epoch)), Some((20, epoch))));
+
+    // A consumer waits for metadata with at least that epoch, and validates its position before it fetches.
+    target.wait_state("t", "stopped");
+    let current = leader_epoch(&target);
+    assert!(current >= epoch);
+    let partition = OffsetForLeaderPartition::default().with_current_leader_epoch(current).with_leader_epoch(epoch);
+    let topic = OffsetForLeaderTopic::default().with_topic(requests::topic("t")).with_partitions(vec![partition]);
+    let response = target.client().call(4, &OffsetForLeaderEpochRequest::default().with_topics(vec![topic]));
+    let end = &response.topics[0].partitions[0];
+    assert_eq!((end.error_code, end.leader_epoch, end.end_offset), (0, epoch, 20));
+}
+
+#[test]
+fn commits_of_a_group_that_has_moved_stay_while_others_follow_a_reset() {
+    let (source, target) = (source(), options().start());
+    commit(source.address(), "moved", 5, -1);
+    commit(source.address(), "reset", 99, 0);
+    target.create_mirror(source.address(), "t");
+    wait_committed(&target, "moved", 5);
+    wait_committed(&target, "reset", 10);
+    assert_eq!(committed(&target, "reset"), Some((10, -1)), "an offset beyond the end is limited to it");
+
+    commit(target.address(), "moved", 8, -1);
+    commit(source.address(), "reset", 2, -1);
+    wait_committed(&target, "reset", 2);
+    let skipped = target.until("a skipped group", || target.mirror()?.skipped_groups.pop());
+    assert_eq!(skipped.name.as_str(), "moved");
+    target.alter(&request("promote"));
+    assert_eq!(committed(&target, "moved"), Some((8, -1)));
+}
+
+#[test]
+fn promote_waits_for_records_transactions_and_offsets_and_reports_a_late_producer() {
+    let (source, target) = (source(), options().start());
+    let (client, proxy) = (&mut source.client(), Proxy::to(source.address()));
+    commit(source.address(), "app", 5, -1);
+    proxy.edit::<FetchRequest>(|_, response| response.error_code = ResponseError::UnknownServerError.code());
+    target.create_mirror(proxy.address(), "t");
+    wait_not_ready(&target, "ends at offset 0 here, and at 10 at the source");
+
+    assert_eq!(transactions::write(client, "t", 7, 0, "open"), 0);
+    proxy.restore::<FetchRequest>();
+    wait_not_ready(&target, "open transaction at the source, from offset 10");
+
+    let (is_unstable, address) = (Arc::new(AtomicBool::new(true)), source.address());
+    let flag = is_unstable.clone();
+    proxy.edit::<OffsetFetchRequest>(move |request, response| {
+        match (request.require_stable, flag.load(Ordering::SeqCst)) {
+            (true, true) => {
+                response.groups[0].topics[0].partitions[0].error_code = ResponseError::UnstableOffsetCommit.code()
+            }
+            // This is after the check of the records, and before the stop.
+            (true, false) => _ = requests::produce(&mut Client::connect(address), "t", 0, &numbered(0, 1)),
+            (false, _) => {}
+        }
+    });
+    assert_eq!(transactions::end(client, "t", 7, true), 0);
+    wait_not_ready(&target, "a transaction with its offsets is open");
+
+    is_unstable.store(false, Ordering::SeqCst);
+    let response = target.try_alter(&request("promote"));
+    assert_ne!(response.error_code, 0);
+    assert!(response.topics[0].error_message.as_ref().unwrap().contains("ended at offset 12, and now at 13"));
+    assert_eq!(target.wait_state("t", "stopped").cause.unwrap().as_str(), "source_moved");
+}
+
+#[test]
+fn offsets_and_topics_follow_after_the_controller_is_killed_and_any_broker_promotes() {
+    let (source, mut target) = (source(), Cluster::start(3));
+    let groups = ["a", "b", "c"];
+    groups.iter().for_each(|group| commit(source.address(), group, 3, -1));
+
+    target.create_mirror(source.address(), "t*");
+    groups.iter().for_each(|group| wait_committed(&target, group, 3));
+
+    let controller = target.controller();
+    target.kill(controller);
+    groups.iter().for_each(|group| commit(source.address(), group, 6, -1));
+    target.start_node(controller);
+    requests::create_topic(&mut source.client(), "t2", 1);
+    target.wait_end("t2", 0, 0);
+    groups.iter().for_each(|group| wait_committed(&target, group, 6));
+
+    groups.iter().for_each(|group| commit(source.address(), group, 10, -1));
+    let other = crate::another(&target, target.controller());
+    target.until("the promotion", || (target.client(other).call(0, &request("promote")).error_code == 0).then_some(()));
+    assert_eq!(groups.map(|group| committed(&target, group)), [Some((10, -1)); 3]);
+    target.wait_state("t", "stopped");
+}
