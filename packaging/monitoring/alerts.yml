@@ -153,6 +153,41 @@ groups:
           summary: "Group {{ $labels.group }} is about to lose {{ $value }} records of {{ $labels.topic }}"
           description: Retention will delete records that the group has not consumed.
 
+      - alert: JackdawMirrorFailed
+        expr: max by (job, mirror, topic) (jackdaw_mirror_topic_state{state="failed"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has failed for {{ $labels.topic }}"
+          description: Nothing is copied to the topic until an operator resumes or rewinds it.
+
+      - alert: JackdawMirrorInterrupted
+        expr: max by (job, mirror) (jackdaw_mirror_poll_failing or jackdaw_mirror_fetch_failing) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} cannot copy from its source"
+          description: The source is unreachable, or rejects the mirror's requests.
+
+      - alert: JackdawMirrorLagging
+        expr: max by (job, mirror, topic) (jackdaw_mirror_lag_seconds) > 300
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: A failover loses the records that are not copied yet.
+
+      - alert: JackdawMirrorIncomplete
+        expr: max by (job, mirror) (jackdaw_mirror_offsets_failing) > 0 or max by (job, mirror) (jackdaw_mirror_skipped_topics) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} leaves out topics or group offsets"
+          description: A failover would find them missing or outdated.
+
       - alert: JackdawCertificateExpiresSoon
         expr: jackdaw_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:

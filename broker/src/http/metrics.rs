@@ -5,7 +5,7 @@
 //!
 //! - `partitions`, `controller`, `quorum`: the metadata and the local replicas. Each value is reported by one node, so
 //!   that sums over all nodes are right.
-//! - `lag` reads the groups and their lag, and `groups` renders them.
+//! - `lag` reads the groups and their lag, and `groups` renders them. `mirrors`: the state and lag of mirrors.
 //! - `disks`: log directories and corruption. `node`: the cleaner, quotas, connections and certificates. `process`: CPU,
 //!   memory and descriptors.
 
@@ -13,6 +13,7 @@ mod controller;
 mod disks;
 mod groups;
 mod lag;
+mod mirrors;
 mod node;
 mod partitions;
 mod probe;
@@ -55,6 +56,7 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     quorum::collect(&mut scrape, broker, &readings.rates);
     partitions::collect(&mut scrape, broker, &hosted);
     groups::collect(&mut scrape, broker, &hosted.image, readings.lag.as_deref());
+    mirrors::collect(&mut scrape, broker, &hosted);
     disks::collect(&mut scrape, broker, &readings.dirs);
     node::collect(&mut scrape, broker);
     broker.metrics.register_retention(scrape.registry());

@@ -116,6 +116,45 @@ fn dashboard_queries() -> Vec<String> {
 }
 
 #[test]
+fn each_fault_of_a_mirror_fires_its_alert_and_a_healthy_mirror_none() {
+    // Each series belongs to a mirror of its own, and has a value for every minute.
+    let cases = [
+        ("JackdawMirrorFailed", "topic_state", r#",topic="t",state="failed""#, "1+0x15"),
+        ("JackdawMirrorInterrupted", "poll_failing", "", "1+0x15"),
+        ("JackdawMirrorInterrupted", "fetch_failing", r#",topic="t",partition="0""#, "1+0x15"),
+        ("JackdawMirrorLagging", "lag_seconds", r#",topic="t",partition="0""#, "200+60x15"),
+        ("JackdawMirrorIncomplete", "offsets_failing", "", "1+0x15"),
+        ("JackdawMirrorIncomplete", "skipped_topics", "", "2+0x15"),
+        ("", "topic_state", r#",topic="t",state="mirroring""#, "1+0x15"),
+        ("", "fetch_failing", r#",topic="t",partition="0""#, "0+0x13 1 1"),
+        ("", "lag_seconds", r#",topic="t",partition="0""#, "3000-200x15"),
+    ];
+    let (mut series, mut expected) = (Vec::new(), Vec::new());
+    for (mirror, (alert, metric, labels, values)) in cases.into_iter().enumerate() {
+        let name = format!(r#"jackdaw_mirror_{metric}{{job="jackdaw",mirror="{mirror}"{labels}}}"#);
+        series.push(serde_json::json!({ "series": name, "values": values }));
+        if !alert.is_empty() {
+            let labels = format!(r#"{{alertname="{alert}",mirror="{mirror}"}}"#);
+            expected.push(serde_json::json!({ "labels": labels, "value": 1 }));
+        }
+    }
+    let firing = r#"count by (alertname, mirror) (ALERTS{alertstate="firing", alertname=~"JackdawMirror.*"})"#;
+    let test = serde_json::json!({
+        "rule_files": [packaged("alerts.yml")],
+        "tests": [{
+            "interval": "1m",
+            "input_series": series,
+            "promql_expr_test": [{ "expr": firing, "eval_time": "15m", "exp_samples": expected }],
+        }],
+    });
+    let directory = TempDir::new().unwrap();
+    let file = directory.path().join("test.yml");
+    std::fs::write(&file, test.to_string()).unwrap();
+    let (status, output) = promtool(&["test", "rules", file.to_str().unwrap()], "");
+    assert_eq!(status, Some(0), "{output}");
+}
+
+#[test]
 fn the_dashboard_has_data_and_the_alert_for_a_dead_node_fires() {
     let mut cluster = options().start();
     let prometheus = Prometheus::start(&cluster);
