@@ -73,7 +73,8 @@ pub(crate) mod metrics {
 }
 
 pub(crate) mod net {
-    pub use crate::http::client::fetch;
+    pub use jackdaw_oauth::fetch;
+
     pub use crate::http::server::serve as serve_metrics;
     pub use crate::net::response_queue::{Answers, LaterAnswer};
     pub use crate::peer::{Peer, PeerConfig, PeerError};

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::sasl::Mechanism;
 use crate::sasl::client::Credentials;
+use crate::sasl::client_credentials::TokenEndpoint;
 use crate::sasl::jaas::{self, Entry};
+use crate::sasl::oauth::redacted_url;
 use crate::tls::{Dialer, Settings, TlsError};
 
 const PROTOCOL: &str = "security.protocol";
@@ -28,6 +30,8 @@ pub enum Login {
     With(Credentials),
     /// The token that stands in this file when a connection is made.
     TokenFile(String),
+    /// A token from an OAuth server.
+    ClientCredentials(TokenEndpoint),
 }
 
 /// Why properties say no way in. It repeats no secret.
@@ -98,10 +102,7 @@ fn login(properties: &Properties) -> Result<Login, NoEntrance> {
         )
     })?;
     if mechanism == Mechanism::OAuthBearer {
-        let url = given(properties, TOKEN_URL).unwrap_or_default();
-        let path = file_of(url)
-            .ok_or_else(|| unusable(TOKEN_URL, url, "the token is read from a file; set it to file:///PATH"))?;
-        return Ok(Login::TokenFile(path.to_owned()));
+        return bearer_login(properties);
     }
     let module = match mechanism {
         Mechanism::Plain => "plain.PlainLoginModule",
@@ -115,6 +116,17 @@ fn login(properties: &Properties) -> Result<Login, NoEntrance> {
     };
     let credentials = credentials(mechanism, entry);
     credentials.map(Login::With).ok_or_else(|| nobody("has no username or no password".to_owned()))
+}
+
+fn bearer_login(properties: &Properties) -> Result<Login, NoEntrance> {
+    let url = given(properties, TOKEN_URL).unwrap_or_default();
+    if let Some(path) = file_of(url) {
+        return Ok(Login::TokenFile(path.to_owned()));
+    }
+    let entries = given(properties, JAAS).map(jaas::parse).transpose();
+    let entries = entries.map_err(|why| unusable(JAAS, "(hidden)", &format!("it cannot be parsed, because {why}")))?;
+    let endpoint = TokenEndpoint::new(url, |name| given(properties, name), entries.iter().flatten().next());
+    endpoint.map(Login::ClientCredentials).map_err(|reason| unusable(TOKEN_URL, &redacted_url(url), &reason))
 }
 
 /// The path of `file:/path` or `file:///path`.

@@ -6,6 +6,7 @@
 //! - [`tls`]: keys, certificates and TLS configurations.
 //! - [`client`]: a client's security settings.
 //! - [`properties`]: Java properties files.
+//! - [`providers`]: references to variables and files in the values of settings.
 //! - [`text`]: escapes text from clients before it is shown to operators.
 //!
 //! This crate has no sockets, files, tasks or clock. Files and messages are passed in and out as bytes.
@@ -14,6 +15,7 @@ pub mod acl;
 pub mod client;
 pub mod principal;
 pub mod properties;
+pub mod providers;
 pub mod sasl;
 pub mod text;
 pub mod tls;

@@ -56,6 +56,11 @@ pub fn parse(text: &str) -> Result<Vec<Pair>, Malformed> {
     logical_lines(text).into_iter().map(pair).collect()
 }
 
+/// Whether a value is enclosed in quotes. Unlike a shell, a properties file keeps them as part of the value.
+pub fn is_quoted(value: &str) -> bool {
+    ['"', '\''].into_iter().any(|quote| value.trim().strip_prefix(quote).is_some_and(|rest| rest.ends_with(quote)))
+}
+
 /// Lines that say something, those that end in a backslash joined with the next.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
     let text = text.replace("\r\n", "\n");

@@ -1,9 +1,11 @@
 //! SASL: how somebody proves who he is. Bytes come in; bytes and a verdict go out.
 //!
 //! [`plain`], [`scram`] and [`oauth`] have the two sides of each mechanism. [`client`] drives the client's side of any of
-//! them. [`jaas`] reads the lines in which Kafka's configurations name users.
+//! them. [`jaas`] reads the lines in which Kafka's configurations name users. [`client_credentials`] describes the request for
+//! an OAuth token.
 
 pub mod client;
+pub mod client_credentials;
 pub mod jaas;
 pub mod jwt;
 pub mod oauth;

@@ -7,6 +7,7 @@ mod connection;
 mod coordinator;
 mod error;
 mod offsets;
+mod properties;
 mod security;
 pub(crate) mod share;
 mod share_offsets;
@@ -35,7 +36,8 @@ pub(crate) use coordinator::retry_while_loading;
 pub(crate) use error::{ClientError, code_name, is_retriable};
 pub(crate) use jackdaw_security::client::Entrance;
 pub(crate) use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed, committed_by_group};
-pub(crate) use security::{enter, read as read_entrance, read_properties};
+pub(crate) use properties::{entrance_of, read_entrance, read_properties};
+pub(crate) use security::enter;
 pub(crate) use share_offsets::ShareOffsets;
 
 const CLIENT_ID: &str = "jackdaw";

@@ -2,6 +2,7 @@
 //!
 //! - [`table`]: the settings as data, by area. [`definition`]: the definition of one setting.
 //! - [`load`]: the sources of values and their precedence. [`broker`]: the typed result, [`Config`].
+//! - `providers`: `${...}` references in values. `images`: the security variables of other projects' container images.
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
@@ -15,9 +16,12 @@ pub mod describe;
 pub mod dynamic;
 mod error;
 pub mod group;
+mod hints;
+mod images;
 mod listener;
 pub mod load;
 mod memory;
+mod providers;
 pub mod quorum;
 pub mod sasl;
 pub mod size_rule;
@@ -39,7 +43,7 @@ pub use listener::{Listener, SecurityProtocol};
 pub use load::Loaded;
 pub use memory::MemoryLimits;
 pub use quorum::Voter;
-pub use sources::{ConfigSources, read_file};
+pub use sources::{ConfigSources, read_file, read_named_file};
 pub use topic::{CompressionType, MirrorMode, TopicConfig};
 pub use transactions::TransactionSettings;
 pub use values::{Given, Origin, Values};

@@ -93,10 +93,10 @@ pub const LOGIN_ANSWER_BYTES: usize = 1024;
 /// What a peer may send to shake hands. The certificates in it are held up to three times, and they rarely take more than 8 KiB.
 pub const TLS_HANDSHAKE_BYTES: usize = 24 * 1024;
 
-/// The longest answer to a question for the keys that sign tokens, and how long it may take.
-pub const FETCHED_BYTES: usize = 1024 * 1024;
+/// The maximum size of a response of an OAuth server, and the time limit of its request.
+pub const FETCHED_BYTES: usize = jackdaw_security::sasl::oauth::MAX_RESPONSE_BYTES;
 /// See [`FETCHED_BYTES`].
-pub const FETCH: Duration = Duration::from_secs(10);
+pub const FETCH: Duration = jackdaw_security::sasl::oauth::REQUEST_TIMEOUT;
 
 /// How long a connection that the broker ends may take to get the answers to what was done for it: a producer that does not hear
 /// of a record sends it again.

@@ -5,10 +5,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use jackdaw_broker_core::config::read_named_file;
 use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::login::{self, Ask, Login, Step};
-use jackdaw_security::sasl::client::Next;
+use jackdaw_security::sasl::client::{Credentials, Next};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::connection::Link;
@@ -55,9 +56,14 @@ impl Way for Arc<Link> {
     }
 }
 
-/// Logs in; returns how long that holds, or none for as long as the connection lives.
+/// Authenticates, and returns the lifetime of the session; none if it does not expire.
 async fn log_in(way: &mut impl Way, login: &NodeLogin) -> Result<Option<Duration>, String> {
-    let credentials = login.credentials()?;
+    let NodeLogin::ClientCredentials(endpoint) = login else { return authenticate(way, &login.credentials()?).await };
+    let token = jackdaw_oauth::token(endpoint, read_named_file).await?;
+    authenticate(way, &Credentials::Bearer(token)).await.inspect_err(|_| jackdaw_oauth::discard(endpoint))
+}
+
+async fn authenticate(way: &mut impl Way, credentials: &Credentials) -> Result<Option<Duration>, String> {
     let (mut exchange, first) = credentials.begin();
     let mut take = |message: &[u8]| exchange.take(message).map(Next::message);
     let begun = Login::begin(credentials.mechanism().name(), first);

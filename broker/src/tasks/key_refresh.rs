@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::sasl::{KeySource, redacted_url};
+use jackdaw_broker_core::config::{Config, read_named_file};
 use jackdaw_security::sasl::jwt::Keys;
 use jackdaw_security::tls::Settings;
 use tokio::task::JoinSet;
@@ -13,7 +13,6 @@ use tokio::task::JoinSet;
 use crate::authentication::Authentication;
 use crate::authentication::keys::KeySet;
 use crate::broker::Broker;
-use crate::net;
 
 /// A client that makes up names of keys must not keep the broker, or the server of the keys, busy.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -24,10 +23,8 @@ async fn read(set: &KeySet) -> Result<(), String> {
     let json = match &set.source {
         KeySource::File(path) => jackdaw_broker_core::config::read_file(path).map_err(|error| error.to_string())?,
         KeySource::Url { url, tls } => {
-            let read =
-                |path: &str| jackdaw_broker_core::config::read_file(path.as_ref()).map_err(|error| error.to_string());
-            let tls = Settings::new(tls.iter().map(|(name, value)| (&**name, value.reveal())), read);
-            net::fetch(url, &tls).await?
+            let tls = Settings::new(tls.iter().map(|(name, value)| (&**name, value.reveal())), read_named_file);
+            jackdaw_oauth::fetch(url, &tls).await?
         }
     };
     set.keys.store(Arc::new(Keys::parse(&json)?));

@@ -47,7 +47,8 @@ fn what_cannot_be_used_is_told_with_what_to_write_and_without_a_secret() {
         ),
         (&[sasl, plain, (JAAS, "a.B required password=geheim;")], "has no username"),
         (&[sasl, plain, (JAAS, &two)], "names 2 login modules"),
-        (&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "https://a")], "set it to file:///PATH"),
+        (&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "ftp://a")], "or to file:///PATH"),
+        (&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "https://u:geheim@a")], "=https://a: a token request needs"),
         (&[(PROTOCOL, "SSL"), ("ssl.truststore.location", "/t.jks")], "ssl.truststore.location=/t.jks"),
     ] {
         let error = read(settings).unwrap_err().to_string();

@@ -1,5 +1,7 @@
 //! The lines of `sasl.jaas.config`: `MODULE FLAG key="value" ...;`, read as Java's `StreamTokenizer` reads them.
 
+pub mod file;
+
 use std::collections::BTreeMap;
 use std::iter::Peekable;
 use std::str::Chars;
@@ -23,6 +25,16 @@ impl Entry {
     /// Whether it is the module of that name, in whatever package.
     pub fn is_module(&self, name: &str) -> bool {
         self.module.rsplit('.').next() == Some(name)
+    }
+
+    /// The entry as a value of `sasl.jaas.config`. It contains the secrets.
+    pub fn to_setting(&self) -> String {
+        let quoted = |text: &str| {
+            let text = text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r");
+            format!("\"{text}\"")
+        };
+        let option = |(key, value): (&String, &Secret)| format!("{}={}", quoted(key), quoted(value.reveal()));
+        format!("{} required {};", self.module, self.options.iter().map(option).collect::<Vec<_>>().join(" "))
     }
 }
 

@@ -1,6 +1,13 @@
 //! OAUTHBEARER (RFC 7628): the client sends a token that somebody else has signed.
 
+use std::time::Duration;
+
 use super::{Refusal, Secret};
+
+/// The maximum size of a response of an OAuth server: a key set or a token.
+pub const MAX_RESPONSE_BYTES: usize = 1024 * 1024;
+/// The time limit of one request to an OAuth server.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const SEPARATOR: char = '\u{1}';
 
@@ -40,6 +47,15 @@ pub fn parse(message: &[u8]) -> Result<Bearer, Refusal> {
 /// A client's only message.
 pub fn message(token: &Secret) -> Vec<u8> {
     format!("n,,{SEPARATOR}auth=Bearer {}{SEPARATOR}{SEPARATOR}", token.reveal()).into_bytes()
+}
+
+/// A URL without the parts that may hold secrets: user, password, query and fragment.
+pub fn redacted_url(url: &str) -> String {
+    let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + "://".len()));
+    let start = rest.rfind('@').map_or(0, |at| at + 1);
+    let end = rest.find(['?', '#']).unwrap_or(rest.len());
+    // An `@` after a `?` or `#` is ambiguous: the text before it may be a password, and the text after it a query.
+    format!("{scheme}{}", rest.get(start..end).unwrap_or("[redacted]"))
 }
 
 #[cfg(test)]

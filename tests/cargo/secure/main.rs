@@ -5,6 +5,7 @@
 mod acl;
 mod cluster;
 mod command_config;
+mod deployed;
 mod mirror;
 mod quota;
 mod sasl;

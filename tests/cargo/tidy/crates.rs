@@ -13,7 +13,14 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "broker",
-        &["jackdaw-protocol", "jackdaw-storage", "jackdaw-quorum", "jackdaw-security", "jackdaw-broker-core"],
+        &[
+            "jackdaw-protocol",
+            "jackdaw-storage",
+            "jackdaw-quorum",
+            "jackdaw-security",
+            "jackdaw-oauth",
+            "jackdaw-broker-core",
+        ],
         &["clap", "memmap2", "kafka-protocol"],
     ),
     (
@@ -24,6 +31,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
             "jackdaw-broker",
             "jackdaw-broker-core",
             "jackdaw-checker",
+            "jackdaw-oauth",
             "jackdaw-quorum",
             "jackdaw-security",
         ],
@@ -31,6 +39,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ),
     ("quorum", &[], &["mio", "socket2", "clap", "kafka-protocol"]),
     ("security", &[], &["tokio", "mio", "socket2", "clap", "kafka-protocol"]),
+    ("oauth", &["jackdaw-security"], &["mio", "socket2", "clap", "kafka-protocol"]),
     // A judge that shares no code with what it judges.
     ("tools/checker", &[], &["tokio", "mio", "socket2", "rustix", "tracing", "clap", "kafka-protocol"]),
 ];

@@ -11,6 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::Instant;
 
 use super::error::code_name;
+use super::properties::read_file;
 use super::security::{Reader, Writer};
 
 /// Of the time that a login holds, this part may pass before the next.
@@ -63,9 +64,16 @@ impl Way for Fresh<'_> {
     }
 }
 
-/// Logs in, and tells when to do so again; never where that holds as long as the connection.
+/// Authenticates, and returns when to re-authenticate; none if the session does not expire.
 pub(super) async fn log_in(way: &mut impl Way, login: &Login) -> Result<Option<Instant>, String> {
-    let credentials = credentials(login)?;
+    let result = authenticate(way, &credentials(login).await?).await;
+    if let (Err(_), Login::ClientCredentials(endpoint)) = (&result, login) {
+        jackdaw_oauth::discard(endpoint);
+    }
+    result
+}
+
+async fn authenticate(way: &mut impl Way, credentials: &Credentials) -> Result<Option<Instant>, String> {
     let (mut exchange, first) = credentials.begin();
     let mut take = |message: &[u8]| exchange.take(message).map(Next::message);
     let (mut login, mut ask) = login::Login::begin(credentials.mechanism().name(), first).map_err(explain)?;
@@ -96,7 +104,7 @@ fn explain(error: LoginError) -> String {
     }
 }
 
-fn credentials(login: &Login) -> Result<Credentials, String> {
+async fn credentials(login: &Login) -> Result<Credentials, String> {
     match login {
         Login::With(credentials) => Ok(credentials.clone()),
         Login::TokenFile(path) => {
@@ -104,5 +112,6 @@ fn credentials(login: &Login) -> Result<Credentials, String> {
             let token = token.map_err(|error| format!("cannot read the token in {path}: {error}"))?;
             Ok(Credentials::Bearer(token.trim().into()))
         }
+        Login::ClientCredentials(endpoint) => jackdaw_oauth::token(endpoint, read_file).await.map(Credentials::Bearer),
     }
 }

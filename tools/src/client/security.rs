@@ -1,11 +1,9 @@
 //! The security settings of a client connection: TLS and SASL credentials.
 
-use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
 
 use jackdaw_security::client::Entrance;
-use jackdaw_security::{properties, tls};
+use jackdaw_security::tls;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -27,20 +25,6 @@ pub(crate) struct Entered {
     pub(crate) write: Writer,
     /// When to log in again, if ever.
     pub(super) renew_at: Option<Instant>,
-}
-
-/// Reads how to connect from a file of Kafka's client properties.
-pub(crate) fn read(path: &Path) -> Result<Entrance, String> {
-    let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
-    Entrance::new(&read_properties(path)?, read).map_err(|error| format!("{}: {error}", path.display()))
-}
-
-/// Reads a file of Java properties.
-pub(crate) fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, String> {
-    let file = path.display();
-    let bytes = std::fs::read(path).map_err(|error| format!("cannot read {file}: {error}"))?;
-    let pairs = properties::parse(&properties::decode(&bytes)).map_err(|error| format!("{file}: {error}"))?;
-    Ok(pairs.into_iter().map(|pair| (pair.key, pair.value)).collect())
 }
 
 /// Connects to `host:port`, shakes hands and logs in, as far as the entrance asks for it.

@@ -7,8 +7,6 @@ use std::path::Path;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
-use jackdaw_security::client::Entrance;
-
 use super::{Tool, print_error};
 use crate::client::{self, Client};
 use crate::output::{self, CliError};
@@ -224,8 +222,7 @@ impl Options {
             Some(servers) if !self.has("bootstrap-server") => servers.as_str(),
             _ => self.required("bootstrap-server")?,
         };
-        let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
-        let entrance = Entrance::new(properties, read).map_err(|error| usage(error.to_string()))?;
+        let entrance = client::entrance_of(properties.clone()).map_err(usage)?;
         Ok(Client::connect_by(&addresses(servers)?, entrance).await?)
     }
 }

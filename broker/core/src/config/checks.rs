@@ -188,7 +188,6 @@ pub(super) fn check_start(values: &Values, errors: &mut Vec<ConfigError>, warnin
     check_dirs(values, errors);
     check_promises(values, errors);
     errors.extend(authorization::check(values, warnings).into_iter().map(|error| placed(values, error)));
-    check_substitutions(values, errors);
     group::assignors::warn_of_unknown(values, warnings);
     errors.extend(classes::check(values, warnings).into_iter().map(|error| placed(values, error)));
     let (message, request) = (values.long("message.max.bytes"), values.long("socket.request.max.bytes"));
@@ -232,20 +231,6 @@ fn check_promises(values: &Values, errors: &mut Vec<ConfigError>) {
         let message = "remote.log.storage.system.enable=true enables tiered storage, which this version of Jackdaw does not \
              support: set it to false; all data stays on local disks.";
         errors.push(fault(values, "remote.log.storage.system.enable", message.to_owned()));
-    }
-}
-
-/// `${provider:path:key}` is replaced by Kafka's configuration providers, which are Java classes.
-fn check_substitutions(values: &Values, errors: &mut Vec<ConfigError>) {
-    let providers = values.list("config.providers");
-    for (key, given) in &values.fixed {
-        if let Some(provider) = providers.iter().find(|name| given.value.contains(&format!("${{{name}:"))) {
-            let message = format!(
-                "{key} takes its value from configuration provider {provider}, which Jackdaw cannot run: set the \
-                 value directly, or in an environment variable."
-            );
-            errors.push(fault(values, key, message));
-        }
     }
 }
 

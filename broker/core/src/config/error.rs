@@ -44,6 +44,11 @@ impl ConfigError {
         Self { key: key.to_owned(), value: value.map(str::to_owned), allowed: String::new(), message: message.into() }
     }
 
+    /// Appends a sentence about the probable cause.
+    pub(super) fn add_hint(&mut self, hint: &str) {
+        self.message = format!("{} {hint}", self.message);
+    }
+
     pub(super) fn at(mut self, origin: &Origin) -> Self {
         self.message = format!("{} ({origin})", self.message);
         self

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::definition;
 use super::error::ConfigError;
+use super::sources;
 use super::values::Values;
 
 const LISTENERS: &str = "listeners";
@@ -123,7 +124,11 @@ struct Entry {
 pub(super) fn read(values: &Values, errors: &mut Vec<ConfigError>) -> Listeners {
     let before = errors.len();
     let entries = entries(LISTENERS, values, errors);
-    let advertised = entries_of_optional(ADVERTISED, values, errors);
+    let mut advertised = entries_of_optional(ADVERTISED, values, errors);
+    // As in Kafka, an empty host stands for the name of this machine. If that is unknown, the entry is rejected below.
+    for entry in advertised.iter_mut().filter(|entry| entry.host.is_empty()) {
+        entry.host = sources::host_name().unwrap_or_default();
+    }
     check_distinct(&entries, errors);
     let controller_names = names(values, CONTROLLER_NAMES);
     let protocols = protocol_map(values, &entries, &controller_names, errors);

@@ -5,11 +5,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jackdaw_security::sasl::jaas::file::JaasFile;
+
 use super::authorization;
 use super::broker::Config;
 use super::checks;
 use super::error::{ConfigError, ConfigErrors};
+use super::hints;
+use super::images;
 use super::listener;
+use super::providers;
 use super::quorum;
 use super::sasl;
 use super::sources::{self, ConfigSources};
@@ -50,17 +55,28 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     let collected = sources::collect(sources);
     let (mut warnings, mut errors) = (collected.warnings, collected.errors);
     let mut values = Values { fixed: collected.values, ..Values::default() };
+    providers::resolve(&mut values, &sources.env, &mut errors, &mut warnings);
+    if errors.iter().any(|error| values.fixed.contains_key(&error.key)) {
+        // The checks below would report the unresolved references again, as invalid values.
+        return Err(ConfigErrors(errors));
+    }
+    hints::warn_of_quotes(&values, &mut warnings);
     check_names(&values.fixed, &mut warnings);
     check_types(&values, &mut errors);
     settle_node_id(&mut values, &mut errors);
+    images::apply_initial_controllers(&mut values, &sources.env, &mut errors);
     let listeners = listener::read(&values, &mut errors);
+    let jaas_path = JaasFile::path_in(&sources.env).or_else(|| images::mounted_jaas_file(&sources.env));
+    let scram_users = images::apply_security(&mut values, &sources.env, &listeners, jaas_path.is_some(), &mut errors);
     check_listener_prefixes(&values, &listeners, &mut warnings);
     checks::check(&values, &mut errors);
     checks::check_start(&values, &mut errors, &mut warnings);
     quorum::check(&values, &listeners, &mut errors, &mut warnings);
-    let mut sasl = sasl::read(&values, &listeners, &mut errors, &mut warnings);
-    sasl::add_first_users(&mut sasl, &sources.add_scram, &mut errors);
+    let jaas_file = jaas_path.map(|path| JaasFile::load(&path, &sources.env, sources::read_named_file));
+    let mut sasl = sasl::read(&values, jaas_file.as_ref(), &listeners, &mut errors, &mut warnings);
+    sasl::add_first_users(&mut sasl, &[scram_users.as_slice(), sources.add_scram.as_slice()].concat(), &mut errors);
     if !errors.is_empty() {
+        hints::explain(&values, &mut errors);
         return Err(ConfigErrors(errors));
     }
     let opened = quorum::opened(&values, &listeners.controllers);
@@ -95,13 +111,16 @@ const OF_OLD: &[&str] = &[
 const OF_OLD_PREFIXES: &[&str] = &["zookeeper.", "password.encoder."];
 
 /// Settings of plugins, whose names no table can know.
-const OF_PLUGINS: &[&str] = &["config.providers.", "rlmm.config.", "rsm.config."];
+const OF_PLUGINS: &[&str] = &["rlmm.config.", "rsm.config."];
 
 fn check_names(given: &BTreeMap<String, Given>, warnings: &mut Vec<String>) {
     let is_judged = given.get("authorizer.class.name").is_some_and(|class| !class.value.trim().is_empty());
     for (name, Given { origin, .. }) in given {
         let base = table::base_name(name);
-        if table::broker().contains_key(base) || is_judged && authorization::SETTINGS.contains(&base) {
+        if table::broker().contains_key(base)
+            || providers::is_declaration(name)
+            || is_judged && authorization::SETTINGS.contains(&base)
+        {
             continue;
         }
         let warning = if OF_OLD.contains(&base) || OF_OLD_PREFIXES.iter().any(|prefix| base.starts_with(prefix)) {

@@ -33,7 +33,7 @@ pub fn host_and_port(address: &str) -> Option<(&str, u16)> {
     (!host.is_empty() && (bare.is_some() || !host.contains(':'))).then_some((host, port))
 }
 
-fn voter(text: &str) -> Option<Voter> {
+pub(super) fn voter(text: &str) -> Option<Voter> {
     let (id, address) = text.split_once('@')?;
     let id = id.trim().parse().ok().filter(|id| *id >= 0)?;
     host_and_port(address)?;
@@ -45,10 +45,12 @@ pub(super) fn voters(values: &Values) -> Vec<Voter> {
     values.list(VOTERS).iter().filter_map(|text| voter(text)).collect()
 }
 
-/// The other controllers in `controller.quorum.bootstrap.servers`. The file that comes with Kafka 4 names the node itself.
+/// The other controllers in `controller.quorum.bootstrap.servers`, which may also list this node.
 pub(super) fn bootstrap(values: &Values, own: &[Listener]) -> Vec<String> {
     let mut named = values.list(BOOTSTRAP);
     named.retain(|address| !host_and_port(address).is_some_and(|address| is_own(address, own)));
+    let own_voter = voters(values).into_iter().find(|voter| voter.id == values.int("node.id"));
+    named.retain(|address| own_voter.as_ref().is_none_or(|voter| voter.address != *address));
     named
 }
 

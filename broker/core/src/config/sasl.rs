@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use jackdaw_security::client::{credentials, file_of};
+use jackdaw_security::client::{Login, credentials, file_of};
 use jackdaw_security::sasl::client::Credentials;
+use jackdaw_security::sasl::client_credentials::TokenEndpoint;
+use jackdaw_security::sasl::jaas::file::JaasFile;
 use jackdaw_security::sasl::jaas::{self, Entry};
+pub use jackdaw_security::sasl::oauth::redacted_url;
 use jackdaw_security::sasl::scram::users::{self, ScramUser};
 use jackdaw_security::sasl::{Mechanism, Secret, jwt};
 
@@ -25,6 +28,8 @@ const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 /// The login modules of Apache Kafka and of the JDK.
 const KNOWN_MODULES: [&str; 4] = ["Krb5LoginModule", "OAuthBearerLoginModule", "PlainLoginModule", "ScramLoginModule"];
+const CUSTOM_MODULE: &str = "names a custom login module, which Jackdaw cannot load: use \
+    org.apache.kafka.common.security.plain.PlainLoginModule with user_NAME=\"PASSWORD\" options";
 
 /// All of it. It holds passwords, and prints none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -105,10 +110,22 @@ pub enum NodeLogin {
     With(Credentials),
     /// With the token that stands in this file when the connection is made.
     TokenFile(PathBuf),
+    /// With a token from an OAuth server, which `jackdaw_oauth::token` requests.
+    ClientCredentials(TokenEndpoint),
+}
+
+impl From<Login> for NodeLogin {
+    fn from(login: Login) -> NodeLogin {
+        match login {
+            Login::With(credentials) => NodeLogin::With(credentials),
+            Login::TokenFile(path) => NodeLogin::TokenFile(path.into()),
+            Login::ClientCredentials(endpoint) => NodeLogin::ClientCredentials(endpoint),
+        }
+    }
 }
 
 impl NodeLogin {
-    /// What to log in with now.
+    /// The current credentials, if they are available without a request to an OAuth server.
     pub fn credentials(&self) -> Result<Credentials, String> {
         match self {
             Self::With(credentials) => Ok(credentials.clone()),
@@ -118,6 +135,7 @@ impl NodeLogin {
                 let token = read.map_err(|error| format!("cannot read the token in {}: {error}", path.display()))?;
                 Ok(Credentials::Bearer(token.trim().into()))
             }
+            Self::ClientCredentials(_) => Err("the token must be requested from the OAuth server".to_owned()),
         }
     }
 }
@@ -144,16 +162,20 @@ impl DelegationTokens {
     }
 }
 
-/// Reads the settings of the listeners that speak SASL; mistakes are added to `errors`.
+/// The JAAS file, if one is named. A failure to load it is an error only for a listener that needs it.
+type NamedJaasFile<'a> = Option<&'a Result<JaasFile, String>>;
+
+/// Reads the settings of the SASL listeners, and adds mistakes to `errors`.
 pub(super) fn read(
     values: &Values,
+    jaas_file: NamedJaasFile<'_>,
     listeners: &Listeners,
     errors: &mut Vec<ConfigError>,
     warnings: &mut Vec<String>,
 ) -> Sasl {
     let mut sasl = Sasl::from_values(values);
     for listener in listeners.clients.iter().chain(&listeners.controllers).filter(|own| own.protocol.has_sasl()) {
-        match accepted(values, listener) {
+        match accepted(values, jaas_file, listener) {
             Ok(accepted) => {
                 if accepted.iter().any(|way| matches!(way.tokens, Some(TokenRules::Unsecured(_)))) {
                     warnings.push(unsecured(&listener.name));
@@ -165,7 +187,7 @@ pub(super) fn read(
         }
     }
     let is_alone = super::quorum::is_alone(values, &listeners.controllers);
-    let mut login = |listener: &str, key: &str| match node_login(values, listener, key) {
+    let mut login = |listener: &str, key: &str| match node_login(values, jaas_file, listener, key) {
         Ok(login) => Some(login),
         Err(error) => {
             // A node alone has nobody to log in at.
@@ -216,6 +238,7 @@ fn places(listener: &str, mechanism: Mechanism, name: &str) -> [String; 3] {
 /// The settings of a listener's mechanism.
 struct Scope<'a> {
     values: &'a Values,
+    jaas_file: NamedJaasFile<'a>,
     listener: &'a str,
     mechanism: Mechanism,
 }
@@ -234,8 +257,38 @@ impl<'a> Scope<'a> {
         definition::list(self.text(name).unwrap_or_default()).into_iter().map(str::to_owned).collect()
     }
 
-    /// The entry of the mechanism's login module, the narrowest place first.
+    /// The entry of the mechanism's login module, from the settings or else from the JAAS file.
     fn jaas(&self) -> Result<Option<Entry>, ConfigError> {
+        let of_settings = self.jaas_of_settings()?;
+        let [narrow, ..] = places(self.listener, self.mechanism, JAAS);
+        // Kafka reads only the narrowest setting, so a wider one without users is meant for clients.
+        let is_for_clients = |entry: &Entry| {
+            self.mechanism == Mechanism::Plain
+                && self.values.given(&narrow).is_none()
+                && !entry.options.keys().any(|key| key.starts_with("user_"))
+        };
+        if of_settings.as_ref().is_some_and(|entry| !is_for_clients(entry)) {
+            return Ok(of_settings);
+        }
+        let of_file = self.jaas_of_file().map_err(|reason| {
+            ConfigError::new(JAAS, None, format!("Listener {} uses {}: {reason}.", self.listener, self.mechanism))
+        })?;
+        Ok(of_file.or(of_settings))
+    }
+
+    fn jaas_of_file(&self) -> Result<Option<Entry>, String> {
+        let Some(file) = self.jaas_file else { return Ok(None) };
+        let file = file.as_ref().map_err(String::clone)?;
+        let section = file.server_section(self.listener);
+        let entry = file.module(section, self.mechanism.login_module())?;
+        if entry.is_none() && self.mechanism == Mechanism::Plain && section.iter().any(is_custom) {
+            return Err(format!("the JAAS file {} {CUSTOM_MODULE}", file.path()));
+        }
+        Ok(entry)
+    }
+
+    /// The entry in the narrowest setting that has one.
+    fn jaas_of_settings(&self) -> Result<Option<Entry>, ConfigError> {
         let mut custom = None;
         for place in places(self.listener, self.mechanism, JAAS) {
             let Some(text) = self.values.given(&place).filter(|text| !text.is_empty()) else { continue };
@@ -253,14 +306,9 @@ impl<'a> Scope<'a> {
             if let Some(entry) = entries.iter().find(|entry| entry.is_module(module)) {
                 return custom.map_or_else(|| Ok(Some(entry.clone())), Err);
             }
-            let is_custom = |entry: &Entry| !KNOWN_MODULES.iter().any(|known| entry.is_module(known));
             if self.mechanism == Mechanism::Plain && custom.is_none() && entries.iter().any(is_custom) {
                 // The wider setting typically holds the brokers' own users, which must not stand in for this module's.
-                let message = format!(
-                    "{place} names a custom login module, which Jackdaw cannot load: use \
-                     org.apache.kafka.common.security.plain.PlainLoginModule with user_NAME=\"PASSWORD\" options."
-                );
-                custom = Some(fault(self.values, &place, message));
+                custom = Some(fault(self.values, &place, format!("{place} {CUSTOM_MODULE}.")));
             }
         }
         Ok(None)
@@ -283,14 +331,19 @@ impl<'a> Scope<'a> {
             &narrow,
             format!(
                 "Listener {} uses {}, but no setting defines {what_for}: set {narrow}={module} required \
-                 username=\"...\" password=\"...\";",
+                 username=\"...\" password=\"...\"; or add that entry to the KafkaServer section of a JAAS file, and \
+                 set KAFKA_OPTS=-Djava.security.auth.login.config=FILE",
                 self.listener, self.mechanism
             ),
         )
     }
 }
 
-fn accepted(values: &Values, listener: &Listener) -> Result<Vec<Accepted>, ConfigError> {
+fn is_custom(entry: &Entry) -> bool {
+    !KNOWN_MODULES.iter().any(|known| entry.is_module(known))
+}
+
+fn accepted(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &Listener) -> Result<Vec<Accepted>, ConfigError> {
     let own = format!("listener.name.{}.{MECHANISMS}", listener.name.to_ascii_lowercase());
     let key = if values.given(&own).is_some() { &own } else { MECHANISMS };
     let names = definition::list(values.given(key).or_else(|| values.fallback(key)).unwrap_or_default());
@@ -307,7 +360,7 @@ fn accepted(values: &Values, listener: &Listener) -> Result<Vec<Accepted>, Confi
             return Err(fault(values, key, message));
         };
         if accepted.iter().all(|other| other.mechanism != mechanism) {
-            accepted.push(accept(&Scope { values, listener: &listener.name, mechanism })?);
+            accepted.push(accept(&Scope { values, jaas_file, listener: &listener.name, mechanism })?);
         }
     }
     if accepted.is_empty() {
@@ -342,7 +395,7 @@ fn token_rules(scope: &Scope<'_>) -> Result<TokenRules, ConfigError> {
         let key = scope.key(CALLBACK_HANDLER);
         return Err(fault(scope.values, &key, classes::cannot_load(&key, class).to_string()));
     }
-    if keys.is_none() && validator.is_none() {
+    if keys.is_none() && validator.is_none_or(|class| class.ends_with(classes::UNSECURED_VALIDATOR)) {
         let entry = scope.jaas()?;
         let option = |name: &str| entry.as_ref().and_then(|entry| entry.option(&format!("unsecuredValidator{name}")));
         return Ok(TokenRules::Unsecured(jwt::Unsecured {
@@ -377,15 +430,6 @@ fn unchecked_claims(listener: &str, accepted: &Accepted) -> Option<String> {
     ))
 }
 
-/// A URL without the parts that may hold secrets: user, password, query and fragment.
-pub fn redacted_url(url: &str) -> String {
-    let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + "://".len()));
-    let start = rest.rfind('@').map_or(0, |at| at + 1);
-    let end = rest.find(['?', '#']).unwrap_or(rest.len());
-    // An `@` after a `?` or `#` is ambiguous: the text before it may be a password, and the text after it a query.
-    format!("{scheme}{}", rest.get(start..end).unwrap_or("[redacted]"))
-}
-
 fn unsecured(listener: &str) -> String {
     format!(
         "Listener {listener} accepts unsigned OAUTHBEARER tokens: any client can claim any principal. Set {KEYS_URL} \
@@ -411,7 +455,12 @@ fn key_source(scope: &Scope<'_>, url: &str) -> Result<KeySource, ConfigError> {
 }
 
 /// How this node logs in at the listener of that name at other nodes, by the mechanism that `key` names.
-fn node_login(values: &Values, listener: &str, key: &str) -> Result<NodeLogin, ConfigError> {
+fn node_login(
+    values: &Values,
+    jaas_file: NamedJaasFile<'_>,
+    listener: &str,
+    key: &str,
+) -> Result<NodeLogin, ConfigError> {
     let name = values.effective(key).unwrap_or_default();
     let Some(mechanism) = Mechanism::from_name(name) else {
         let message = format!(
@@ -420,18 +469,22 @@ fn node_login(values: &Values, listener: &str, key: &str) -> Result<NodeLogin, C
         );
         return Err(fault(values, key, message));
     };
-    let scope = Scope { values, listener, mechanism };
+    let scope = Scope { values, jaas_file, listener, mechanism };
     if mechanism == Mechanism::OAuthBearer {
         let url = scope.text(TOKEN_URL).unwrap_or_default();
-        let message = || {
-            let url = redacted_url(url);
-            format!(
-                "{TOKEN_URL}={url}: this node reads its token for authenticating to other nodes from a file: set it \
-                 to file:///PATH."
+        if let Some(path) = file_of(url) {
+            return Ok(NodeLogin::TokenFile(path.into()));
+        }
+        let module = scope.jaas()?;
+        let endpoint = TokenEndpoint::new(url, |name| scope.text(name), module.as_ref());
+        return endpoint.map(NodeLogin::ClientCredentials).map_err(|reason| {
+            let (key, url) = (scope.key(TOKEN_URL), redacted_url(url));
+            fault(
+                values,
+                &key,
+                format!("This node authenticates to other nodes with OAUTHBEARER, and {key}={url}: {reason}."),
             )
-        };
-        let path = file_of(url).ok_or_else(|| fault(values, TOKEN_URL, message()))?;
-        return Ok(NodeLogin::TokenFile(path.into()));
+        });
     }
     let credentials = scope.jaas()?.and_then(|module| credentials(mechanism, &module));
     credentials

@@ -1,5 +1,8 @@
 //! Reading the places where values are given. Nothing is judged here but whether a place can be read.
 
+mod host;
+pub(super) mod mounts;
+
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -8,8 +11,9 @@ use std::sync::Arc;
 use jackdaw_security::properties::{self, Pair};
 
 use super::error::ConfigError;
-use super::table;
 use super::values::{Given, Origin, is_as_good_as_none};
+use super::{definition, table};
+pub(super) use host::host_name;
 
 /// What the command line and the environment give.
 #[derive(Clone, Debug, Default)]
@@ -46,19 +50,44 @@ pub fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// [`read_file`] in the form that `jackdaw_security` takes.
+///
+/// # Errors
+/// The operating system's message.
+pub fn read_named_file(path: &str) -> Result<Vec<u8>, String> {
+    read_file(Path::new(path)).map_err(|error| error.to_string())
+}
+
 /// Variables of Kafka's images and start scripts that set something other than a broker setting.
 const NOT_SETTINGS: &[&str] = &[
+    "KAFKA_CERTIFICATE_PASSWORD",
+    "KAFKA_CLIENT_LISTENER_NAME",
+    "KAFKA_CLIENT_PASSWORDS",
+    "KAFKA_CLIENT_SASL_MECHANISM",
+    "KAFKA_CLIENT_USERS",
     "KAFKA_CLUSTER_ID",
     "KAFKA_CONFIG",
     "KAFKA_CONF_DIR",
+    "KAFKA_CONTROLLER_PASSWORD",
+    "KAFKA_CONTROLLER_USER",
     "KAFKA_DEBUG",
     "KAFKA_ENABLE_KRAFT",
     "KAFKA_GC_LOG_OPTS",
     "KAFKA_HEAP_OPTS",
     "KAFKA_HOME",
+    "KAFKA_INITIAL_CONTROLLERS",
+    "KAFKA_INTER_BROKER_PASSWORD",
+    "KAFKA_INTER_BROKER_USER",
     "KAFKA_JVM_PERFORMANCE_OPTS",
     BITNAMI_CLUSTER_ID,
+    "KAFKA_MOUNTED_CONF_DIR",
     "KAFKA_OPTS",
+    "KAFKA_SKIP_KRAFT_STORAGE_INIT",
+    "KAFKA_SSL_KEYSTORE_CREDENTIALS",
+    "KAFKA_SSL_KEYSTORE_FILENAME",
+    "KAFKA_SSL_KEY_CREDENTIALS",
+    "KAFKA_SSL_TRUSTSTORE_CREDENTIALS",
+    "KAFKA_SSL_TRUSTSTORE_FILENAME",
     "KAFKA_TOOLS_LOG4J_LOGLEVEL",
     "KAFKA_USER",
     "KAFKA_VERSION",
@@ -69,15 +98,17 @@ const NOT_SETTINGS: &[&str] = &[
 const BITNAMI_CLUSTER_ID: &str = "KAFKA_KRAFT_CLUSTER_ID";
 
 /// What settings begin with in Bitnami's image.
-const BITNAMI_PREFIX: &str = "KAFKA_CFG_";
+pub(super) const BITNAMI_PREFIX: &str = "KAFKA_CFG_";
 
-/// The same, for families: logging and JMX of the JVM, and what Kubernetes adds for a service named `kafka`.
+/// The same, for families: logging and JMX of the JVM, TLS in Bitnami's image, and what Kubernetes adds for a service named `kafka`.
 const NOT_SETTINGS_PREFIXES: &[&str] =
-    &["KAFKA_JMX_", "KAFKA_LOG4J", "KAFKA_DEBUG_", "KAFKA_SERVICE_", "KAFKA_PORT_", "KAFKA_PORT"];
+    &["KAFKA_JMX_", "KAFKA_LOG4J", "KAFKA_DEBUG_", "KAFKA_SERVICE_", "KAFKA_PORT_", "KAFKA_PORT", "KAFKA_TLS_"];
 
 /// Variables that Jackdaw's own image sets: what holds in a container where nobody says otherwise.
 const IMAGE_ADVERTISED: &str = "JACKDAW_IMAGE_ADVERTISED_LISTENERS";
 const IMAGE_LOG_DIRS: &str = "JACKDAW_IMAGE_LOG_DIRS";
+
+const ADVERTISED: &str = "advertised.listeners";
 
 /// The values given, the strongest source's where several give one.
 pub(super) struct Collected {
@@ -90,7 +121,8 @@ pub(super) struct Collected {
 /// Reads all sources, weakest first.
 pub(super) fn collect(sources: &ConfigSources) -> Collected {
     let mut all = Collected { values: BTreeMap::new(), cluster_id: None, warnings: Vec::new(), errors: Vec::new() };
-    if let Some(file) = &sources.file {
+    let file = sources.file.clone().or_else(|| mounts::config_file(&sources.env));
+    if let Some(file) = &file {
         all.read_file(file);
     }
     for (key, variable, value) in settings_of_environment(&sources.env) {
@@ -110,15 +142,24 @@ pub(super) fn collect(sources: &ConfigSources) -> Collected {
     if let Some(dir) = &sources.data_dir {
         all.set("log.dirs", &dir.display().to_string(), Origin::Argument("--data-dir"));
     }
+    if sources.listen.is_empty() {
+        all.derive_listeners();
+        all.advertise_host_name();
+    }
     if !sources.listen.is_empty() {
         all.listen(&sources.listen);
     } else if let Some(told) = given(IMAGE_ADVERTISED).filter(|_| all.names_no_address()) {
         all.set("advertised.listeners", told, Origin::Environment(IMAGE_ADVERTISED.to_owned()));
     }
     if let Some(dir) = image_dir.filter(|_| !all.gives(&["log.dirs", "log.dir"])) {
-        all.set("log.dirs", dir, Origin::Environment(IMAGE_LOG_DIRS.to_owned()));
+        let dir = mounts::data_dir(&sources.env).unwrap_or_else(|| dir.to_owned());
+        all.set("log.dirs", &dir, Origin::Environment(IMAGE_LOG_DIRS.to_owned()));
     }
-    if sources.file.is_none() && !all.values.contains_key("listeners") && !all.gives(&["advertised.listeners"]) {
+    // As in Bitnami's image, a stored cluster id overrides this variable.
+    if all.cluster_id.is_none() && !all.list("log.dirs").into_iter().chain(all.list("log.dir")).any(may_hold_data) {
+        all.cluster_id = given("KAFKA_CLUSTER_ID").map(str::to_owned);
+    }
+    if file.is_none() && !all.values.contains_key("listeners") && !all.gives(&["advertised.listeners"]) {
         // An operator who advertises an address wants connections there: then it is every address, Kafka's default.
         all.set("listeners", "PLAINTEXT://127.0.0.1:9092", Origin::NoFile);
     }
@@ -139,6 +180,55 @@ impl Collected {
     /// Whether one of these settings is given, and not empty.
     fn gives(&self, settings: &[&str]) -> bool {
         settings.iter().filter_map(|key| self.values.get(*key)).any(|given| !given.value.trim().is_empty())
+    }
+
+    fn list(&self, key: &str) -> Vec<&str> {
+        self.values.get(key).map(|given| definition::list(&given.value)).unwrap_or_default()
+    }
+
+    fn is_from_environment(&self, key: &str) -> bool {
+        self.values.get(key).is_some_and(|given| matches!(given.origin, Origin::Environment(_)))
+    }
+
+    /// Without `KAFKA_LISTENERS`, the images of Apache and Confluent listen on each advertised port. A single `PLAINTEXT`
+    /// listener stays on Kafka's default port, to which its advertised port may be forwarded.
+    fn derive_listeners(&mut self) {
+        let advertised = self.list(ADVERTISED);
+        let is_default = advertised.iter().all(|entry| entry.to_ascii_uppercase().starts_with("PLAINTEXT://"));
+        if is_default || self.gives(&["listeners"]) || !self.is_from_environment(ADVERTISED) {
+            return;
+        }
+        let everywhere =
+            |entry: &&str| Some(format!("{}://:{}", entry.split_once("://")?.0, entry.rsplit_once(':')?.1));
+        if let Some(listeners) = advertised.iter().map(everywhere).collect::<Option<Vec<_>>>() {
+            self.set("listeners", &listeners.join(","), Origin::Derived(ADVERTISED));
+        }
+    }
+
+    /// The containers of a cluster reach each other by their host names, so listeners without a host advertise that name.
+    fn advertise_host_name(&mut self) {
+        let voters = self.list("controller.quorum.voters").len();
+        if voters.max(self.list("controller.quorum.bootstrap.servers").len()) < 2
+            || !self.is_from_environment("listeners")
+        {
+            return;
+        }
+        let name = |entry: &str| entry.split("://").next().unwrap_or_default().to_ascii_uppercase();
+        let mut advertised = self.list(ADVERTISED);
+        let mut named: Vec<String> = advertised.iter().map(|entry| name(entry)).collect();
+        if voters > 0 {
+            // The list of voters has the controllers' addresses.
+            named.extend(self.list("controller.listener.names").into_iter().chain(["CONTROLLER"]).map(name));
+        }
+        let before = advertised.len();
+        advertised.extend(
+            self.list("listeners").into_iter().filter(|entry| entry.contains("://:") && !named.contains(&name(entry))),
+        );
+        if advertised.len() > before {
+            let advertised = advertised.join(",");
+            let origin = self.values.get(ADVERTISED).map_or(Origin::Derived("listeners"), |given| given.origin.clone());
+            self.set(ADVERTISED, &advertised, origin);
+        }
     }
 
     /// Whether nothing says where clients reach the listener PLAINTEXT: it takes connections at every address of the
@@ -255,6 +345,14 @@ fn settings_of_environment(env: &BTreeMap<String, String>) -> Vec<(String, &str,
     let wanted = pairs.filter(|(variable, _)| !of_service(variable));
     let mut settings: Vec<_> =
         wanted.filter_map(|(variable, value)| Some((key_of_variable(variable)?, variable, value))).collect();
+    // Bitnami's image keeps the underscore in two listener names.
+    let listeners = env.get("KAFKA_CFG_LISTENERS").map(|listeners| listeners.to_ascii_lowercase()).unwrap_or_default();
+    for name in ["sasl_plaintext", "sasl_ssl"].into_iter().filter(|name| listeners.contains(&format!("{name}://"))) {
+        let dotted = format!("listener.name.{}.", name.replace('_', "."));
+        for (key, ..) in &mut settings {
+            *key = key.replacen(&dotted, &format!("listener.name.{name}."), 1);
+        }
+    }
     settings.sort_by_key(|(_, variable, _)| !variable.starts_with(BITNAMI_PREFIX));
     settings
 }
@@ -263,7 +361,7 @@ fn settings_of_environment(env: &BTreeMap<String, String>) -> Vec<(String, &str,
 /// image writes `KAFKA_CFG_` before the same names.
 fn key_of_variable(variable: &str) -> Option<String> {
     let rest = variable.strip_prefix(BITNAMI_PREFIX).or_else(|| variable.strip_prefix("KAFKA_"))?;
-    let foreign = NOT_SETTINGS.contains(&variable)
+    let foreign = NOT_SETTINGS.contains(&variable.strip_suffix("_FILE").unwrap_or(variable))
         || NOT_SETTINGS_PREFIXES.iter().any(|prefix| variable.starts_with(prefix))
         || rest.is_empty();
     let key = rest.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_");

@@ -36,8 +36,10 @@ const NO_KERBEROS: &str = "Has no effect: GSSAPI (Kerberos) is not supported.";
 const NO_JAVA_CLASSES: &str = "Has no effect: Java classes are not loaded.";
 const ONLY_BUILT_IN: &str =
     "Java classes are not loaded: any value other than a class of Apache Kafka or the JDK fails startup.";
-const TOKEN_FROM_FILE: &str = "Has no effect: a node authenticates with OAUTHBEARER using a token from a file \
-     (sasl.oauthbearer.token.endpoint.url).";
+const NO_ASSERTIONS: &str =
+    "Has no effect: a node requests its OAuth token with a client secret, not with an assertion.";
+const FIXED_TOKEN_TIMES: &str = "Has no effect: a token request times out after 10 s and is retried twice, and a token is \
+     refreshed after 80 % of its lifetime.";
 
 /// Positional, so that a table reads as one: name, type, default, bounds, importance, update mode, documentation.
 const fn row(

@@ -1,13 +1,11 @@
 //! The `ssl.*` settings of listeners: those with the prefix of a listener stand over those of all.
 
-use std::path::Path;
-
 use jackdaw_security::tls::Settings;
 
 use super::broker::Config;
 use super::definition::{Def, Update};
 use super::listener::{self, Listener};
-use super::{read_file, table};
+use super::{providers, read_named_file, table};
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
 
@@ -35,11 +33,15 @@ impl Config {
         let value = |name: &'static str| {
             // With SASL, clients say by it who they are: a certificate is asked for only where this very listener wants one.
             let all = || self.values.effective(name).filter(|_| !(protocol.has_sasl() && name == CLIENT_AUTH));
-            Some((name, self.values.given(&format!("{prefix}{name}")).or_else(all)?))
+            let key = format!("{prefix}{name}");
+            let value = self.values.given(&key).or_else(all)?;
+            Some((name, providers::resolve_dynamic_secret(&self.values, &key).unwrap_or_else(|| value.to_owned())))
         };
         let names = table::broker().keys().copied().filter(|name| name.starts_with("ssl."));
-        let read = |path: &str| read_file(Path::new(path)).map_err(|error| error.to_string());
-        protocol.has_tls().then(|| Settings::new(names.filter_map(value), read))
+        protocol.has_tls().then(|| {
+            let values: Vec<(&str, String)> = names.filter_map(value).collect();
+            Settings::new(values.iter().map(|(name, value)| (*name, value.as_str())), read_named_file)
+        })
     }
 }
 

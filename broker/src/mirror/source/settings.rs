@@ -27,7 +27,16 @@ pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -
     let entrance = Entrance::new(properties, no_files).map_err(|error| SourceError::Settings(error.to_string()))?;
     let login = match entrance.login {
         None => None,
-        Some(Login::With(credentials)) => Some(NodeLogin::With(credentials)),
+        Some(Login::ClientCredentials(endpoint))
+            if endpoint.tls_options().any(|(name, _)| name.ends_with(".location")) =>
+        {
+            return Err(SourceError::Settings(
+                "an ssl option of sasl.jaas.config names a file, but a mirror reads no files on the brokers; give the \
+                 store inline, in PEM, as the option ssl.truststore.certificates"
+                    .to_owned(),
+            ));
+        }
+        Some(login @ (Login::With(_) | Login::ClientCredentials(_))) => Some(NodeLogin::from(login)),
         Some(Login::TokenFile(_)) => {
             return Err(SourceError::Settings(
                 "sasl.oauthbearer.token.endpoint.url names a file, but a mirror reads no files on the brokers; \

@@ -30,6 +30,8 @@ pub struct Challenged {
     credential: Credential,
     header: String,
     nonce: String,
+    /// The length of the client's part, with which `nonce` begins.
+    client_nonce_bytes: usize,
     /// Both first messages.
     said: String,
 }
@@ -73,11 +75,12 @@ impl Hello {
 
     /// Challenges the client to prove that it knows what the credential was made of. `nonce` is the server's part.
     pub fn challenge(self, hash: Hash, credential: Credential, nonce: &str) -> (Challenged, Vec<u8>) {
+        let client_nonce_bytes = self.nonce.len();
         let nonce = self.nonce + nonce;
         let salt = BASE64_STANDARD.encode(&credential.salt);
         let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
         let said = format!("{},{challenge}", self.bare);
-        (Challenged { hash, credential, header: self.header, nonce, said }, challenge.into_bytes())
+        (Challenged { hash, credential, header: self.header, nonce, client_nonce_bytes, said }, challenge.into_bytes())
     }
 }
 
@@ -92,7 +95,15 @@ impl Challenged {
         if header.as_deref() != Some(self.header.as_bytes()) {
             return Err(malformed("has a different header than the first message"));
         }
-        if attributes.next().and_then(|part| attribute(part, 'r')) != Some(&self.nonce) {
+        let nonce = attributes.next().and_then(|part| attribute(part, 'r')).unwrap_or_default();
+        if nonce.strip_prefix(&self.nonce[..self.client_nonce_bytes]) == Some(self.nonce.as_str()) {
+            // Kafka accepted this until the fix of CVE-2024-56128.
+            return Err(Refusal::told(
+                "Authentication failed: the final SCRAM message repeats the client nonce, as librdkafka before 2.6.1 \
+                 does. Upgrade librdkafka, or the client library that contains it",
+            ));
+        }
+        if nonce != self.nonce {
             return Err(malformed("has a nonce that does not match"));
         }
         let proof = decode(proof).filter(|proof| proof.len() == self.hash.size());

@@ -123,7 +123,14 @@ impl ClusterOptions {
         let root = TempDir::new().unwrap();
         let port = free_ports(self.nodes + self.others);
         let nodes = (1..=self.nodes + self.others).map(|id| Node::prepare(&self, root.path(), id, port)).collect();
-        Cluster { nodes, arguments: self.arguments, binary: self.binary, _root: root, _permit: permit }
+        Cluster {
+            nodes,
+            arguments: self.arguments,
+            environment: Vec::new(),
+            binary: self.binary,
+            _root: root,
+            _permit: permit,
+        }
     }
 
     /// Starts all nodes at once, and waits until each says that it is ready.
@@ -221,6 +228,7 @@ impl Node {
 pub struct Cluster {
     nodes: Vec<Node>,
     arguments: Vec<String>,
+    environment: Vec<(String, String)>,
     binary: PathBuf,
     _root: TempDir,
     /// Given back last, when the processes are gone.
@@ -295,7 +303,7 @@ impl Cluster {
 
     /// Starts a node's process and does not wait for it.
     pub fn launch(&mut self, id: i32) {
-        let (binary, arguments) = (self.binary.clone(), self.arguments.clone());
+        let (binary, arguments, environment) = (self.binary.clone(), self.arguments.clone(), self.environment.clone());
         let node = self.node_mut(id);
         assert!(!node.is_running(), "node {id} runs already");
         let mut child = Command::new(binary)
@@ -303,6 +311,7 @@ impl Cluster {
             .arg("--config")
             .arg(&node.config)
             .args(arguments)
+            .envs(environment)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -312,6 +321,11 @@ impl Cluster {
         let (stdout, stderr) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
         node.readers = vec![collect(stdout, node.said.clone()), collect(stderr, node.said.clone())];
         node.child = Some(child);
+    }
+
+    /// Sets an environment variable for the nodes that are launched from now on.
+    pub fn environment(&mut self, name: &str, value: &str) {
+        self.environment.push((name.to_owned(), value.to_owned()));
     }
 
     /// Waits for a node's line `ready: `.

@@ -4,11 +4,14 @@
 //! fails startup. The exceptions are those with which earlier releases started after a warning: they are logged as errors.
 
 use crate::config::broker::Config;
+use crate::config::definition;
 use crate::config::error::ConfigError;
 use crate::config::table;
 use crate::config::values::Values;
 
 pub(in crate::config) const CALLBACK_HANDLER: &str = "sasl.server.callback.handler.class";
+/// Kafka's default handler for OAUTHBEARER, which accepts unsigned tokens.
+pub(in crate::config) const UNSECURED_VALIDATOR: &str = "OAuthBearerUnsecuredValidatorCallbackHandler";
 
 /// Apache Kafka's own classes, whose work Jackdaw does.
 const BUILT_IN: &[&str] = &[
@@ -19,10 +22,11 @@ const BUILT_IN: &[&str] = &[
     "DefaultKafkaPrincipalBuilder",
     "DefaultSslEngineFactory",
     "JmxReporter",
-    "OAuthBearerUnsecuredValidatorCallbackHandler",
     "OAuthBearerValidatorCallbackHandler",
     "PlainServerCallbackHandler",
+    "SaslServerCallbackHandler",
     "ScramServerCallbackHandler",
+    UNSECURED_VALIDATOR,
 ];
 
 /// What happens when a setting names a custom class.
@@ -56,7 +60,7 @@ fn severity(key: &str, class: &str) -> Option<Severity> {
         "kafka.metrics.reporters" | "metric.reporters" | "replica.selector.class" => Severity::Warning,
         _ => return None,
     };
-    (!class.is_empty() && !is_built_in(class)).then_some(severity)
+    (!definition::list(class).into_iter().all(is_built_in)).then_some(severity)
 }
 
 /// The settings with custom classes of one severity, and their values.

@@ -432,6 +432,33 @@ fn java_classes_and_replication_factors_beyond_one_node_are_remarked_upon_only()
 }
 
 #[test]
+fn default_classes_are_accepted_by_name() {
+    let defaults = table::broker().values().filter_map(|def| Some((def.name, def.default?)));
+    let mut classes: Vec<_> = defaults.filter(|(_, default)| default.starts_with("org.apache.kafka.")).collect();
+    assert!(classes.len() > 3, "{classes:?}");
+    classes.extend([
+        ("listeners", "SASL_PLAINTEXT://:1"),
+        ("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
+        ("sasl.login.class", "org.apache.kafka.common.security.authenticator.DefaultLogin"),
+        (
+            "sasl.server.callback.handler.class",
+            "org.apache.kafka.common.security.authenticator.SaslServerCallbackHandler",
+        ),
+    ]);
+    assert_eq!(loaded(&classes).warnings, Vec::<String>::new());
+}
+
+#[test]
+fn an_empty_advertised_host_is_the_name_of_this_machine() {
+    let config = loaded(&[("advertised.listeners", "PLAINTEXT://:19092")]).config;
+    let name = super::sources::host_name().unwrap();
+    assert_eq!(
+        (config.listeners[0].advertised_host.clone(), config.listeners[0].advertised_port),
+        (Some(name), Some(19092))
+    );
+}
+
+#[test]
 fn custom_classes_that_restrict_access_fail_startup() {
     for key in [
         "sasl.oauthbearer.jwt.validator.class",

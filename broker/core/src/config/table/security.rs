@@ -1,6 +1,6 @@
 //! SASL, delegation tokens and authorization.
 
-use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, NO_KERBEROS, ONLY_BUILT_IN, TOKEN_FROM_FILE, row};
+use super::{FIXED_TOKEN_TIMES, MAX_INT, MAX_LONG, NO_ASSERTIONS, NO_JAVA_CLASSES, NO_KERBEROS, ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Double, Int, List, Long, Password, Short, String};
 use crate::config::definition::Update::{PerBroker, ReadOnly};
@@ -115,7 +115,7 @@ pub(super) const DEFS: &[Def] = &[
         "As listener.name.NAME.plain.sasl.jaas.config: the users that may authenticate with PLAIN \
          (user_ALICE=\"password\"). For any mechanism: the credentials with which this node authenticates to other \
          nodes (username, password). Without a listener and mechanism prefix, it applies to all that have no value \
-         of their own.",
+         of their own. Without any, the JAAS file that KAFKA_OPTS names is used.",
     ),
     row("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Check::Any, Medium, PerBroker, NO_KERBEROS),
     row("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Check::Any, Medium, PerBroker, NO_KERBEROS),
@@ -125,14 +125,14 @@ pub(super) const DEFS: &[Def] = &[
     row("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Check::Any, Medium, PerBroker, NO_KERBEROS),
     row("sasl.login.callback.handler.class", Class, None, Check::Any, Medium, ReadOnly, NO_JAVA_CLASSES),
     row("sasl.login.class", Class, None, Check::Any, Medium, ReadOnly, NO_JAVA_CLASSES),
-    row("sasl.login.connect.timeout.ms", Int, None, Check::Any, Low, ReadOnly, TOKEN_FROM_FILE),
-    row("sasl.login.read.timeout.ms", Int, None, Check::Any, Low, ReadOnly, TOKEN_FROM_FILE),
-    row("sasl.login.refresh.buffer.seconds", Short, Some("300"), Check::Any, Medium, PerBroker, TOKEN_FROM_FILE),
-    row("sasl.login.refresh.min.period.seconds", Short, Some("60"), Check::Any, Medium, PerBroker, TOKEN_FROM_FILE),
-    row("sasl.login.refresh.window.factor", Double, Some("0.8"), Check::Any, Medium, PerBroker, TOKEN_FROM_FILE),
-    row("sasl.login.refresh.window.jitter", Double, Some("0.05"), Check::Any, Medium, PerBroker, TOKEN_FROM_FILE),
-    row("sasl.login.retry.backoff.max.ms", Long, Some("10000"), Check::Any, Low, ReadOnly, TOKEN_FROM_FILE),
-    row("sasl.login.retry.backoff.ms", Long, Some("100"), Check::Any, Low, ReadOnly, TOKEN_FROM_FILE),
+    row("sasl.login.connect.timeout.ms", Int, None, Check::Any, Low, ReadOnly, FIXED_TOKEN_TIMES),
+    row("sasl.login.read.timeout.ms", Int, None, Check::Any, Low, ReadOnly, FIXED_TOKEN_TIMES),
+    row("sasl.login.refresh.buffer.seconds", Short, Some("300"), Check::Any, Medium, PerBroker, FIXED_TOKEN_TIMES),
+    row("sasl.login.refresh.min.period.seconds", Short, Some("60"), Check::Any, Medium, PerBroker, FIXED_TOKEN_TIMES),
+    row("sasl.login.refresh.window.factor", Double, Some("0.8"), Check::Any, Medium, PerBroker, FIXED_TOKEN_TIMES),
+    row("sasl.login.refresh.window.jitter", Double, Some("0.05"), Check::Any, Medium, PerBroker, FIXED_TOKEN_TIMES),
+    row("sasl.login.retry.backoff.max.ms", Long, Some("10000"), Check::Any, Low, ReadOnly, FIXED_TOKEN_TIMES),
+    row("sasl.login.retry.backoff.ms", Long, Some("100"), Check::Any, Low, ReadOnly, FIXED_TOKEN_TIMES),
     row(
         "sasl.mechanism.controller.protocol",
         String,
@@ -178,9 +178,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::OneOfIgnoringCase(&["ES256", "RS256"]),
         Medium,
         ReadOnly,
-        TOKEN_FROM_FILE,
+        NO_ASSERTIONS,
     ),
-    row("sasl.oauthbearer.assertion.claim.aud", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
+    row("sasl.oauthbearer.assertion.claim.aud", String, None, Check::Any, Medium, ReadOnly, NO_ASSERTIONS),
     row(
         "sasl.oauthbearer.assertion.claim.exp.seconds",
         Int,
@@ -188,9 +188,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, 86400),
         Low,
         ReadOnly,
-        TOKEN_FROM_FILE,
+        NO_ASSERTIONS,
     ),
-    row("sasl.oauthbearer.assertion.claim.iss", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
+    row("sasl.oauthbearer.assertion.claim.iss", String, None, Check::Any, Medium, ReadOnly, NO_ASSERTIONS),
     row(
         "sasl.oauthbearer.assertion.claim.jti.include",
         Boolean,
@@ -198,7 +198,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        TOKEN_FROM_FILE,
+        NO_ASSERTIONS,
     ),
     row(
         "sasl.oauthbearer.assertion.claim.nbf.seconds",
@@ -207,11 +207,11 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, 3600),
         Low,
         ReadOnly,
-        TOKEN_FROM_FILE,
+        NO_ASSERTIONS,
     ),
-    row("sasl.oauthbearer.assertion.claim.sub", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
-    row("sasl.oauthbearer.assertion.file", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
-    row("sasl.oauthbearer.assertion.private.key.file", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
+    row("sasl.oauthbearer.assertion.claim.sub", String, None, Check::Any, Medium, ReadOnly, NO_ASSERTIONS),
+    row("sasl.oauthbearer.assertion.file", String, None, Check::Any, Medium, ReadOnly, NO_ASSERTIONS),
+    row("sasl.oauthbearer.assertion.private.key.file", String, None, Check::Any, Medium, ReadOnly, NO_ASSERTIONS),
     row(
         "sasl.oauthbearer.assertion.private.key.passphrase",
         Password,
@@ -219,10 +219,18 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        TOKEN_FROM_FILE,
+        NO_ASSERTIONS,
     ),
-    row("sasl.oauthbearer.assertion.template.file", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
-    row("sasl.oauthbearer.client.credentials.client.id", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
+    row("sasl.oauthbearer.assertion.template.file", String, None, Check::Any, Medium, ReadOnly, NO_ASSERTIONS),
+    row(
+        "sasl.oauthbearer.client.credentials.client.id",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "The client id with which this node requests its OAuth token. Overrides clientId in sasl.jaas.config.",
+    ),
     row(
         "sasl.oauthbearer.client.credentials.client.secret",
         Password,
@@ -230,7 +238,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        TOKEN_FROM_FILE,
+        "The client secret with which this node requests its OAuth token. Overrides clientSecret in sasl.jaas.config.",
     ),
     row(
         "sasl.oauthbearer.clock.skew.seconds",
@@ -317,7 +325,15 @@ pub(super) const DEFS: &[Def] = &[
         ReadOnly,
         ONLY_BUILT_IN,
     ),
-    row("sasl.oauthbearer.scope", String, None, Check::Any, Medium, ReadOnly, TOKEN_FROM_FILE),
+    row(
+        "sasl.oauthbearer.scope",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "The scope that this node requests for its OAuth token. Overrides scope in sasl.jaas.config.",
+    ),
     row(
         "sasl.oauthbearer.scope.claim.name",
         String,
@@ -343,8 +359,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "file:///PATH of the token with which this node authenticates to other nodes by OAUTHBEARER. The file is \
-         read for each authentication.",
+        "The source of the token with which this node authenticates to other nodes by OAUTHBEARER: the http or https URL \
+         of an OAuth server's token endpoint, or file:///PATH, which is read for each authentication.",
     ),
     row(
         "sasl.server.callback.handler.class",
@@ -353,7 +369,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "For OAUTHBEARER: Apache Kafka's own class requires signed tokens, and so sasl.oauthbearer.jwks.endpoint.url; any other \
+        "For OAUTHBEARER: Kafka's OAuthBearerValidatorCallbackHandler requires sasl.oauthbearer.jwks.endpoint.url; a custom class \
          fails startup. For PLAIN and SCRAM, a custom class is ignored and an error is logged.",
     ),
     row(

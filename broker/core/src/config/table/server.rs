@@ -14,8 +14,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "The addresses that clients are given to connect to, per listener: NAME://host:port,... If not set, the \
-         listener's address or, for a listener on all addresses, the address that the client connected to.",
+        "The addresses that clients are given to connect to, per listener: NAME://host:port,... An empty host is \
+         the name of this machine. If not set, the listener's address or, for a listener on all addresses, the address that the client connected to.",
     ),
     row(
         "alter.config.policy.class.name",
@@ -63,8 +63,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ClusterWide,
-        "Has no effect: Java classes are not loaded. A value that refers to a config provider is rejected; pass it \
-         in an environment variable instead.",
+        "The names of the providers that resolve ${NAME:PATH:KEY} in other settings. config.providers.NAME.class selects \
+         Kafka's EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider. Only the static value is used.",
     ),
     row(
         "connections.max.idle.ms",

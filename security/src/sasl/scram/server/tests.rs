@@ -55,6 +55,13 @@ fn a_nonce_that_only_ends_as_ours_is_refused() {
 }
 
 #[test]
+fn the_repeated_nonce_of_old_librdkafka_is_named_to_the_client() {
+    let repeated = LAST.replace("r=", "r=rOprNGfwEbeRWgbNEkqO");
+    let refusal = challenged(FIRST).finish(repeated.as_bytes()).unwrap_err();
+    assert!(refusal.told.unwrap().contains("librdkafka before 2.6.1"));
+}
+
+#[test]
 fn channel_binding_and_what_must_be_understood_are_refused() {
     for first in ["p=tls-unique,,n=user,r=x", "n,,m=x,n=user,r=x", "n,a=eve,n=user,r=x", "n,,n=,r=x", "n,,n=a=b,r=x"] {
         assert!(Hello::parse(first.as_bytes()).is_err(), "{first}");

@@ -1,0 +1,12 @@
+//! Requests to an OAuth server, for the broker and the commands.
+//!
+//! - `http`: the HTTP client; [`fetch`] downloads signing keys.
+//! - `tokens`: [`token`] obtains, caches and refreshes access tokens.
+//!
+//! `jackdaw_security::sasl::client_credentials` has the settings and the message formats.
+
+mod http;
+mod tokens;
+
+pub use http::fetch;
+pub use tokens::{discard, token};
