@@ -148,6 +148,28 @@ fn initial_controllers_form_a_cluster_with_bootstrap_servers() {
     cluster.create_topic("t", 1, 3, &[]);
 }
 
+#[test]
+fn kafka_storage_takes_the_initial_controllers_variable_as_its_flag() {
+    let (files, data) = (Files::new(), tempfile::tempdir().unwrap());
+    let properties = format!(
+        "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2\n\
+         controller.quorum.bootstrap.servers=127.0.0.1:2\nlog.dirs={}\n",
+        data.path().display()
+    );
+    let initial = "1@127.0.0.1:2:bcdefghijklmnopqrstuvw";
+    let mut command = Command::new(binary());
+    command.args([
+        "kafka-storage",
+        "format",
+        "--cluster-id",
+        "abcdefghijklmnopqrstuv",
+        "--initial-controllers",
+        initial,
+    ]);
+    command.args(["--config", &files.write("server.properties", properties)]);
+    commands::run(command.env("KAFKA_INITIAL_CONTROLLERS", initial), "").expect(0);
+}
+
 /// An unsigned token for alice.
 const TOKEN: &str = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSIsImlhdCI6MSwiZXhwIjo5OTk5OTk5OTk5fQ.";
 

@@ -62,6 +62,10 @@ fn format(options: &Options) -> Result<(), CliError> {
     }
     let file = Some(PathBuf::from(options.required("config")?));
     let mut sources = ConfigSources { file, env: ConfigSources::process_env(), ..ConfigSources::default() };
+    if options.has("initial-controllers") {
+        // Start scripts pass this variable as the flag's value. It must not count as static voters too.
+        sources.env.remove("KAFKA_INITIAL_CONTROLLERS");
+    }
     let config = load(&sources)?;
     let formatted = Formatted {
         cluster_id: cluster_id.to_owned(),
