@@ -241,7 +241,7 @@ fn topic_errors(effect: &Effect) -> Vec<String> {
     lines
 }
 
-/// Prints the affected topics, with what a failover or a rewind gives up. `mirror` is the state before the change.
+/// Prints the warnings and the affected topics, with what a failover or a rewind loses. `mirror` is the state before.
 fn show(action: Action, effect: &Effect, mirror: &Mirror, report: &Report) -> Result<(), CliError> {
     let mut headings = vec!["TOPIC", "PARTITIONS", "STATE", "NEW-STATE"];
     match action {
@@ -261,6 +261,13 @@ fn show(action: Action, effect: &Effect, mirror: &Mirror, report: &Report) -> Re
         }
         row
     };
+    let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (warning, topic) in effect.topics.iter().filter_map(|it| Some((it.warning.as_deref()?, it.name.as_str()))) {
+        warned.entry(warning).or_default().push(topic);
+    }
+    for (warning, topics) in warned {
+        output::complain(&output::visible(&format!("{}: {warning}", pattern::some(&topics))));
+    }
     let rows: Vec<Vec<String>> = effect.changed().map(row).collect();
     if rows.is_empty() { Ok(()) } else { report.table(&headings, &rows) }
 }

@@ -16,6 +16,7 @@ type Properties = BTreeMap<String, String>;
 const PROTOCOL: &str = "security.protocol";
 const KEYSTORE: &str = "ssl.keystore.location";
 const TRUSTSTORE: &str = "ssl.truststore.location";
+const CRL: &str = "ssl.crl.location";
 const TRUSTED: &str = "ssl.truststore.certificates";
 const KEYSTORE_PASSWORD: &str = "ssl.keystore.password";
 const KEY_PASSWORD: &str = "ssl.key.password";
@@ -39,6 +40,10 @@ fn inline(mut properties: Properties, read: impl Fn(&str) -> Result<Vec<u8>, Str
     });
     let failed = |setting: &str, path: &str, error: &dyn std::fmt::Display| format!("{setting}={path}: {error}");
 
+    if let Some(path) = take(&mut properties, CRL) {
+        return Err(failed(CRL, &path, &"a mirror does not check revocation lists: remove this setting"));
+    }
+
     let password = take(&mut properties, TRUSTSTORE_PASSWORD);
     if let Some(path) = take(&mut properties, TRUSTSTORE)
         && properties.get(TRUSTED).is_none_or(|text| text.trim().is_empty())
@@ -53,8 +58,13 @@ fn inline(mut properties: Properties, read: impl Fn(&str) -> Result<Vec<u8>, Str
     if let Some(path) = take(&mut properties, KEYSTORE) {
         let key_password = take(&mut properties, KEY_PASSWORD);
         let bytes = read(&path).map_err(|error| failed(KEYSTORE, &path, &error))?;
-        let identity = Identity::from_store(&bytes, password.as_deref(), key_password.as_deref())
+        let identities = Identity::all_from_store(&bytes, password.as_deref(), key_password.as_deref())
             .map_err(|error| failed(KEYSTORE, &path, &error))?;
+        let [identity] = identities.as_slice() else {
+            let error =
+                format!("it has {} keys, but a mirror stores one: use a keystore with only that key", identities.len());
+            return Err(failed(KEYSTORE, &path, &error));
+        };
         let label = match identity.key {
             PrivateKeyDer::Pkcs1(_) => "RSA PRIVATE KEY",
             PrivateKeyDer::Sec1(_) => "EC PRIVATE KEY",

@@ -109,6 +109,20 @@ fn create_reports_what_it_cannot_copy_and_a_dry_run_changes_nothing() {
 }
 
 #[test]
+fn a_consumers_permissions_suffice_and_create_warns_that_settings_are_not_copied() {
+    let source = cluster(with_authorizer().set("super.users", "").set("allow.everyone.if.no.acl.found", true));
+    source.ok(&["topic", "create", "orders", "-p", "1"]);
+    source.write(&["produce", "orders"], "a\n");
+    source.line("acl add --allow-principal User:ANONYMOUS --operation read --topic orders").expect(0);
+    let local = cluster(Options::new());
+    let created = local.line(&format!("mirror create old --from {} --topics *", source.broker.address())).expect(0);
+    assert!(created.err.starts_with("jackdaw: orders: ") && created.err.contains("settings"), "{created:?}");
+    local.wait_for_copy(1);
+    local.line("mirror verify old").expect(0);
+    local.line("doctor").expect(0);
+}
+
+#[test]
 fn promote_fails_while_a_producer_writes_to_the_source() {
     let (source, local) = mirrored(Options::new());
     let is_done = AtomicBool::new(false);

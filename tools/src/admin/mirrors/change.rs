@@ -84,6 +84,8 @@ pub(crate) struct TopicEffect {
     pub(crate) state: Option<String>,
     /// Why the topic is not changed.
     pub(crate) error: Option<String>,
+    /// What is left out of a change that succeeds, such as the topic's settings.
+    pub(crate) warning: Option<String>,
     #[serde(skip)]
     error_code: i16,
 }
@@ -97,6 +99,7 @@ impl TopicEffect {
             previous_state: optional(Some(&it.previous_state)),
             state: optional(Some(&it.state)),
             error: (it.error_code != 0).then(message),
+            warning: optional(it.error_message.as_ref()).filter(|_| it.error_code == 0),
             error_code: it.error_code,
         }
     }
