@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::read_only;
 use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_protocol::messages::{
     HeaderVersion, Message, ProduceRequest, ProduceResponse, Request as _, ResponseError, StrBytes, VersionRange,
@@ -421,6 +422,16 @@ fn find(ctx: &Context<'_>, name: &str, id: uuid::Uuid, index: i32) -> Result<Arc
     topics.find(name, index).map_err(|error| errors::find(error).into())
 }
 
+/// The error for a partition of a mirror topic. It is retriable if the topic is about to become writable, or if the image
+/// does not have the partition's latest state yet.
+#[cold]
+fn not_writable(ctx: &Context<'_>, partition: &Partition) -> Failure {
+    match read_only::check_writable(&ctx.broker.topics.image(), partition.topic_id()) {
+        Err(error) if !error.is_stopping => errors::read_only(&error),
+        _ => Failure::with(ResponseError::NotLeaderOrFollower, "the mirror topic is changing its state: retry"),
+    }
+}
+
 /// Checks one partition's records as Kafka does for clients: one batch of the current format, as a producer writes it.
 fn admit(
     ctx: &Context<'_>,
@@ -430,6 +441,9 @@ fn admit(
     now_ms: &mut Option<i64>,
 ) -> Result<Batch, Failure> {
     partition.check_leader(-1).map_err(|error| Failure::from(errors::not_served(&error)))?;
+    if partition.is_mirror() {
+        return Err(not_writable(ctx, partition));
+    }
     if acks == ALL && !partition.has_min_isr() {
         let (wanted, in_sync) = partition.in_sync();
         let reason =

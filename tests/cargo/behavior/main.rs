@@ -12,6 +12,7 @@ mod idle;
 mod import;
 mod log_dirs;
 mod long_poll;
+mod mirror_format;
 mod moves;
 mod pages;
 mod rebalance;

@@ -19,7 +19,7 @@ use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::{Broker, Client, Options, transactions};
 
 use crate::group_kinds::{self, feature_level};
-use crate::{compaction, configs};
+use crate::{compaction, configs, mirror_format};
 
 /// It names the folder for new fixtures, and the commit of the release: `DIR/COMMIT`.
 const WRITE_TO: &str = "JACKDAW_FIXTURES";
@@ -32,6 +32,8 @@ const MADE: [(&str, &str, &str); 2] = [("", "log.retention.ms", "-1"), ("1", "lo
 const BEFORE_FORMAT_3: [&str; 2] = ["c23e6d6", "ed6e7e1"];
 /// The releases before format 4, whose directories have only classic groups and no levels for the features of groups.
 const BEFORE_FORMAT_4: [&str; 3] = ["c23e6d6", "ed6e7e1", "b781035a"];
+/// The releases before format 5, whose directories have no mirror.
+const BEFORE_FORMAT_5: [&str; 4] = ["c23e6d6", "ed6e7e1", "b781035a", "285a5504"];
 /// A file name ends with one of these. A `replicated` directory is that of a controller whose cluster had a second broker.
 const VARIANTS: [&str; 4] = ["stopped", "killed", "replicated-stopped", "replicated-killed"];
 
@@ -210,6 +212,9 @@ fn opens_whole(dir: &Path, name: &str, table: &BTreeMap<String, String>) {
     if is_format_3 {
         check_transactions(&mut broker.client());
     }
+    if !BEFORE_FORMAT_5.iter().any(|release| name.starts_with(release)) {
+        mirror_format::check(&mut broker.client(), LATER);
+    }
     if name.contains("-replicated") {
         check_removal_offset(&broker);
     }
@@ -248,6 +253,7 @@ fn what_this_release_writes_is_all_there_after_a_stop_and_after_a_kill() {
         compaction::write(&mut client, 0, 100, &mut table);
         compaction::wait_until_compacted(&mut client, &table, 30);
         write_transactions(&broker);
+        mirror_format::write(&broker, LATER);
         group_kinds::write(&mut client);
         if variant.starts_with("replicated") {
             assert!(broker.stop().success(), "{}", broker.said());

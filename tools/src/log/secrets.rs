@@ -35,6 +35,10 @@ pub(super) fn hide(value: &mut Value) {
                     Value::String(text) if is_secret(name) || is_setting && name == "value" => {
                         NOT_SHOWN.clone_into(text);
                     }
+                    // The client properties of a mirror. Any of them, such as a URL, may contain a credential.
+                    Value::Object(all) if name == "properties" && all.values().all(Value::is_string) => {
+                        all.values_mut().for_each(|value| *value = NOT_SHOWN.into());
+                    }
                     value => hide(value),
                 }
             }
