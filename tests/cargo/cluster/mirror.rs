@@ -3,4 +3,8 @@
 mod following;
 mod offsets;
 mod proxy;
+mod records;
+mod replicas;
+mod scripted;
+mod stop;
 mod support;

@@ -1,0 +1,142 @@
+//! The replicas of a mirror partition agree, whichever of them fails.
+
+use bytes::Bytes;
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::transactions::{self, COMMITTED};
+use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, requests};
+
+use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, fetch, stored, ten};
+use super::support::{Destination, request};
+
+const NODES: [i32; 3] = [1, 2, 3];
+
+/// Three nodes that have copied the source up to `end`.
+fn mirror_of(source: &Scripted, end: i64) -> Cluster {
+    let cluster = ClusterOptions::nodes(3).set("default.replication.factor", 3).start();
+    cluster.create_mirror(source.proxy.address(), TOPIC);
+    cluster.wait_end(TOPIC, 0, end);
+    cluster.wait_isr(TOPIC, 0, &NODES);
+    cluster
+}
+
+/// The leader, then the others in the order in which they would be elected.
+fn succession(cluster: &Cluster) -> [i32; 3] {
+    let leader = cluster.leader(TOPIC, 0);
+    let replicas = cluster.wait_for("the partition", |cluster| cluster.partition(TOPIC, 0)).replica_nodes;
+    let others: Vec<i32> = replicas.iter().map(|id| id.0).filter(|id| *id != leader).collect();
+    [leader, others[0], others[1]]
+}
+
+/// Waits until these nodes serve the same offsets, and compares their batches with `expected`.
+fn assert_replicas(cluster: &Cluster, nodes: &[i32], (start, end): (i64, i64), expected: &[Bytes]) {
+    for node in nodes {
+        cluster.until(&format!("node {node} to serve offsets {start} to {end}"), || {
+            let data = fetch(&mut cluster.client(*node), start);
+            ((data.log_start_offset, data.high_watermark) == (start, end)).then_some(())
+        });
+        assert_eq!(batches_from(&mut cluster.client(*node), start), expected, "{DATA_LOSS} node {node}");
+    }
+}
+
+fn log_bytes(cluster: &Cluster, node: i32) -> u64 {
+    let files = std::fs::read_dir(cluster.data_dir(node).join(format!("{TOPIC}-0"))).unwrap().flatten();
+    let logs = files.filter(|file| file.path().extension().is_some_and(|suffix| suffix == "log"));
+    logs.map(|file| file.metadata().unwrap().len()).sum()
+}
+
+/// Copies `batches` while the leader's successor is paused, and then kills the leader. The third replica is ahead of the new
+/// leader, which has at most the first of them. `meanwhile` runs before the election. Returns the two nodes that are left.
+fn elect_a_replica_that_lags(
+    cluster: &mut Cluster,
+    source: &Scripted,
+    batches: [Bytes; 2],
+    meanwhile: impl FnOnce(),
+) -> [i32; 2] {
+    let [leader, lagging, ahead] = succession(cluster);
+    cluster.pause(lagging);
+    for batch in batches {
+        let before = log_bytes(cluster, ahead);
+        source.change(|log| log.batches.push(batch));
+        cluster.wait_for("a follower to have the batch", |cluster| (log_bytes(cluster, ahead) > before).then_some(()));
+    }
+    meanwhile();
+    cluster.kill(leader);
+    cluster.resume(lagging);
+    cluster.wait_leader(TOPIC, 0, |id| id != leader);
+    [lagging, ahead]
+}
+
+#[test]
+fn replicas_follow_a_log_start_that_is_large_and_inside_a_batch_also_under_a_leader_that_lagged() {
+    const BASE: i64 = 1_000_000_000_000;
+    let log = SourceLog { start: BASE + 4, batches: vec![ten(BASE, 0), ten(BASE + 10, 0)], ..SourceLog::default() };
+    let source = Scripted::start(log, &[]);
+    let mut cluster = mirror_of(&source, BASE + 20);
+    assert_replicas(&cluster, &NODES, (BASE + 4, BASE + 20), &source.batches());
+
+    let left = elect_a_replica_that_lags(&mut cluster, &source, [ten(BASE + 20, 0), ten(BASE + 30, 0)], || {});
+    assert_replicas(&cluster, &left, (BASE + 4, BASE + 40), &source.batches());
+    assert_eq!(cluster.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, 0);
+
+    // The partition is idle from here on.
+    source.change(|log| log.start = BASE + 25);
+    assert_replicas(&cluster, &left, (BASE + 25, BASE + 40), &source.batches()[2..]);
+}
+
+#[test]
+fn a_follower_that_is_ahead_truncates_after_a_failover_although_the_source_has_no_leader_epochs() {
+    let source = Scripted::with(&[ten(0, -1)]);
+    let mut cluster = mirror_of(&source, 10);
+    let disconnect = || source.proxy.redirect(None);
+    let left = elect_a_replica_that_lags(&mut cluster, &source, [ten(10, -1), ten(20, -1)], disconnect);
+    cluster.alter(&request("failover"));
+    cluster.wait_state(TOPIC, "stopped");
+    let end = cluster.produce(TOPIC, 0, &Batch::of(["local"; 50])) + 50;
+    let expected = batches_from(&mut cluster.client(cluster.leader(TOPIC, 0)), 0);
+    assert_replicas(&cluster, &left, (0, end), &expected);
+    assert_eq!(expected[0][12..16], 0_i32.to_be_bytes(), "the batch has a leader epoch");
+}
+
+#[test]
+fn an_unclean_election_at_the_source_deletes_nothing_until_the_rewind() {
+    let source = Scripted::with(&[ten(0, 3), ten(10, 3), ten(20, 4)]);
+    let (mut cluster, before) = (mirror_of(&source, 30), source.batches());
+    source.change(|log| {
+        log.batches.truncate(1);
+        log.batches.extend([ten(10, 5), ten(20, 5), ten(30, 5)]);
+        log.leader_epoch = 5;
+    });
+    let topic = cluster.wait_state(TOPIC, "failed");
+    assert_eq!(topic.cause.as_deref(), Some("diverged"));
+    cluster.until("the offset", || (cluster.mirror_topic(TOPIC)?.partitions.first()?.diverged_at == 10).then_some(()));
+    assert_replicas(&cluster, &NODES, (0, 30), &before);
+
+    let leader = cluster.leader(TOPIC, 0);
+    cluster.alter(&request("rewind"));
+    cluster.kill(leader);
+    cluster.wait_end(TOPIC, 0, 40);
+    cluster.start_node(leader);
+    assert_replicas(&cluster, &NODES, (0, 40), &source.batches());
+}
+
+#[test]
+fn an_open_transaction_is_aborted_before_the_first_write_although_the_leader_dies_while_stopping() {
+    let source = Scripted::with(&[ten(0, 0), stored(&Batch::of(["open"]).producer(7, 0, 0).transactional(), 10, 0)]);
+    let mut cluster = mirror_of(&source, 11);
+    let [leader, follower, _] = succession(&cluster);
+    requests::alter_topic(&mut cluster.client(leader), TOPIC, &[("min.insync.replicas", "3")]);
+    cluster.kill(follower);
+    cluster.alter(&request("failover"));
+    cluster.wait_state(TOPIC, "stopping");
+    let early = cluster.wait_for("a response", |cluster| cluster.try_produce(TOPIC, 0, 1, &Batch::of(["early"])));
+    assert_ne!(early.error_code, 0);
+
+    cluster.kill(leader);
+    [leader, follower].into_iter().for_each(|node| cluster.launch(node));
+    [leader, follower].into_iter().for_each(|node| cluster.wait_ready(node));
+    cluster.wait_state(TOPIC, "stopped");
+    let end = cluster.produce(TOPIC, 0, &Batch::of(["local"])) + 1;
+    let data = transactions::fetch(&mut cluster.client(cluster.leader(TOPIC, 0)), 12, TOPIC, COMMITTED, 0, 1 << 20);
+    assert_eq!((data.last_stable_offset, transactions::aborted(&data)), (end, Some(vec![(7, 10)])));
+    assert!(!transactions::texts(&data).contains(&"early".to_owned()));
+}
