@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jackdaw_broker_core::limits;
-use jackdaw_broker_core::metadata::read_only;
 use jackdaw_broker_core::metadata::names::is_internal;
+use jackdaw_broker_core::metadata::read_only;
 use jackdaw_protocol::messages::{
     HeaderVersion, Message, ProduceRequest, ProduceResponse, Request as _, ResponseError, StrBytes, VersionRange,
 };

@@ -102,7 +102,7 @@ impl Identity {
     }
 
     /// All keys of a keystore that the passwords open; at least one.
-    pub(super) fn all_from_store(
+    pub fn all_from_store(
         bytes: &[u8],
         password: Option<&str>,
         key_password: Option<&str>,
