@@ -79,6 +79,8 @@ scenario_installers() { # NAME
     cross-read) installers clients "${old_clients[@]}" java-4.3.1 ;;
     console) echo 'tests/scenarios/console install' ;;
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
+    migration) echo 'benches/peers/kafka install 4.3.1' ;;
+    migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
     client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
     emulated-tools) echo 'tests/clients/java/tool 4.3.1 install' ;;

@@ -10,7 +10,7 @@ basic_clients=(confluent-kafka java-4.3.1 kafkajs)
 basic_broker_programs=(crash behavior wire bad_input commands)
 extended_cluster_programs=(cluster secure disks pipes zookeeper)
 extended_java_programs=(dump_log pages)
-extended_scenarios=(kafka-tools emulated-tools secured rolling-restart mirror-maker client-telemetry console)
+extended_scenarios=(kafka-tools emulated-tools secured rolling-restart mirror-maker migration client-telemetry console)
 extended_examples=(page-views python)
 # The clients that Kafka 4 does not serve. The extended tier has those that are quick to install and cover both old message formats.
 extended_old_clients=(java-0.8.2.2 java-0.10.2.2 kafka-python-1.3.1)
@@ -18,7 +18,7 @@ soak_old_clients=(java-0.9.0.1 pykafka-2.8.0 sarama-1.29.1)
 # shellcheck disable=SC2034 # for ../run and install.sh
 old_clients=("${extended_old_clients[@]}" "${soak_old_clients[@]}")
 soak_clients=("${soak_old_clients[@]}" java-4.4.0)
-soak_scenarios=(cross-read first-mirror-maker producer-per-message group-failover group-tools)
+soak_scenarios=(cross-read first-mirror-maker migration-from-2.8 producer-per-message group-failover group-tools)
 soak_examples=(storm storm-zookeeper java go)
 
 lanes() { # FUNCTION...
@@ -52,7 +52,7 @@ Not run in this tier:
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
                        chaos with 1,000 partitions, trial runs of the benchmarks, the other build profiles,
                        the remaining old clients, Java 4.4, failover of all group types, Storm, the first MirrorMaker,
-                       the Java and Go test suites under `jackdaw dev`
+                       a migration from Kafka 2.8, the Java and Go test suites under `jackdaw dev`
 TEXT
 }
 

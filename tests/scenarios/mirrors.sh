@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced by the MirrorMaker scenarios in place of nodes.sh. Adds a real Apache Kafka, and comparisons of the topic `orders`.
+# Sourced by the MirrorMaker and migration scenarios in place of nodes.sh. Adds a real Apache Kafka, and comparisons of the topic `orders`.
 # The scenario keeps MirrorMaker's process ID in $mirror_pid and its output in $scratch/mirror.log.
 # shellcheck source=nodes.sh
 source "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
