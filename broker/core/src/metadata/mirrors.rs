@@ -17,6 +17,8 @@ use crate::pattern;
 
 /// Once a cluster has had a mirror, it allocates only producer ids from here on. Other clusters count from 0.
 pub const FIRST_SEPARATE_PRODUCER_ID: i64 = 1 << 44;
+/// Kafka's brokers write to this topic for tiered storage, but do not mark it as internal.
+const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 
 /// All mirrors and their topics. Each part has its own `Arc`, so comparing pointers shows whether it changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -215,7 +217,7 @@ impl Mirror {
     pub fn matches_topic(&self, name: &str) -> bool {
         self.topic_patterns.iter().any(|text| pattern::matches(text, name))
             && !names::is_internal(name)
-            && name != names::CLUSTER_METADATA
+            && ![names::CLUSTER_METADATA, REMOTE_LOG_METADATA].contains(&name)
             && !self.released.contains(name)
     }
 

@@ -16,6 +16,8 @@ use crate::metadata::record::Record;
 /// A source's epochs overtake ours once whenever it fails back. Two clusters that mirror a topic from each other would
 /// overtake each other until no epoch is left, so the topic fails after this many times.
 const MAX_OVERTAKEN: u8 = 16;
+const RECREATED: &str = "the topic was deleted and recreated at the source: `rewind` discards the local records and \
+                         copies the new topic, and `failover` keeps them";
 
 /// A topic as the source describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,6 +62,11 @@ pub(super) fn follow_all(draft: &mut Draft, surroundings: &Surroundings<'_>, nam
         let mirrored = mirrored.filter(|mirrored| mirrored.mirror == name).cloned();
         let mut follower = Follower { draft: &mut *draft, surroundings, mirror: name, source };
         let (previous, result) = match (local, mirrored) {
+            // A rewind would wait forever for the topic that the source has deleted.
+            (Some(local), Some(mirrored)) if is_recreated(&mirrored, source) => {
+                draft.push(enter_failed(&local, mirrored, Cause::SourceRecreated, RECREATED));
+                continue;
+            }
             (Some(local), Some(mirrored)) if mirrored.state == MirrorState::Mirroring => {
                 let Err(error) = follower.update(&local, mirrored) else { continue };
                 (Previous::Mirrored(MirrorState::Mirroring), Err(error))
@@ -73,6 +80,14 @@ pub(super) fn follow_all(draft: &mut Draft, surroundings: &Surroundings<'_>, nam
         let (topic, partitions) = (source.name.clone(), source.leader_epochs.len());
         draft.plan.outcomes.push(Outcome { topic, partitions, previous, result });
     }
+}
+
+/// Whether a topic fetches from a source that has replaced it by another topic of that name.
+fn is_recreated(mirrored: &MirrorTopic, source: &SourceTopic) -> bool {
+    matches!(mirrored.state, MirrorState::Mirroring | MirrorState::Rewinding)
+        && !mirrored.source_id.is_nil()
+        && !source.id.is_nil()
+        && mirrored.source_id != source.id
 }
 
 /// Follows one topic.
@@ -145,12 +160,6 @@ impl Follower<'_> {
 
     fn update(&mut self, local: &TopicImage, mut mirrored: MirrorTopic) -> Result<(), TopicError> {
         let (known, current) = (mirrored.source_id, self.source.id);
-        if !known.is_nil() && !current.is_nil() && known != current {
-            let reason = "the topic was deleted and recreated at the source: `rewind` discards the local records and \
-                          copies the new topic, and `failover` keeps them";
-            self.draft.push(enter_failed(local, mirrored, Cause::SourceRecreated, reason));
-            return Ok(());
-        }
         let mut pairs = local.partitions.iter().zip(&self.source.leader_epochs);
         let is_overtaken = pairs.any(|(partition, source)| *source >= partition.leader_epoch);
         let epochs = match self.raised_epochs(local) {

@@ -314,6 +314,24 @@ fn a_recreated_source_topic_replaces_the_local_one_only_on_rewind() {
 }
 
 #[test]
+fn a_rewind_fails_if_the_source_has_recreated_the_topic_since_it_diverged() {
+    let original = source("t", &[0]);
+    let mut site = Site::mirroring(std::slice::from_ref(&original));
+    site.report(0, diverged(80));
+    site.rewind(&[]);
+    site.follow(&original);
+    assert_eq!(site.state().0, Rewinding);
+    site.follow(&source("t", &[0]));
+    assert_eq!(site.state(), (Failed, Some(Cause::SourceRecreated)));
+}
+
+#[test]
+fn kafkas_tiered_storage_metadata_is_not_copied() {
+    let site = Site::mirroring(&[source("__remote_log_metadata", &[0]), source("__app", &[0])]);
+    assert!(site.image().topic("__remote_log_metadata").is_none() && site.image().topic("__app").is_some());
+}
+
+#[test]
 fn a_deleted_topic_is_copied_again_under_a_new_id_unless_it_was_stopped() {
     let theirs = source("t", &[0]);
     let mut site = Site::mirroring(std::slice::from_ref(&theirs));
