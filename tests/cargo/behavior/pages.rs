@@ -231,6 +231,9 @@ const PROGRAMS: &[&str] = &[
     "apt ",
 ];
 
+/// These pages have their own test, which runs concurrently with that of the others.
+const MIRROR_PAGES: [&str; 3] = ["docs/mirroring.md", "docs/migrate.md", "docs/disaster-recovery.md"];
+
 /// No page takes so long. One that waits for what never comes is ended, and the test names the command.
 const SECONDS: &str = "300";
 
@@ -531,7 +534,16 @@ fn what_the_pages_tell_people_to_type_works_in_that_order_and_prints_what_they_s
     let fetched =
         Command::new(repository().join("benches/peers/kafka")).arg("install").output().expect("it can be run");
     assert!(fetched.status.success(), "{fetched:?}");
-    let wrong: Vec<String> = pages().iter().flat_map(|page| run(page)).collect();
+    assert_steps_work(pages().iter().map(String::as_str).filter(|page| !MIRROR_PAGES.contains(page)));
+}
+
+#[test]
+fn the_steps_of_mirroring_migration_and_disaster_recovery_work() {
+    assert_steps_work(MIRROR_PAGES.into_iter());
+}
+
+fn assert_steps_work<'a>(pages: impl Iterator<Item = &'a str>) {
+    let wrong: Vec<String> = pages.flat_map(run).collect();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n\n"));
 }
 

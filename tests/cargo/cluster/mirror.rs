@@ -1,8 +1,10 @@
 //! Mirrors: one cluster copies topics and group offsets from another.
 
+mod failback;
 mod following;
 mod offsets;
 mod proxy;
+mod read_only;
 mod records;
 mod replicas;
 mod scripted;

@@ -1,6 +1,7 @@
 //! The replicas of a mirror partition agree, whichever of them fails.
 
 use bytes::Bytes;
+use jackdaw_protocol::messages::ResponseError;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED};
 use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, requests};
@@ -129,7 +130,7 @@ fn an_open_transaction_is_aborted_before_the_first_write_although_the_leader_die
     cluster.alter(&request("failover"));
     cluster.wait_state(TOPIC, "stopping");
     let early = cluster.wait_for("a response", |cluster| cluster.try_produce(TOPIC, 0, 1, &Batch::of(["early"])));
-    assert_ne!(early.error_code, 0);
+    assert_eq!(early.error_code, ResponseError::NotLeaderOrFollower.code(), "a producer retries");
 
     cluster.kill(leader);
     [leader, follower].into_iter().for_each(|node| cluster.launch(node));
