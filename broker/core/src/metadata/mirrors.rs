@@ -118,6 +118,9 @@ pub struct MirrorPartition {
     /// A time at which it had everything that the source had, in milliseconds since the epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub caught_up_ms: Option<i64>,
+    /// Whether it existed before a failback, so that it may have lagged for long before its first `caught_up_ms`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_adopted: bool,
     /// The first local offset that the source does not have, while the topic is `Failed` or `Rewinding`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub diverged_at: Option<i64>,

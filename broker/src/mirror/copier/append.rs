@@ -198,7 +198,10 @@ fn append_in_steps(
 fn check_tombstones(led: &Led, now_ms: i64) -> Option<Next> {
     let partition = &led.partition;
     let retention_ms = partition.with_config(|config| config.compact.then_some(config.delete_retention_ms))?;
-    let may_miss = partition.track_mirror(|it| it.may_miss_tombstones(led.stored.caught_up_ms, retention_ms, now_ms));
+    // After a failback, all that is known is that the missing records are later than those of this log.
+    let newest_ms = || partition.log().max_timestamp().ok().flatten().map_or(0, |newest| newest.timestamp);
+    let stored_ms = led.stored.caught_up_ms.or_else(|| led.stored.is_adopted.then(newest_ms));
+    let may_miss = partition.track_mirror(|it| it.may_miss_tombstones(stored_ms, retention_ms, now_ms));
     may_miss.then(|| {
         let reason = format!(
             "partition {} lagged for longer than delete.retention.ms ({retention_ms}), and the source has compacted it \

@@ -49,3 +49,36 @@ fn the_end_of_a_chain_continues_when_its_middle_is_promoted_and_the_first_cluste
     assert_eq!(offsets.try_iter().min(), Some(2), "the shared records are not copied again");
     assert_eq!(requests::topic_id(&mut a.client(), TOPIC).topic_id, id);
 }
+
+#[test]
+fn a_failback_does_not_keep_a_key_whose_tombstone_the_standby_has_removed() {
+    let (primary, standby) = (options().start(), options().set("log.cleaner.backoff.ms", 20).start());
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("segment.ms", "1"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("delete.retention.ms", "0"),
+    ];
+    requests::create_topic_with(&mut primary.client(), TOPIC, 1, &configs);
+    requests::produce(&mut primary.client(), TOPIC, 0, &Batch::of(["value"]).key("deleted"));
+    standby.create_mirror(primary.address(), TOPIC);
+    standby.wait_end(TOPIC, 0, 1);
+    standby.alter(&request("failover"));
+    standby.wait_state(TOPIC, "stopped");
+
+    let has_key = |broker: &Broker| {
+        batches_from(&mut broker.client(), 0).iter().any(|batch| batch.windows(7).any(|bytes| bytes == b"deleted"))
+    };
+    let (client, mut last) = (&mut standby.client(), 0);
+    requests::produce(client, TOPIC, 0, &Batch::tombstone("deleted"));
+    standby.wait_for("the removal of the tombstone", || {
+        last = requests::produce(client, TOPIC, 0, &Batch::of(["value"]).key("kept"));
+        !has_key(&standby)
+    });
+
+    primary.alter(&create_request(standby.address(), TOPIC).with_failback(true));
+    assert_eq!(primary.wait_state(TOPIC, "failed").cause.as_deref(), Some("tombstones_expired"));
+    primary.alter(&request("rewind"));
+    primary.wait_end(TOPIC, 0, last + 1);
+    assert!(!has_key(&primary));
+}

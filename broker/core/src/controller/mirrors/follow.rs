@@ -9,7 +9,7 @@ use crate::config::{MemoryLimits, topic};
 use crate::metadata::catalog::{AddPartitions, Catalog, CreateTopic, Rules};
 use crate::metadata::growth;
 use crate::metadata::image::{Configs, TopicImage};
-use crate::metadata::mirrors::{Cause, Mirror, MirrorState, MirrorTopic, is_local_setting};
+use crate::metadata::mirrors::{Cause, Mirror, MirrorPartition, MirrorState, MirrorTopic, is_local_setting};
 use crate::metadata::placement::State;
 use crate::metadata::record::Record;
 
@@ -146,7 +146,8 @@ impl Follower<'_> {
         if local.partitions.len() > theirs {
             return Err(TopicError::MorePartitions { local: local.partitions.len(), theirs });
         }
-        let mut records = vec![store(local, self.new_state())];
+        let partitions = vec![MirrorPartition { is_adopted: true, ..Default::default() }; local.partitions.len()];
+        let mut records = vec![store(local, MirrorTopic { partitions, ..self.new_state() })];
         records.extend(self.added_partitions(local)?);
         records.extend(self.changed_configs(local)?);
         let mut epochs = self.raised_epochs(local)?;
