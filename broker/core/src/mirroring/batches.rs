@@ -93,29 +93,49 @@ pub struct Checked {
     pub rejected: Option<Rejected>,
 }
 
-/// Checks the batches of `records` up to the first bad one.
+/// Checks the batches of `records` up to the first bad one. The checksum does not cover a base offset, so a wrong one shows only
+/// as a gap next to a batch that is out of order. No batch next to such a gap is used.
 #[must_use]
 pub fn check(records: Bytes, bounds: &Bounds) -> Checked {
     let (mut checked, mut end) = (Checked::default(), bounds.end);
+    // The last offset of a leading batch that the log already has, and the start of a gap before the last usable batch.
+    let (mut skipped, mut gap_at) = (None, None);
     for batch in Batch::split_all(records) {
-        if batch.as_ref().is_ok_and(|batch| (0..end.offset).contains(&batch.header().last_offset())) {
-            continue;
+        let offsets = batch.as_ref().ok().map(|batch| (batch.header().base_offset(), batch.header().last_offset()));
+        if let Some((base_offset, last_offset)) = offsets {
+            if checked.batches.is_empty() && (0..end.offset).contains(&last_offset) {
+                skipped = Some(last_offset);
+                continue;
+            }
+            if checked.batches.is_empty() && skipped.is_some() && base_offset > end.offset {
+                break;
+            }
+            if let Some(offset) = gap_at.filter(|_| base_offset < end.offset) {
+                checked.batches.pop();
+                let reason = format!("it ends at offset {}, but the next one begins at {base_offset}", end.offset - 1);
+                checked.rejected = Some(Rejected::Corrupt { offset, reason });
+                return checked;
+            }
         }
         let may_overlap = bounds.is_empty && checked.batches.is_empty();
         match check_one(batch, end, may_overlap, bounds) {
             Ok(batch) => {
                 let header = batch.header();
-                checked.has_gap |=
-                    header.base_offset() > end.offset || header.record_count() <= header.last_offset_delta();
+                gap_at = (header.base_offset() > end.offset).then_some(end.offset);
+                checked.has_gap |= gap_at.is_some() || header.record_count() <= header.last_offset_delta();
                 end = end.after_batch(&header);
                 checked.batches.push(batch);
             }
             Err(rejected) => {
                 checked.rejected = Some(rejected);
-                break;
+                return checked;
             }
         }
     }
+    checked.rejected = skipped.filter(|_| checked.batches.is_empty()).map(|last_offset| Rejected::Corrupt {
+        offset: end.offset,
+        reason: format!("it ends at offset {last_offset}, below the requested one"),
+    });
     checked
 }
 

@@ -76,6 +76,21 @@ fn corruption_ends_the_usable_part_also_outside_of_the_checksum() {
 }
 
 #[test]
+fn a_base_offset_that_is_slightly_wrong_is_not_taken_for_compaction() {
+    for wrong in [4, 8, 13, 14, 28] {
+        let records = [batch(10, 3), batch(wrong, 3), batch(14, 3)].concat();
+        let found = checked(&[&records], &BOUNDS);
+        assert_eq!(bytes_of(&found), batch(10, 3), "{wrong}");
+        assert!(matches!(found.rejected, Some(Rejected::Corrupt { offset: 12, .. })), "{:?}", found.rejected);
+    }
+    for records in [batch(2, 3), [batch(2, 3), batch(12, 3)].concat(), [batch(26, 3), batch(12, 3)].concat()] {
+        let found = checked(&[&records], &BOUNDS);
+        assert!(found.batches.is_empty());
+        assert!(matches!(found.rejected, Some(Rejected::Corrupt { offset: 10, .. })), "{:?}", found.rejected);
+    }
+}
+
+#[test]
 fn an_old_message_format_is_named() {
     let mut old = batch(10, 3);
     old[16] = 1;
