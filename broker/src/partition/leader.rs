@@ -466,7 +466,7 @@ impl Leader {
     }
 
     /// Whether a replica is in sync, or will be if what is proposed is committed.
-    fn counts(&self, id: i32) -> bool {
+    pub(super) fn counts(&self, id: i32) -> bool {
         self.isr.contains(&id) || self.proposed.as_ref().is_some_and(|proposed| proposed.added.contains(&id))
     }
 

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use jackdaw_broker_core::config::MirrorMode;
+use jackdaw_broker_core::controller::mirrors::EPOCH_MARGIN;
+use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::mirroring::progress::{MirrorProgress, Tracker};
 use jackdaw_protocol::records::{Batch, EndTransactionMarker, producer_reset};
 use jackdaw_storage::{AppendError, Log, Origin, StorageError, TxnCheck};
@@ -80,7 +82,7 @@ impl Partition {
     }
 
     /// Whether a source may have records beyond the end of this log.
-    pub(super) fn follows_source(&self) -> bool {
+    fn follows_source(&self) -> bool {
         self.mirror.is(MirrorMode::Following)
     }
 
@@ -204,6 +206,18 @@ impl Partition {
         self.wake_fetches();
         self.update_replicas();
         Ok(changed?)
+    }
+
+    /// The log start offset, if a follower outside of the ISR has an empty log that starts above it. The follower may have
+    /// skipped to a log start of the source that this log never had, and it has no leader epoch that would show that. It must
+    /// not join the ISR without the records in between. Topics that were never mirrored have much lower leader epochs.
+    pub(super) fn restart_of_empty_follower(&self, replica: i32, params: &Params) -> Option<i64> {
+        let is_empty = params.last_fetched_epoch < 0 && params.log_start_offset >= params.fetch_offset;
+        if !is_empty || self.leader_epoch() < EPOCH_MARGIN {
+            return None;
+        }
+        let start = self.log().log_start_offset();
+        (params.fetch_offset > start && !self.with_leader(|leader| leader.counts(replica))?).then_some(start)
     }
 
     /// Whether no replica in the ISR can have records that a rewind has deleted here.

@@ -197,9 +197,7 @@ impl Partition {
             return Ok(());
         }
         read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
-            ReadError::OutOfRange { offset, end, .. }
-                if offset > end && (self.follows_source() || !self.knows_end()) =>
-            {
+            ReadError::OutOfRange { offset, end, .. } if offset > end && (self.is_mirror() || !self.knows_end()) => {
                 ReadFailure::AheadOfReplica { is_leader: self.is_leader() }
             }
             ReadError::OutOfRange { .. } => ReadFailure::OutOfRange { log_start_offset: None },
@@ -219,7 +217,7 @@ impl Partition {
         limit: Limit,
         read: &mut PartitionRead,
     ) -> Result<(), ReadFailure> {
-        read.divergence = self.follower_divergence(params);
+        read.divergence = self.follower_divergence(follower.id, params);
         if read.divergence.is_some() {
             return if log.quarantine().is_some() { Err(ReadFailure::Quarantined) } else { Ok(()) };
         }
@@ -269,7 +267,10 @@ impl Partition {
     }
 
     /// Where a follower's log diverges from this one. An empty log that starts beyond this log's end diverges at that end.
-    fn follower_divergence(&self, params: &Params) -> Option<Divergence> {
+    fn follower_divergence(&self, replica: i32, params: &Params) -> Option<Divergence> {
+        if let Some(end_offset) = self.restart_of_empty_follower(replica, params) {
+            return Some(Divergence { epoch: self.leader_epoch(), end_offset });
+        }
         let end_offset = self.log().log_end_offset();
         if params.last_fetched_epoch < 0 && params.fetch_offset > end_offset {
             return Some(Divergence { epoch: self.leader_epoch(), end_offset });
@@ -290,7 +291,7 @@ impl Partition {
         }
         let log = self.log();
         let has_offset = (log.log_start_offset()..=log.log_end_offset()).contains(&params.fetch_offset);
-        if !has_offset || log.quarantine().is_some() || self.follower_divergence(params).is_some() {
+        if !has_offset || log.quarantine().is_some() || self.follower_divergence(replica.0, params).is_some() {
             return Ok(false);
         }
         match self.replica_fetched(params.current_leader_epoch, replica, params.fetch_offset, params.log_start_offset) {

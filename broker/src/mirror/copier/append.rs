@@ -109,6 +109,16 @@ fn diverge(led: &Led, offset: i64) -> Result<Next, MirrorError> {
         partition.log().forget_empty_epochs();
         return Ok(Next::Retry(format!("the source reports a divergence at offset {offset}, which is not in the log")));
     }
+    let (start, cleaned) = (partition.log().log_start_offset(), partition.log().cleaned_offset());
+    if start < offset && cleaned > Some(offset) {
+        // Truncation would not restore the older values that those records have replaced. This cause recreates the topic.
+        let reason = format!(
+            "partition {index} has offsets {offset} to {} that the source does not have, and compaction may have removed older \
+             values of their keys; `jackdaw mirror rewind` copies the topic again, and `jackdaw mirror failover` keeps it",
+            end - 1
+        );
+        return Ok(Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None });
+    }
     if !led.is_rewinding {
         let reason = format!(
             "partition {index} has offsets {offset} to {} that the source does not have, as after an unclean leader election \

@@ -61,7 +61,8 @@ fn batches_and_transactions_arrive_unchanged_and_idle_partitions_are_not_named()
         assert_eq!(named.load(Ordering::SeqCst), 1);
 
         assert_eq!(batches_from(&mut mirror.client(), 0), batches_from(&mut client, 0), "{DATA_LOSS}");
-        let committed = transactions::fetch(&mut mirror.client(), 12, TOPIC, COMMITTED, 0, 1 << 20);
+        // The old batch has a segment of its own, and a response ends with its segment.
+        let committed = transactions::fetch(&mut mirror.client(), 12, TOPIC, COMMITTED, 2, 1 << 20);
         assert_eq!((committed.last_stable_offset, transactions::aborted(&committed)), (6, Some(vec![(1, 2)])));
         assert_eq!(proxy.requests::<FetchRequest>()[0].0 == 12, is_old);
     }
@@ -159,6 +160,30 @@ fn a_compacted_topic_that_may_have_missed_a_tombstone_fails_and_rewind_copies_it
     mirror.alter(&request("rewind"));
     mirror.wait_end(TOPIC, 0, 3);
     assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
+}
+
+#[test]
+fn a_rewind_restores_a_value_that_a_diverged_record_has_replaced_in_compaction() {
+    let record =
+        |key, offset, epoch| stored(&Batch::of(["value"]).key(key).timestamp(1000 * (offset + 1)), offset, epoch);
+    let batches = vec![record("key", 0, 0), record("key", 1, 0), record("last", 2, 0)];
+    let configs = [("cleanup.policy", "compact"), ("segment.ms", "1")];
+    let source = Scripted::start(SourceLog { batches, ..SourceLog::default() }, &configs);
+    let mirror = options().set("log.cleaner.backoff.ms", 10).start();
+    mirror.create_mirror(source.proxy.address(), TOPIC);
+    mirror.wait_end(TOPIC, 0, 3);
+    mirror.wait_for("compaction", || !batches_from(&mut mirror.client(), 0).contains(&source.batches()[0]));
+
+    source.change(|log| {
+        log.batches[1..].clone_from_slice(&[record("second", 1, 1), record("third", 2, 1)]);
+        log.leader_epoch = 1;
+    });
+    mirror.until("the source's records", || {
+        if mirror.mirror_topic(TOPIC)?.state.as_str() == "failed" {
+            mirror.try_alter(&request("rewind"));
+        }
+        (batches_from(&mut mirror.client(), 0) == source.batches()).then_some(())
+    });
 }
 
 #[test]

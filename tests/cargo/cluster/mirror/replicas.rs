@@ -121,6 +121,25 @@ fn an_unclean_election_at_the_source_deletes_nothing_until_the_rewind() {
 }
 
 #[test]
+fn a_follower_that_returns_with_an_empty_log_at_a_later_start_copies_the_records_before_it() {
+    let source = Scripted::start(SourceLog { start: 50, ..SourceLog::default() }, &[]);
+    let mut cluster = mirror_of(&source, 50);
+    assert_replicas(&cluster, &NODES, (50, 50), &[]);
+    let [leader, follower, _] = succession(&cluster);
+    cluster.stop(follower);
+    source.change(|log| (log.start, log.leader_epoch) = (40, 1));
+    cluster.wait_state(TOPIC, "failed");
+    cluster.alter(&request("rewind"));
+    cluster.wait_state(TOPIC, "mirroring");
+    cluster.alter(&request("failover"));
+    cluster.wait_state(TOPIC, "stopped");
+    assert_eq!(cluster.produce(TOPIC, 0, &Batch::of(["local"; 20])), 41);
+
+    cluster.start_node(follower);
+    assert_replicas(&cluster, &NODES, (40, 61), &batches_from(&mut cluster.client(leader), 40));
+}
+
+#[test]
 fn an_open_transaction_is_aborted_before_the_first_write_although_the_leader_dies_while_stopping() {
     let source = Scripted::with(&[ten(0, 0), stored(&Batch::of(["open"]).producer(7, 0, 0).transactional(), 10, 0)]);
     let mut cluster = mirror_of(&source, 11);
