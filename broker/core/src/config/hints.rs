@@ -10,7 +10,8 @@ use super::values::Values;
 pub(super) fn warn_of_quotes(values: &Values, warnings: &mut Vec<String>) {
     for (key, given) in values.fixed.iter().filter(|(_, given)| is_quoted(&given.value)) {
         if let Some(def) = table::broker().get(table::base_name(key)) {
-            let value = if def.is_sensitive() { "(hidden)" } else { given.value.trim() };
+            // A URL may contain a password.
+            let value = if def.is_sensitive() || key.ends_with(".url") { "(hidden)" } else { given.value.trim() };
             warnings.push(format!("{key}={value} is in quotes, which are part of the value ({})", given.origin));
         }
     }

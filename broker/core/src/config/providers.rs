@@ -43,12 +43,19 @@ pub(super) fn resolve(
     }
 }
 
-/// The value of a dynamic password or key, with its references replaced; none for any other setting. Values that responses or
-/// error messages show are never resolved.
+/// Whether the value is one reference and nothing else.
+fn is_one_reference(value: &str) -> bool {
+    let inner = value.trim().strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+    inner.is_some_and(|inner| !inner.contains(['{', '}']))
+}
+
+/// The resolved value of a dynamic password or key that is one reference; none for any other value. Values that responses show
+/// are never resolved. Neither are references within other text: the errors about PEM text repeat its labels, and repeated
+/// references would multiply the size of a file.
 ///
 /// A reference without a value stays as it is, and the store that it belongs to fails to load.
 pub(super) fn resolve_dynamic_secret(values: &Values, key: &str) -> Option<String> {
-    let value = values.dynamic.get(key).filter(|value| value.contains("${"))?;
+    let value = values.dynamic.get(key).filter(|value| is_one_reference(value))?;
     table::broker().get(table::base_name(key)).filter(|def| def.is_sensitive())?;
     declared(values).resolve(value, &ConfigSources::process_env(), read_named_file).ok()
 }

@@ -18,6 +18,7 @@ fn quotes_and_misspelled_names_are_reported_with_key_value_and_line() {
         ("listeners='PLAINTEXT://:1'", &["'PLAINTEXT://:1'", "properties:1", "remove them"]),
         ("log.dirs=\"/data\"", &["log.dirs=\"/data\" is in quotes", "properties:1"]),
         ("ssl.key.password=\"geheim\"", &["ssl.key.password=(hidden) is in quotes"]),
+        ("sasl.oauthbearer.jwks.endpoint.url='https://a:geheim@issuer.example'", &["url=(hidden) is in quotes"]),
         (
             "listeners=SASL_SSL://:1\nsasl.enabled.mechanism=PLAIN",
             &["sasl.enabled.mechanism (", "properties:2) may be"],

@@ -53,3 +53,13 @@ fn dynamic_settings_resolve_only_secrets_and_only_with_static_providers() {
     assert_ne!(resolved("", password).as_deref(), Some("geheim"));
     assert_eq!(resolved(DECLARED, "listener.name.a.ssl.keystore.location"), None);
 }
+
+#[test]
+fn a_dynamic_secret_is_resolved_only_if_it_is_one_reference() {
+    for value in ["${env:A}", " ${dir:/run:a}\n"] {
+        assert!(is_one_reference(value), "{value}");
+    }
+    for value in ["a${env:A}", "${env:A}a", "${env:A}${env:A}", "${a ${env:A}", "${", ""] {
+        assert!(!is_one_reference(value), "{value}");
+    }
+}
