@@ -6,6 +6,8 @@ mod bitnami;
 
 use std::collections::BTreeMap;
 
+use jackdaw_security::sasl::client::Credentials;
+
 use super::error::ConfigError;
 use super::listener::{Listeners, SecurityProtocol};
 use super::sources::{BITNAMI_PREFIX, mounts, read_named_file};
@@ -136,14 +138,14 @@ pub(super) fn apply_initial_controllers(values: &mut Values, env: &Env, errors: 
     }
 }
 
-/// Completes the TLS and SASL settings of these listeners. Returns the first SCRAM users, in the syntax of `--add-scram`.
+/// Completes the TLS and SASL settings of these listeners. Returns the first SCRAM users.
 pub(super) fn apply_security(
     values: &mut Values,
     env: &Env,
     listeners: &Listeners,
     has_jaas_file: bool,
     errors: &mut Vec<ConfigError>,
-) -> Vec<String> {
+) -> Vec<Credentials> {
     let mut defaults = Defaults { values, env, errors };
     let own = listeners.clients.iter().chain(&listeners.controllers).map(|own| (&*own.name, own.protocol));
     let dialled = listeners.to_controllers.iter().map(|(name, protocol)| (name.as_str(), *protocol));

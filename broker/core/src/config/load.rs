@@ -74,7 +74,8 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     quorum::check(&values, &listeners, &mut errors, &mut warnings);
     let jaas_file = jaas_path.map(|path| JaasFile::load(&path, &sources.env, sources::read_named_file));
     let mut sasl = sasl::read(&values, jaas_file.as_ref(), &listeners, &mut errors, &mut warnings);
-    sasl::add_first_users(&mut sasl, &[scram_users.as_slice(), sources.add_scram.as_slice()].concat(), &mut errors);
+    sasl::add_users_of_image(&mut sasl, scram_users);
+    sasl::add_first_users(&mut sasl, &sources.add_scram, &mut errors);
     if !errors.is_empty() {
         hints::explain(&values, &mut errors);
         return Err(ConfigErrors(errors));

@@ -205,18 +205,29 @@ pub(super) fn read(
     sasl
 }
 
+/// Adds the SCRAM users that the variables of an image define.
+pub(super) fn add_users_of_image(sasl: &mut Sasl, users: Vec<Credentials>) {
+    for credentials in users {
+        if let Some(user) = ScramUser::of(&credentials) {
+            add_first_user(sasl, user, Some(credentials));
+        }
+    }
+}
+
+fn add_first_user(sasl: &mut Sasl, user: ScramUser, credentials: Option<Credentials>) {
+    if let Some(Credentials::Password { mechanism, name, password, .. }) = credentials {
+        for accepted in sasl.listeners.values_mut().flatten().filter(|own| own.mechanism == mechanism) {
+            accepted.users.insert(name.clone(), password.clone());
+        }
+    }
+    sasl.first_users.push(user);
+}
+
 /// Reads the users of `--add-scram`.
 pub(super) fn add_first_users(sasl: &mut Sasl, texts: &[String], errors: &mut Vec<ConfigError>) {
     for text in texts {
         match users::parse_with_credentials(text) {
-            Ok((user, credentials)) => {
-                if let Some(Credentials::Password { mechanism, name, password, .. }) = credentials {
-                    for accepted in sasl.listeners.values_mut().flatten().filter(|own| own.mechanism == mechanism) {
-                        accepted.users.insert(name.clone(), password.clone());
-                    }
-                }
-                sasl.first_users.push(user);
-            }
+            Ok((user, credentials)) => add_first_user(sasl, user, credentials),
             Err(why) => {
                 let message = format!("Cannot read a value of --add-scram: {why}.");
                 errors.push(ConfigError::new("--add-scram", None, message));

@@ -14,6 +14,17 @@ pub struct ScramUser {
     pub credential: Credential,
 }
 
+impl ScramUser {
+    /// The user that these credentials authenticate; none if their mechanism is not SCRAM.
+    pub fn of(credentials: &Credentials) -> Option<ScramUser> {
+        let Credentials::Password { mechanism, name, password, .. } = credentials else { return None };
+        let hash = mechanism.hash()?;
+        let salt = random_bytes(hash.size());
+        let credential = Credential::of_password(hash, password.reveal().as_bytes(), salt, MIN_ITERATIONS);
+        Some(ScramUser { name: name.clone(), mechanism: *mechanism, credential })
+    }
+}
+
 /// Reads one such text. The errors repeat no password.
 pub fn parse(text: &str) -> Result<ScramUser, String> {
     parse_with_credentials(text).map(|(user, _)| user)

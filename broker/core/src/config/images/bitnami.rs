@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_security::sasl::Mechanism;
+use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::jaas::Entry;
 
 use super::{Defaults, KEYSTORE, PEM_KEY, TRUSTSTORE};
@@ -116,7 +117,7 @@ pub(super) fn set_sasl(
     with_sasl: &[&str],
     listeners: &Listeners,
     has_jaas_file: bool,
-) -> Vec<String> {
+) -> Vec<Credentials> {
     defaults.set(MECHANISMS, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "KAFKA_CFG_SASL_ENABLED_MECHANISMS");
     let clients = client_users(defaults);
     let broker = node_user(defaults, "INTER_BROKER", "user");
@@ -160,8 +161,11 @@ pub(super) fn set_sasl(
             }
         }
     }
-    let text = |((mechanism, name), password): ((Mechanism, String), String)| {
-        format!("{mechanism}=[name=\"{name}\",password=\"{password}\"]")
+    let credentials = |((mechanism, name), password): ((Mechanism, String), String)| Credentials::Password {
+        mechanism,
+        name,
+        password: password.into(),
+        is_token: false,
     };
-    scram_users.into_iter().map(text).collect()
+    scram_users.into_iter().map(credentials).collect()
 }

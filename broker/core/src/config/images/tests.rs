@@ -5,7 +5,6 @@
 use std::path::PathBuf;
 
 use jackdaw_security::sasl::Mechanism;
-use jackdaw_security::sasl::client::Credentials;
 
 use super::*;
 use crate::config::sasl::NodeLogin;
@@ -185,7 +184,7 @@ const BITNAMI_SECURED: &str = "
     KAFKA_CONTROLLER_USER=controller_user
     KAFKA_CONTROLLER_PASSWORD=of the \"controller\"
     KAFKA_INTER_BROKER_USER=interbroker_user
-    KAFKA_INTER_BROKER_PASSWORD=of-the-broker
+    KAFKA_INTER_BROKER_PASSWORD=of,the,broker
     KAFKA_TLS_TYPE=JKS
     KAFKA_CERTIFICATE_PASSWORD=of-the-stores";
 const BITNAMI_USERS: &str = "KAFKA_CLIENT_USERS=alice,bob\nKAFKA_CLIENT_PASSWORDS=one,two";
@@ -238,7 +237,7 @@ fn bitnami_secured_nodes_get_stores_users_and_credentials() {
             let (mechanism, name, password) = (Mechanism::Plain, name.to_owned(), password.into());
             Some(NodeLogin::With(Credentials::Password { mechanism, name, password, is_token: false }))
         };
-        assert_eq!(sasl.to_brokers, login("interbroker_user", "of-the-broker"));
+        assert_eq!(sasl.to_brokers, login("interbroker_user", "of,the,broker"));
         assert_eq!(sasl.to_controllers, login("controller_user", "of the \"controller\""));
     }
 }
