@@ -60,7 +60,7 @@ impl Way for Arc<Link> {
 async fn log_in(way: &mut impl Way, login: &NodeLogin) -> Result<Option<Duration>, String> {
     let NodeLogin::ClientCredentials(endpoint) = login else { return authenticate(way, &login.credentials()?).await };
     let token = jackdaw_oauth::token(endpoint, read_named_file).await?;
-    authenticate(way, &Credentials::Bearer(token)).await.inspect_err(|_| jackdaw_oauth::discard(endpoint))
+    authenticate(way, &endpoint.credentials(token)).await.inspect_err(|_| jackdaw_oauth::discard(endpoint))
 }
 
 async fn authenticate(way: &mut impl Way, credentials: &Credentials) -> Result<Option<Duration>, String> {

@@ -1,5 +1,7 @@
 //! The client's side of a login, whatever the mechanism.
 
+use std::collections::BTreeMap;
+
 use super::scram::client::{self, Greeted, Proven};
 use super::{Mechanism, Secret, oauth, plain, scram};
 
@@ -10,6 +12,8 @@ pub enum Credentials {
     Password { mechanism: Mechanism, name: String, password: Secret, is_token: bool },
     /// A token that somebody else has signed.
     Bearer(Secret),
+    /// A token, and the SASL extensions that are sent with it (KIP-342).
+    BearerWithExtensions(Secret, BTreeMap<String, Secret>),
 }
 
 /// A login that has begun.
@@ -47,7 +51,7 @@ impl Credentials {
     pub fn mechanism(&self) -> Mechanism {
         match self {
             Credentials::Password { mechanism, .. } => *mechanism,
-            Credentials::Bearer(_) => Mechanism::OAuthBearer,
+            Credentials::Bearer(_) | Credentials::BearerWithExtensions(..) => Mechanism::OAuthBearer,
         }
     }
 
@@ -62,6 +66,9 @@ impl Credentials {
                 None => (Login(State::Told), plain::message(name, password)),
             },
             Credentials::Bearer(token) => (Login(State::Told), oauth::message(token)),
+            Credentials::BearerWithExtensions(token, extensions) => {
+                (Login(State::Told), oauth::message_with(token, extensions))
+            }
         }
     }
 }

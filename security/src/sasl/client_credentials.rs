@@ -7,6 +7,7 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use serde_json::Value;
 
 use super::Secret;
+use super::client::Credentials;
 use super::jaas::Entry;
 use crate::text;
 
@@ -28,6 +29,7 @@ pub struct TokenEndpoint {
     authorization: Secret,
     form: String,
     tls: BTreeMap<String, Secret>,
+    extensions: BTreeMap<String, Secret>,
 }
 
 impl TokenEndpoint {
@@ -63,7 +65,13 @@ impl TokenEndpoint {
             authorization: format!("Basic {}", BASE64_STANDARD.encode(pair)).into(),
             form: format!("grant_type=client_credentials{scope}"),
             tls,
+            extensions: module.map(extensions).transpose()?.unwrap_or_default(),
         })
+    }
+
+    /// What a client authenticates with, given a token of this endpoint.
+    pub fn credentials(&self, token: Secret) -> Credentials {
+        Credentials::BearerWithExtensions(token, self.extensions.clone())
     }
 
     /// The URL. It may contain secrets.
@@ -85,6 +93,25 @@ impl TokenEndpoint {
     pub fn tls_options(&self) -> impl Iterator<Item = (&str, &str)> {
         self.tls.iter().map(|(name, value)| (name.as_str(), value.reveal()))
     }
+}
+
+/// The options `extension_NAME` of the login module, by name.
+fn extensions(module: &Entry) -> Result<BTreeMap<String, Secret>, String> {
+    let mut extensions = BTreeMap::new();
+    for (option, value) in &module.options {
+        let Some(name) = option.strip_prefix("extension_") else { continue };
+        let is_name = !name.is_empty() && name != "auth" && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+        let is_text = |byte: u8| byte.is_ascii_graphic() || b" \t\r\n".contains(&byte);
+        if !is_name || value.reveal().is_empty() || !value.reveal().bytes().all(is_text) {
+            return Err(format!(
+                "the option {} of OAuthBearerLoginModule is invalid: an extension needs a name of letters other than \
+                 auth, and a value of printable ASCII characters",
+                text::escape(option)
+            ));
+        }
+        extensions.insert(name.to_owned(), value.clone());
+    }
+    Ok(extensions)
 }
 
 fn url_encoded(text: &str) -> String {

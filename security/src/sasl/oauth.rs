@@ -1,5 +1,6 @@
 //! OAUTHBEARER (RFC 7628): the client sends a token that somebody else has signed.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Refusal, Secret};
@@ -46,7 +47,15 @@ pub fn parse(message: &[u8]) -> Result<Bearer, Refusal> {
 
 /// A client's only message.
 pub fn message(token: &Secret) -> Vec<u8> {
-    format!("n,,{SEPARATOR}auth=Bearer {}{SEPARATOR}{SEPARATOR}", token.reveal()).into_bytes()
+    message_with(token, &BTreeMap::new())
+}
+
+/// A client's only message, with SASL extensions (RFC 7628, 3.1).
+pub(super) fn message_with(token: &Secret, extensions: &BTreeMap<String, Secret>) -> Vec<u8> {
+    let mut message = format!("n,,{SEPARATOR}auth=Bearer {}{SEPARATOR}", token.reveal());
+    message.extend(extensions.iter().map(|(name, value)| format!("{name}={}{SEPARATOR}", value.reveal())));
+    message.push(SEPARATOR);
+    message.into_bytes()
 }
 
 /// A URL without the parts that may hold secrets: user, password, query and fragment.

@@ -112,6 +112,8 @@ async fn credentials(login: &Login) -> Result<Credentials, String> {
             let token = token.map_err(|error| format!("cannot read the token in {path}: {error}"))?;
             Ok(Credentials::Bearer(token.trim().into()))
         }
-        Login::ClientCredentials(endpoint) => jackdaw_oauth::token(endpoint, read_file).await.map(Credentials::Bearer),
+        Login::ClientCredentials(endpoint) => {
+            Ok(endpoint.credentials(jackdaw_oauth::token(endpoint, read_file).await?))
+        }
     }
 }

@@ -62,3 +62,17 @@ fn an_error_response_is_reported_on_one_line() {
     assert_eq!(error_of(body).unwrap(), "invalid_client: no\\nsuch client");
     assert_eq!(error_of(b"<html>"), None);
 }
+
+#[test]
+fn extensions_of_the_login_module_are_sent_with_the_token() {
+    let with = |options: &str| endpoint(&[], &format!("clientId=a clientSecret=b {options}"));
+    let message = |options: &str| with(options).unwrap().credentials("t".into()).begin().1;
+    assert_eq!(message(""), b"n,,\x01auth=Bearer t\x01\x01");
+    assert_eq!(
+        message("extension_logicalCluster=lkc-a extension_pool=p"),
+        b"n,,\x01auth=Bearer t\x01logicalCluster=lkc-a\x01pool=p\x01\x01"
+    );
+    for options in ["extension_auth=a", "extension_a1=a", "extension_a=''", "extension_a='\u{1}'"] {
+        assert!(with(options).unwrap_err().contains("an extension needs"), "{options}");
+    }
+}
