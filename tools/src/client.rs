@@ -36,7 +36,7 @@ pub(crate) use coordinator::retry_while_loading;
 pub(crate) use error::{ClientError, code_name, is_retriable};
 pub(crate) use jackdaw_security::client::Entrance;
 pub(crate) use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed, committed_by_group};
-pub(crate) use properties::{entrance_of, read_entrance, read_properties};
+pub(crate) use properties::{entrance_of, read_connection, read_entrance, read_properties};
 pub(crate) use security::enter;
 pub(crate) use share_offsets::ShareOffsets;
 

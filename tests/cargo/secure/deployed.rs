@@ -14,6 +14,7 @@ use jackdaw_test_support::{ClusterOptions, Options};
 
 use crate::sasl::{enter, nodes, password};
 use crate::support::{Authority, Files, address_of, handshake, options, start};
+use crate::tls::set;
 
 const SASL: &str = "SASL_PLAINTEXT";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
@@ -73,6 +74,41 @@ fn brokers_and_commands_take_secrets_from_config_providers() {
     list_topics(address_of(&broker, SASL), &properties, &[("OF_CLIENT", "geheim")]).expect(0);
     let error = list_topics(address_of(&broker, SASL), &properties, &[]).expect(2).err;
     assert!(error.contains("client.properties:3: sasl.jaas.config: cannot resolve ${env:OF_CLIENT}"), "{error}");
+}
+
+#[test]
+fn a_dynamic_setting_uses_a_provider_but_its_error_shows_no_resolved_value() {
+    let (files, authority) = (Files::new(), Authority::new("test"));
+    let keystore = files.write("keystore.pem", authority.issue("broker").pem());
+    let settings = [
+        ("ssl.keystore.type", "PEM"),
+        ("ssl.keystore.location", keystore.as_str()),
+        ("ssl.client.auth", "required"),
+        ("ssl.truststore.type", "PEM"),
+        ("ssl.truststore.certificates", "${env:TRUSTED}"),
+        ("config.providers", "env"),
+        ("config.providers.env.class", ENV_PROVIDER),
+    ];
+    let options = options(&["PLAINTEXT", "SSL"], &settings).environment("TRUSTED", &authority.pem());
+    let broker = options.environment("PASSWORD", "geheim").start();
+    let (mut client, name) = (broker.client(), "listener.name.ssl.ssl.truststore.certificates");
+    let (code, message) = set(&mut client, 1, name, "-----BEGIN ${env:PASSWORD}-----");
+    assert!(code != 0 && message.contains("is missing") && !message.contains("geheim"), "{message}");
+    assert_eq!(set(&mut client, 1, name, "${env:TRUSTED}").0, 0);
+}
+
+#[test]
+fn a_mirror_takes_its_properties_from_a_pipe_and_its_credentials_from_the_jaas_file() {
+    let users = format!("{PLAIN_MODULE} user_alice=geheim;");
+    let source = start(&["PLAINTEXT", SASL], &[("sasl.enabled.mechanisms", "PLAIN"), ("sasl.jaas.config", &users)]);
+    let (target, files) = (Options::new().start(), Files::new());
+    let jaas = files.write("jaas.conf", format!("KafkaClient {{ {PLAIN_MODULE} username=alice password=geheim; }};"));
+    let mut command = Command::new(binary());
+    command.args(["mirror", "create", "m", "--topics", "t", "--from-config", "/dev/stdin"]);
+    command.args(["--from", &address_of(&source, SASL).to_string()]);
+    command.args(["--bootstrap-server", &target.address().to_string()]);
+    command.env("KAFKA_OPTS", format!("-Djava.security.auth.login.config={jaas}"));
+    commands::run(&mut command, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n").expect(0);
 }
 
 #[test]
@@ -218,7 +254,7 @@ fn a_command_requests_one_token_by_client_credentials() {
     let list = |secret: &str| {
         let properties = format!(
             "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url={}\n\
-             sasl.jaas.config={OAUTH_MODULE} clientId=id clientSecret={secret} scope=kafka;\n",
+             sasl.jaas.config={OAUTH_MODULE} clientId=id clientSecret={secret} scope=kafka extension_cluster=c;\n",
             issuer.url
         );
         list_topics(address_of(&broker, SASL), &properties, &[])

@@ -306,7 +306,7 @@ fn another_keystore_can_be_named_at_run_time_for_one_listener() {
 }
 
 /// Sets a dynamic setting of one broker: the error code and its message.
-fn set(client: &mut Client, node: i32, name: &str, value: &str) -> (i16, String) {
+pub(crate) fn set(client: &mut Client, node: i32, name: &str, value: &str) -> (i16, String) {
     requests::alter(client, &requests::alter_request(4, &node.to_string(), name, 0, Some(value)))
 }
 

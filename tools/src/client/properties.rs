@@ -67,10 +67,17 @@ pub(super) fn read_file(path: &str) -> Result<Vec<u8>, String> {
 
 /// Reads the TLS and SASL settings of a file. Suspicious lines are part of the error, or else are printed as warnings.
 pub(crate) fn read_entrance(path: &Path) -> Result<Entrance, String> {
+    read_connection(path).map(|(entrance, _)| entrance)
+}
+
+/// Like [`read_entrance`], and also returns the properties, with the credentials of the JAAS file. The file is read once,
+/// because it may be a pipe.
+pub(crate) fn read_connection(path: &Path) -> Result<(Entrance, BTreeMap<String, String>), String> {
     let file = File::read(path)?;
-    let entrance = entrance_of(file.resolve()?).map_err(|error| file.explain(&error))?;
+    let properties = with_jaas_file(file.resolve()?).map_err(|error| file.explain(&error))?;
+    let entrance = Entrance::new(&properties, read_file).map_err(|error| file.explain(&error.to_string()))?;
     file.warn();
-    Ok(entrance)
+    Ok((entrance, properties))
 }
 
 /// Reads a file and resolves its references to config providers. Suspicious lines are printed as warnings.
@@ -80,9 +87,13 @@ pub(crate) fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, S
     file.resolve()
 }
 
-/// The TLS and SASL settings of these properties. Without `sasl.jaas.config`, the credentials are those of the `KafkaClient`
-/// section in the JAAS file that `KAFKA_OPTS` names.
-pub(crate) fn entrance_of(mut properties: BTreeMap<String, String>) -> Result<Entrance, String> {
+/// The TLS and SASL settings of these properties.
+pub(crate) fn entrance_of(properties: BTreeMap<String, String>) -> Result<Entrance, String> {
+    Entrance::new(&with_jaas_file(properties)?, read_file).map_err(|error| error.to_string())
+}
+
+/// Without `sasl.jaas.config`, the credentials are those of the `KafkaClient` section in the JAAS file that `KAFKA_OPTS` names.
+fn with_jaas_file(mut properties: BTreeMap<String, String>) -> Result<BTreeMap<String, String>, String> {
     let get = |key: &str| properties.get(key).map_or("", |value| value.trim());
     let env = environment();
     if get("security.protocol").to_ascii_uppercase().starts_with("SASL_")
@@ -95,7 +106,7 @@ pub(crate) fn entrance_of(mut properties: BTreeMap<String, String>) -> Result<En
             properties.insert(JAAS.to_owned(), entry.to_setting());
         }
     }
-    Entrance::new(&properties, read_file).map_err(|error| error.to_string())
+    Ok(properties)
 }
 
 fn environment() -> BTreeMap<String, String> {

@@ -24,10 +24,9 @@ const TRUSTSTORE_PASSWORD: &str = "ssl.truststore.password";
 
 /// Reads a file of Kafka's client properties, and the stores that it names.
 pub(super) fn read(path: &Path) -> Result<Properties, String> {
-    // It reports whatever is wrong with the settings, in the words of the other commands.
-    client::read_entrance(path)?;
+    let (_, properties) = client::read_connection(path)?;
     let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
-    inline(client::read_properties(path)?, read).map_err(|error| format!("{}: {error}", path.display()))
+    inline(properties, read).map_err(|error| format!("{}: {error}", path.display()))
 }
 
 /// Keeps the client id and the settings that the security protocol uses, and replaces each store with its contents.
