@@ -3,12 +3,18 @@
 //! The two differ in ways that would silently map a certificate to another principal: in Java, `\w`, `\d` and `(?i)` cover only
 //! ASCII unless a flag says otherwise, and `\h`, `\v`, `\<` and `--` have other meanings. So the flags are applied here, and the
 //! result contains only constructs that need no flag of the enclosing group.
+//!
+//! Rules for earlier releases have Rust's syntax. It is kept where Java's reading is invalid or pointless: `[[:alpha:]]`,
+//! `(?P<name>`, `\u{e4}`, and a `(?U)` that would have no effect.
 
 use std::str::Chars;
 
 const LINE_ENDS: &str = r"\n\r\x{85}\x{2028}\x{2029}";
 const HORIZONTAL_SPACE: &str = r" \t\x{a0}\x{1680}\x{180e}\x{2000}-\x{200a}\x{202f}\x{205f}\x{3000}";
 const VERTICAL_SPACE: &str = r"\n\x{b}\f\r\x{85}\x{2028}\x{2029}";
+
+/// The internal flag for Rust's meaning of `(?U)`, which swaps greedy and lazy quantifiers.
+const SWAPS_GREED: char = 'G';
 
 /// The POSIX classes: their characters by default, and with `(?U)`.
 const POSIX: &[(&str, &str, &str)] = &[
@@ -49,8 +55,12 @@ pub(super) struct Translated {
 /// Translates a pattern, or names the construct that is invalid or unsupported.
 pub(super) fn translate(java: &str) -> Result<Translated, String> {
     let unquoted = unquote(java);
-    let mut translator = Translator { rest: unquoted.chars(), flags: String::new(), groups: vec![None] };
-    Ok(Translated { pattern: translator.pattern()?, groups: translator.groups })
+    let translate = |capital_u: char| -> Result<Translated, String> {
+        let mut translator = Translator { rest: unquoted.chars(), flags: String::new(), capital_u, groups: vec![None] };
+        Ok(Translated { pattern: translator.pattern()?, groups: translator.groups })
+    };
+    let (as_in_java, without_flag) = (translate('U')?, translate(' ')?);
+    if as_in_java.pattern == without_flag.pattern { translate(SWAPS_GREED) } else { Ok(as_in_java) }
 }
 
 /// Replaces `\Q...\E` by escapes of the quoted characters.
@@ -82,6 +92,8 @@ struct Translator<'a> {
     rest: Chars<'a>,
     /// The letters of the flags in effect.
     flags: String,
+    /// The letter that `(?U)` adds to `flags`.
+    capital_u: char,
     groups: Vec<Option<String>>,
 }
 
@@ -129,15 +141,30 @@ impl<'a> Translator<'a> {
                 }
                 '[' => self.class().map(|class| self.folded(class))?,
                 '\\' => self.escape_outside_class()?,
-                '{' => format!("{{{}}}", self.until('}')?),
+                '{' => match self.until('}')? {
+                    count if count.chars().all(|c| matches!(c, '0'..='9' | ',' | ' ')) => {
+                        self.quantifier(&format!("{{{}}}", count.replace(' ', "")))
+                    }
+                    other => return Err(format!("{{{other}}} is not a number of repetitions")),
+                },
+                '*' | '+' | '?' => self.quantifier(&c.to_string()),
                 '.' if self.has('s') => "(?s:.)".to_owned(),
                 '.' => format!("[^{line_ends}]"),
                 '^' | '$' if self.has('m') => format!("(?m:{c})"),
-                '^' | '$' | '|' | '*' | '+' | '?' => c.to_string(),
+                '^' | '$' | '|' => c.to_string(),
                 c => self.literal(c),
             };
         }
         Ok(pattern)
+    }
+
+    /// Adds the suffix that makes a quantifier possessive or lazy.
+    fn quantifier(&mut self, count: &str) -> String {
+        if self.eat("+") {
+            return format!("{count}+");
+        }
+        let is_lazy = self.eat("?") != self.has(SWAPS_GREED);
+        format!("{count}{}", if is_lazy { "?" } else { "" })
     }
 
     /// Translates what follows a `(`; none if it only sets flags.
@@ -160,8 +187,11 @@ impl<'a> Translator<'a> {
                 ')' => return Ok(None),
                 '-' => enables = false,
                 flag if !"idmsuxU".contains(flag) => return Err(format!("the flag {flag} is not supported")),
-                flag if enables => self.flags.push(flag),
-                flag => self.flags.retain(|set| set != flag),
+                flag => {
+                    let flag = if flag == 'U' { self.capital_u } else { flag };
+                    self.flags.retain(|set| set != flag);
+                    self.flags.extend(enables.then_some(flag));
+                }
             }
         }
     }
@@ -195,7 +225,7 @@ impl<'a> Translator<'a> {
         loop {
             class += &match self.advance().ok_or("a ] is missing")? {
                 ']' if !is_first => return Ok(class + "]"),
-                '[' => self.class()?,
+                '[' => self.bracket_class().map_or_else(|| self.class(), Ok)?,
                 '&' if self.eat("&") => "&&".to_owned(),
                 c => match self.class_member(c)? {
                     Escape::Class(nested) => nested,
@@ -204,6 +234,18 @@ impl<'a> Translator<'a> {
             };
             is_first = false;
         }
+    }
+
+    /// Translates the rest of `[:alpha:]` or `[:^alpha:]` in a class. Java would read it as a set of six characters.
+    fn bracket_class(&mut self) -> Option<String> {
+        let (name, after) = self.rest.as_str().strip_prefix(':')?.split_once(":]")?;
+        let (negation, name) = name.strip_prefix('^').map_or(("", name), |name| ("^", name));
+        let name = if self.has('i') && matches!(name, "lower" | "upper") { "alpha" } else { name };
+        if name != "word" && !POSIX.iter().any(|(known, ..)| known.to_ascii_lowercase() == name) {
+            return None;
+        }
+        self.rest = after.chars();
+        Some(format!("[{negation}[:{name}:]]"))
     }
 
     fn class_member(&mut self, c: char) -> Result<Escape, String> {
@@ -315,8 +357,9 @@ impl<'a> Translator<'a> {
             'a' => 7,
             'e' => 27,
             'c' => u32::from(self.rest.next()?) ^ 64,
-            'x' if self.eat("{") => u32::from_str_radix(self.until('}').ok()?, 16).ok()?,
+            'x' | 'u' | 'U' if self.eat("{") => u32::from_str_radix(self.until('}').ok()?, 16).ok()?,
             'x' => self.number(16, 2)?,
+            'U' => self.number(16, 8)?,
             'u' => match self.number(16, 4)? {
                 high @ 0xd800..0xdc00 if self.eat(r"\u") => {
                     0x10000 + ((high - 0xd800) << 10) + self.number(16, 4)?.checked_sub(0xdc00)?

@@ -1,9 +1,9 @@
 //! The names, validity and role of a certificate, as Java reads them.
 
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, DnsName};
 use x509_cert::attr::AttributeTypeAndValue;
 use x509_cert::der::asn1::AnyRef;
-use x509_cert::der::{Decode, Encode, Tag, Tagged};
+use x509_cert::der::{Decode, Encode, Tag, TagNumber, Tagged};
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{KeyUsage, SubjectAltName};
 use x509_cert::name::Name;
@@ -12,6 +12,9 @@ use x509_cert::time::Validity;
 #[doc(hidden)]
 pub use super::rules::{NoRule, Rules};
 use super::x509::{self, ALTERNATIVE_NAMES, BASIC_CONSTRAINTS, Certificate, KEY_USAGE};
+
+/// The tag of `dNSName` among the alternative names.
+pub(super) const DNS_NAME: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(2) };
 
 /// The attributes that have a word in RFC 2253. Java writes all others by their numbers.
 const WORDS: &[(&str, &str)] = &[
@@ -80,8 +83,8 @@ pub(super) fn public_key(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
     Some(Certificate::parse(certificate)?.key.bytes.to_vec())
 }
 
-/// Whether a trusted certificate may issue others. As in Java, it may if it is marked as a CA, or if its version has no
-/// extensions. An extension that cannot be parsed grants nothing.
+/// Whether a certificate may issue others. As in Java, it may if it is marked as a CA, or if it is trusted and its version has
+/// no extensions. An extension that cannot be parsed grants nothing.
 pub(super) fn is_authority(certificate: &Certificate<'_>) -> bool {
     let is_ca = |constraints| {
         x509::sequence(constraints).is_some_and(|fields| fields.first().is_some_and(|ca| ca.decode_as() == Ok(true)))
@@ -104,18 +107,16 @@ pub(super) fn alternative_names(certificate: &CertificateDer<'_>) -> Vec<General
     extension.and_then(|names| SubjectAltName::from_der(names).ok()).map(|names| names.0).unwrap_or_default()
 }
 
-/// The common name, unless the certificate has a DNS name among its alternative names.
-pub(super) fn common_name_as_host(certificate: &CertificateDer<'_>) -> Option<String> {
-    if alternative_names(certificate).iter().any(|name| matches!(name, GeneralName::DnsName(_))) {
+/// The most specific common name, if it is a host name or a wildcard, and the alternative names include no DNS name.
+pub(super) fn common_name_as_host(certificate: &Certificate<'_>) -> Option<String> {
+    let lacks_host = |names| x509::sequence(names).is_some_and(|all| all.iter().all(|name| name.tag() != DNS_NAME));
+    if !certificate.extension(ALTERNATIVE_NAMES).all(lacks_host) {
         return None;
     }
-    common_name(&Certificate::parse(certificate)?)
-}
-
-pub(super) fn common_name(certificate: &Certificate<'_>) -> Option<String> {
     let subject = decode(certificate.subject)?;
-    let name = subject.iter().find(|attribute| attribute.oid.to_string() == "2.5.4.3")?;
-    String::from_utf8(name.value.value().to_vec()).ok()
+    let name = subject.iter().filter(|attribute| attribute.oid.to_string() == "2.5.4.3").last()?;
+    let name = str::from_utf8(name.value.value()).ok()?;
+    DnsName::try_from(name.strip_prefix("*.").unwrap_or(name)).is_ok().then(|| name.to_owned())
 }
 
 #[cfg(test)]

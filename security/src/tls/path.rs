@@ -9,11 +9,11 @@ use std::fmt;
 
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::pki_types::alg_id::AlgorithmIdentifier;
-use rustls::pki_types::{CertificateDer, DnsName, InvalidSignature, SignatureVerificationAlgorithm, UnixTime};
+use rustls::pki_types::{CertificateDer, InvalidSignature, SignatureVerificationAlgorithm, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error, RootCertStore};
 use x509_cert::der::asn1::{AnyRef, BitStringRef, ObjectIdentifier};
-use x509_cert::der::{self, Encode, Tag, TagNumber, Tagged};
+use x509_cert::der::{self, Decode, Encode, Tag, TagNumber, Tagged};
 
 use super::names;
 use super::revocation::Revocations;
@@ -92,22 +92,28 @@ fn extensions(original: &Certificate<'_>, role: Role) -> der::Result<Vec<u8>> {
         encoded.extend(encode(Tag::Sequence, &[&id, &true.to_der()?, &value])?);
         Ok(())
     };
+    // The common name takes the place of a DNS name, and so it is subject to the name constraints of the CAs.
+    let host = names::common_name_as_host(original).filter(|_| role == Role::Server || !original.is_version_3);
+    let host = host.map(|host| encode(names::DNS_NAME, &[host.as_bytes()])).transpose()?;
     for extension in original.extensions.iter().filter(|extension| is_kept(extension, role)) {
         match x509::sequence(extension.value).as_deref() {
+            // Rustls ignores the key usage of a CA (RFC 5280, 6.1.4 n).
+            _ if extension.is(BASIC_CONSTRAINTS) && !names::is_authority(original) => {}
             // Rustls reads path lengths up to 255, and Java writes 2^31 - 1 for "unlimited".
             Some([is_ca, limit]) if extension.is(BASIC_CONSTRAINTS) && matches!(limit.value(), [1..0x80, _, ..]) => {
                 add(extension.id, &encode(Tag::Sequence, &[&is_ca.to_der()?])?)?;
             }
+            Some(_) if extension.is(ALTERNATIVE_NAMES) => {
+                let listed = AnyRef::from_der(extension.value)?.value();
+                add(extension.id, &encode(Tag::Sequence, &[listed, host.as_deref().unwrap_or_default()])?)?;
+            }
             _ => add(extension.id, extension.value)?,
         }
     }
-    // A common name that takes the place of the alternative names is subject to the name constraints of the CAs.
-    if (role == Role::Server || !original.is_version_3)
+    if let Some(host) = host
         && original.extension(ALTERNATIVE_NAMES).next().is_none()
-        && let Some(host) = names::common_name(original).filter(|name| DnsName::try_from(name.as_str()).is_ok())
     {
-        let name = encode(Tag::ContextSpecific { constructed: false, number: TagNumber(2) }, &[host.as_bytes()])?;
-        add(ALTERNATIVE_NAMES.as_bytes(), &encode(Tag::Sequence, &[&name])?)?;
+        add(ALTERNATIVE_NAMES.as_bytes(), &encode(Tag::Sequence, &[&host])?)?;
     }
     Ok(encoded)
 }

@@ -8,13 +8,11 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs1KeyDer, Priva
 use x509_cert::der::asn1::{Any, ContextSpecific, ObjectIdentifier};
 use x509_cert::der::{self, Decode, Encode, Tag, TagMode, TagNumber};
 
-use super::pkcs12::DATA;
+use super::pkcs12::{DATA, ENCRYPTED_KEY};
 use super::store::{KEY_PASSWORD, StoreError};
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
-/// `pkcs8ShroudedKeyBag` of PKCS12.
-const ENCRYPTED_KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.2");
 
 /// What stands between a BEGIN and its END.
 struct Section {
@@ -78,7 +76,8 @@ pub(super) fn key(text: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'
     Err(StoreError::NoKey)
 }
 
-fn decrypt(bytes: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
+/// Decrypts an `EncryptedPrivateKeyInfo` of PKCS8.
+pub(super) fn decrypt(bytes: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
     let info = pkcs8::EncryptedPrivateKeyInfoRef::try_from(bytes).ok();
     let Some(info) = info.filter(|info| info.encryption_algorithm.pbes2().is_some()) else {
         return decrypt_as_in_pkcs12(bytes, password);

@@ -6,11 +6,17 @@
 use ::pkcs12::pfx::Pfx;
 use p12_keystore::error::Error;
 use p12_keystore::{KeyStore, Pkcs12Archive, Pkcs12ImportPolicy};
-use x509_cert::der::asn1::{Any, ObjectIdentifier};
+use x509_cert::der::asn1::{Any, AnyRef, ObjectIdentifier};
 use x509_cert::der::{self, Decode, Encode, Length, Tag};
+
+use super::x509::explicit;
 
 /// The content type `data` of PKCS7.
 pub(super) const DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.7.1");
+/// `pkcs8ShroudedKeyBag`
+pub(super) const ENCRYPTED_KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.2");
+/// `keyBag`
+const PLAIN_KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.1");
 
 const CONSTRUCTED: u8 = 0x20;
 const OCTET_STRING: u8 = 0x04;
@@ -38,13 +44,42 @@ pub(super) fn open(bytes: &[u8], password: &str) -> Result<KeyStore, Error> {
     }
 }
 
+/// Opens a store whose keys have a password of their own. A key for which `decrypt` returns none is left out.
+pub(super) fn open_with(
+    bytes: &[u8],
+    password: &str,
+    decrypt: impl Fn(&[u8]) -> Option<Vec<u8>>,
+) -> Result<KeyStore, Error> {
+    let mut store = Pfx::from_der(&converted(bytes, password)?)?;
+    let mut parts = Vec::<Vec<Any>>::from_der(store.auth_safe.content.value())?;
+    for part in &mut parts {
+        let [kind, wrapper] = &mut part[..] else { continue };
+        if kind.value() != DATA.as_bytes() {
+            continue;
+        }
+        let mut bags = Vec::new();
+        for mut bag in Vec::<Vec<Any>>::from_der(AnyRef::from_der(wrapper.value())?.value())? {
+            if let [kind, key, ..] = &mut bag[..]
+                && kind.value() == ENCRYPTED_KEY.as_bytes()
+            {
+                let Some(plain) = decrypt(key.value()) else { continue };
+                (*kind, *key) = (Any::encode_from(&PLAIN_KEY)?, Any::new(explicit(0), plain)?);
+            }
+            bags.push(bag);
+        }
+        *wrapper = Any::new(explicit(0), Any::new(Tag::OctetString, bags.to_der()?)?.to_der()?)?;
+    }
+    store.auth_safe.content = Any::new(Tag::OctetString, parts.to_der()?)?;
+    KeyStore::from_pkcs12(&store.to_der()?, password, Pkcs12ImportPolicy::Strict)
+}
+
 /// Verifies the MAC of a store in BER, and returns the store in DER, without a MAC.
 fn converted(bytes: &[u8], password: &str) -> Result<Vec<u8>, Error> {
     let envelope = to_der(bytes, Payload::Kept)?;
     let mut store = Pfx::from_der(&envelope)?;
-    // The MAC covers the payload as it was written. It is verified before the payload is parsed, which may fail.
+    // The MAC covers the payload as it was written. It is verified before the payload is parsed and decrypted, which may fail.
     match Pkcs12Archive::from_pkcs12(&envelope, password) {
-        Ok(_) | Err(Error::DerError(_)) => {}
+        Ok(_) | Err(Error::DerError(_) | Error::Pkcs5Error(_) | Error::UnpadError) => {}
         Err(error) => return Err(error),
     }
     let payload = to_der(store.auth_safe.content.value(), Payload::Converted)?;

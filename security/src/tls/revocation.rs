@@ -38,15 +38,14 @@ impl Revocations {
         if lists.is_empty() {
             return Err(StoreError::Revocation("it has no certificate revocation list in PEM or DER".to_owned()));
         }
-        let trusted = trusted.iter().filter_map(|encoded| Certificate::parse(encoded));
-        let trusted: Vec<_> = trusted.map(|certificate| (key(certificate.subject), certificate.key)).collect();
+        let trusted: Vec<_> = trusted.iter().filter_map(|encoded| Certificate::parse(encoded)).collect();
         let mut revoked = Revocations::default();
         for list in &lists {
             let malformed = || StoreError::Damaged("a certificate revocation list is not valid DER".to_owned());
             let List { signed, issuer, entries } = List::parse(list).ok_or_else(malformed)?;
             let rejected = |fault: &str| Err(StoreError::Revocation(format!("the list of {issuer:?} {fault}")));
-            let mut keys = trusted.iter().filter(|(subject, _)| *subject == issuer).peekable();
-            if keys.peek().is_some() && !keys.any(|(_, key)| signatures::is_signed_by(&signed, *key)) {
+            let mut keys = trusted.iter().filter(|ca| key(ca.subject) == issuer).map(|ca| ca.key).peekable();
+            if keys.peek().is_some() && !keys.any(|key| signatures::is_signed_by(&signed, key)) {
                 signatures::check_algorithm(&signed)?;
                 return rejected("is not signed by the CA of that name in the truststore: get that CA's list");
             }
@@ -57,7 +56,21 @@ impl Revocations {
             let entries = entries.iter().filter(|(_, extensions)| !extensions.iter().any(is_removal));
             revoked.0.entry(issuer).or_default().extend(entries.map(|(serial, _)| serial.value().to_vec()));
         }
+        // No path is validated above a certificate in the truststore, so the revocation of its CA is passed down here.
+        while let Some(below) =
+            trusted.iter().find(|it| revoked.check(it).is_ok() && revoked.has_issuer_of(it, &trusted))
+        {
+            revoked.0.entry(key(below.issuer)).or_default().insert(below.serial.value().to_vec());
+        }
         Ok(revoked)
+    }
+
+    /// Whether `trusted` has the intermediate CA that issued a certificate, and only revoked certificates for that CA.
+    fn has_issuer_of(&self, certificate: &Certificate<'_>, trusted: &[Certificate<'_>]) -> bool {
+        let is_revoked = |ca: &Certificate<'_>| !ca.is_self_issued() && self.check(ca).is_err();
+        let has_signed = |ca: &Certificate<'_>| signatures::is_signed_by(&certificate.signed, ca.key);
+        let named = || trusted.iter().filter(|ca| ca.subject == certificate.issuer);
+        named().any(|ca| is_revoked(ca) && has_signed(ca)) && !named().any(|ca| !is_revoked(ca) && has_signed(ca))
     }
 
     /// Fails if the certificate is revoked.

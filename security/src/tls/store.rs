@@ -110,7 +110,7 @@ impl Identity {
         let password = password.unwrap_or_default();
         let found = match Form::of(bytes)? {
             Form::Pem => return Ok(vec![Identity::from_pem(bytes, bytes, key_password)?]),
-            Form::Pkcs12 => Identity::from_pkcs12(bytes, password)?,
+            Form::Pkcs12 => Identity::from_pkcs12(bytes, password, key_password.unwrap_or(password))?,
             Form::Jks => Identity::from_jks(bytes, password, key_password.unwrap_or(password))?,
         };
         let (mut opened, mut first_error) = (Vec::new(), None);
@@ -143,8 +143,21 @@ impl Identity {
         Identity { chain, key }.completed()
     }
 
-    fn from_pkcs12(bytes: &[u8], password: &str) -> Result<Vec<Result<Identity, StoreError>>, StoreError> {
-        let store = open_pkcs12(bytes, password, STORE_PASSWORD)?;
+    fn from_pkcs12(
+        bytes: &[u8],
+        password: &str,
+        key_password: &str,
+    ) -> Result<Vec<Result<Identity, StoreError>>, StoreError> {
+        // Keytool and OpenSSL use one password for everything. Java's `KeyStore` allows another one for each key.
+        let store = open_pkcs12(bytes, password, STORE_PASSWORD).or_else(|error| {
+            match pkcs12::open_with(bytes, password, |key| pem::decrypt(key, key_password).ok()) {
+                Ok(store) if store.private_key_chain().is_some() => Ok(store),
+                Ok(_) if !matches!(error, StoreError::Unreadable(_)) => {
+                    Err(StoreError::WrongPassword(KEY_PASSWORD).for_password(key_password, KEY_PASSWORD))
+                }
+                _ => Err(error),
+            }
+        })?;
         let keys = store.entries().filter_map(|(_, entry)| {
             let KeyStoreEntry::PrivateKeyChain(found) = entry else { return None };
             let chain = found.certs().iter().map(|certificate| certificate.as_der().to_vec().into()).collect();

@@ -154,12 +154,7 @@ impl ServerCertVerifier for Servers {
 pub(super) fn check_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> Result<(), Error> {
     let parsed = Certificate::parse(certificate).ok_or(CertificateError::BadEncoding)?;
     let stand_in = StandIn::new(&parsed, Role::Server)?;
-    let checked = verify_server_name(&ParsedCertificate::try_from(&stand_in.encoded)?, host);
-    let ServerName::DnsName(wanted) = host else { return checked };
-    match names::common_name_as_host(certificate) {
-        Some(name) if name.eq_ignore_ascii_case(wanted.as_ref()) => Ok(()),
-        _ => checked,
-    }
+    verify_server_name(&ParsedCertificate::try_from(&stand_in.encoded)?, host)
 }
 
 #[cfg(test)]

@@ -43,9 +43,40 @@ fn patterns_have_javas_meaning() {
 
 #[test]
 fn invalid_and_unsupported_patterns_are_rejected() {
-    for java in
-        ["(", "a)|(b", "[a", "[b-a]", "a{", "\\", r"\y", r"\k<n>", "(?<n>a)(?<n>b)", "(?c)", r"\p{InGreek}", r"\p{X}"]
-    {
+    for java in [
+        "(",
+        "a)|(b",
+        "[a",
+        "[b-a]",
+        "a{",
+        r"\b{start}",
+        "\\",
+        r"\y",
+        r"\k<n>",
+        "(?<n>a)(?<n>b)",
+        "(?c)",
+        r"\p{InGreek}",
+        r"\p{X}",
+    ] {
         assert!(compile(java).is_err(), "{java}");
+    }
+}
+
+#[test]
+fn rusts_syntax_is_kept_where_javas_reading_is_invalid_or_pointless() {
+    // A pattern, and what its group captures.
+    for (pattern, captured) in [
+        (r"CN=([[:alpha:]]+).*", "Bob"),
+        (r"(?i)cn=([[:lower:][:digit:]]+).*", "Bob1"),
+        (r"CN=([[:^punct:]]+).*", "Bob1"),
+        (r"CN=([[:B:]]+).*", "B"),
+        (r"CN=(?P<name>\u{42}\U0000006f).*", "Bo"),
+        (r"(?U)CN=(.*),.*", "Bob1"),
+        (r"(?U)CN=(.{1,}?),.*", "Bob1,OU=a"),
+        (r"(?U:CN=)(.*),.*", "Bob1,OU=a"),
+        (r"(?U)CN=(\w+).*", "Bob1"),
+    ] {
+        let found = compile(pattern).unwrap().captures("CN=Bob1,OU=a,O=b").unwrap();
+        assert_eq!(found.and_then(|groups| groups.get(1)).map(|group| group.as_str()), Some(captured), "{pattern}");
     }
 }

@@ -1,11 +1,11 @@
 use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, CustomExtension, ExtendedKeyUsagePurpose, IsCa, KeyPair,
-    date_time_ymd,
+    BasicConstraints, CertificateParams, CertifiedIssuer, CustomExtension, DnType, ExtendedKeyUsagePurpose,
+    GeneralSubtree, IsCa, KeyPair, KeyUsagePurpose, NameConstraints, SanType, date_time_ymd,
 };
 
 use super::*;
-use crate::tls::pem;
-use crate::tls::testing::{assert_rejected, ca, generated, in_both_roles, issue, named, named_ca};
+use crate::tls::testing::{assert_rejected, ca, generated, in_both_roles, issue, named, named_ca, with_subject};
+use crate::tls::{pem, trust};
 
 const CAS: &[u8] = generated!("cas.pem");
 
@@ -19,8 +19,10 @@ fn critical(oid: &[u64], content: &[u8]) -> CustomExtension {
 fn through_intermediates(change: impl Fn(&mut CertificateParams, &mut CertificateParams)) -> [Result<(), String>; 2] {
     let (root, mut own, mut upper) = (ca("root"), named("own"), named_ca("upper"));
     change(&mut own, &mut upper);
+    let mut lower = named_ca("lower");
+    lower.subject_alt_names.clear();
     let upper = CertifiedIssuer::signed_by(upper, KeyPair::generate().unwrap(), &root).unwrap();
-    let lower = CertifiedIssuer::signed_by(named_ca("lower"), KeyPair::generate().unwrap(), &upper).unwrap();
+    let lower = CertifiedIssuer::signed_by(lower, KeyPair::generate().unwrap(), &upper).unwrap();
     in_both_roles((issue(&lower, &own) + &upper.pem() + &lower.pem()).as_bytes(), root.pem().as_bytes(), &[])
 }
 
@@ -40,6 +42,30 @@ fn common_name_of_a_version_1_certificate_is_subject_to_name_constraints() {
 }
 
 #[test]
+fn common_name_of_a_server_with_only_ip_addresses_is_subject_to_name_constraints() {
+    let server_below = |permitted: &str| {
+        let [_, server] = through_intermediates(|own, upper| {
+            *own = named("localhost");
+            own.subject_alt_names = vec![SanType::IpAddress([127, 0, 0, 1].into())];
+            let permitted_subtrees = vec![GeneralSubtree::DnsName(permitted.to_owned())];
+            upper.name_constraints = Some(NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
+        });
+        server
+    };
+    server_below("localhost").unwrap();
+    assert_rejected(server_below("example.com"), "NameConstraintViolation");
+}
+
+#[test]
+fn most_specific_common_name_is_the_host_and_may_be_a_wildcard() {
+    let second = DnType::CustomDnType(vec![2, 5, 4, 3]);
+    let certificate = with_subject(&[(DnType::CommonName, "computers"), (second, "*.example.com")]);
+    for (host, matches) in [("a.example.com", true), ("a.b.example.com", false), ("computers", false)] {
+        assert_eq!(trust::check_host(&certificate, &host.try_into().unwrap()).is_ok(), matches, "{host}");
+    }
+}
+
+#[test]
 fn unusual_but_valid_extensions_are_accepted() {
     let keystore = generated!("unusual.pem");
     assert_eq!(in_both_roles(keystore, CAS, &[]), [Ok(()), Ok(())]);
@@ -55,7 +81,8 @@ fn unusual_but_valid_extensions_are_accepted() {
 #[test]
 fn constraints_of_the_path_are_enforced() {
     type Change = fn(&mut CertificateParams, &mut CertificateParams);
-    let cases: [(Change, &str); 7] = [
+    let cases: [(Change, &str); 8] = [
+        (|_, upper| upper.key_usages = vec![KeyUsagePurpose::DigitalSignature], "EndEntityUsedAsCa"),
         (|own, _| own.custom_extensions.push(critical(&[1, 2, 3], &[5, 0])), "CriticalExtension"),
         (|_, upper| upper.custom_extensions.push(critical(&[1, 2, 3], &[5, 0])), "CriticalExtension"),
         (

@@ -74,3 +74,26 @@ fn truncated_or_deeply_nested_ber_is_rejected() {
     assert!(to_der(&[SEQUENCE, 0x80].repeat(100_000), Payload::Kept).is_err());
     assert!(to_der(&[[SEQUENCE, 0x89].as_slice(), &[0xff; 9]].concat(), Payload::Kept).is_err());
 }
+
+#[test]
+fn key_may_have_another_password_than_the_store() {
+    let original = open(STORE, "").unwrap();
+    let written = |password| {
+        let writer = original.writer(password).encryption_iterations(1).mac_iterations(1);
+        let store = Pfx::from_der(&writer.write().unwrap()).unwrap();
+        (Vec::<Vec<Any>>::from_der(store.auth_safe.content.value()).unwrap(), store)
+    };
+    let ((mut parts, mut store), (mut keys, _)) = (written("store"), written("key"));
+    parts.retain(|part| part[0].value() != DATA.as_bytes());
+    keys.retain(|part| part[0].value() == DATA.as_bytes());
+    store.auth_safe.content = Any::new(Tag::OctetString, [parts, keys].concat().to_der().unwrap()).unwrap();
+    let opened = |store: &Pfx, key_password| {
+        Identity::from_store(&store.to_der().unwrap(), Some("store"), key_password).map(|found| found.key)
+    };
+    // The MAC is still that of the store with one password.
+    assert_eq!(opened(&store, Some("key")), Err(StoreError::WrongPassword("ssl.keystore.password")));
+    store.mac_data = None;
+    assert_eq!(opened(&store, Some("key")).unwrap(), Identity::from_store(STORE, None, None).unwrap().key);
+    let error = opened(&store, Some("wrong")).unwrap_err();
+    assert_eq!(error, StoreError::WrongPassword("ssl.key.password"));
+}

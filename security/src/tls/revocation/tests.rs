@@ -1,8 +1,10 @@
-use rcgen::{CertificateRevocationListParams, KeyIdMethod, RevocationReason, RevokedCertParams, date_time_ymd};
+use rcgen::{
+    CertificateRevocationListParams, KeyIdMethod, KeyPair, RevocationReason, RevokedCertParams, date_time_ymd,
+};
 
 use crate::tls::Settings;
 use crate::tls::reload::{Active, Usage};
-use crate::tls::testing::{Ca, assert_rejected, ca, connect, generated, issue, named, settings};
+use crate::tls::testing::{Ca, assert_rejected, ca, connect, generated, issue, named, named_ca, settings};
 
 /// A list that is overdue for its next update.
 fn list(ca: &Ca, serial: u64, reason: RevocationReason) -> String {
@@ -60,6 +62,24 @@ fn version_1_list_in_der_revokes_an_intermediate_ca() {
         let good = of(generated!("by-pss-key.pem"));
         connect(&good, &good).unwrap();
         assert_rejected(connect(&of(below), &good), "is revoked");
+    }
+}
+
+#[test]
+fn revoking_a_ca_revokes_the_certificates_below_it_in_the_truststore() {
+    let (root, mut upper) = (ca("root"), named_ca("upper"));
+    upper.serial_number = Some(7.into());
+    let upper = Ca::signed_by(upper, KeyPair::generate().unwrap(), &root).unwrap();
+    let lower = Ca::signed_by(named_ca("lower"), KeyPair::generate().unwrap(), &upper).unwrap();
+    let (listed, unlisted) = (numbered(&lower, 1), numbered(&lower, 2));
+    let truststore = listed.clone() + &lower.pem() + &upper.pem() + &root.pem();
+    for client in [listed, unlisted] {
+        let with_revoked = |serial| {
+            let of = |keystore: &str| with_list(keystore, &truststore, revoking(&root, serial));
+            connect(&of(&client), &of(&numbered(&root, 1)))
+        };
+        with_revoked(8).unwrap();
+        assert_rejected(with_revoked(7), "is revoked");
     }
 }
 
