@@ -9,8 +9,9 @@ import struct
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import TypeVar
 
 from launcher import RUNNING, Nodes, cpu_seconds, memory
 from runner import ROOT
@@ -22,6 +23,7 @@ from wire import Broker, Reader, string  # noqa: E402
 METADATA, LIST_OFFSETS, CREATE_TOPICS, DELETE_TOPICS, DESCRIBE_CONFIGS = 3, 2, 19, 20, 32
 ELECT_LEADERS, ALTER_CONFIGS, DESCRIBE_QUORUM = 43, 44, 55
 IDS = (1, 2, 3)
+T = TypeVar("T")
 # Every wait ends after so long.
 PATIENCE_S = {"jackdaw": 60, "kafka": 180}
 
@@ -29,7 +31,7 @@ PATIENCE_S = {"jackdaw": 60, "kafka": 180}
 class Connection(Broker):
     """A connection on which answers may also be awaited later."""
 
-    def __init__(self, port, timeout=10):
+    def __init__(self, port: int, timeout: float = 10) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
@@ -156,7 +158,7 @@ class Cluster:
         """Bytes of all nodes together; anonymous memory by default."""
         return sum(memory(process.pid, field) for process in self.processes.values())
 
-    def wait(self, what, look, pause=0.02, patience=None):
+    def wait(self, what: str, look: Callable[[], T], pause: float = 0.02, patience: float | None = None) -> T:
         until = time.monotonic() + (patience or self.patience)
         while time.monotonic() < until:
             try:
@@ -228,7 +230,7 @@ class Cluster:
         body = struct.pack(">i", len(names)) + b"".join(map(string, names)) + struct.pack(">i", 60_000)
         self.ask_any(DELETE_TOPICS, 1, body)
 
-    def wait_whole(self, names, partitions, pause=0.02):
+    def wait_whole(self, names: Sequence[str], partitions: int, pause: float = 0.02) -> None:
         """Until every partition of each topic has a leader and three replicas in sync, as every node sees it."""
         def whole(node):
             topics = self.topics(names, node)
