@@ -29,7 +29,7 @@ use crate::stop::Stop;
 use crate::timestamp::{self, TimeArgument};
 pub(crate) use format::Message;
 use format::{JsonStyle, Printer};
-use session::{Mode, PARTITION_MAX_BYTES, Plan};
+use session::{Mode, OnOutage, PARTITION_MAX_BYTES, Plan};
 use sink::{Sink, StandardOutput};
 use start::Start;
 use subscription::{Matcher, Subscription, TopicPartition};
@@ -155,6 +155,7 @@ pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
         isolation: if args.isolation == Some(Isolation::Uncommitted) { READ_UNCOMMITTED } else { READ_COMMITTED },
         partition_max_bytes: PARTITION_MAX_BYTES,
         idle_timeout: None,
+        on_outage: OnOutage::Fail,
     };
     session::run(client, plan, sink, &mut stop).await.map(drop)
 }

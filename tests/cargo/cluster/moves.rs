@@ -86,7 +86,7 @@ fn a_preferred_leader_leads_again_when_it_is_asked_for_and_the_replicas_of_a_top
 
 #[test]
 fn reassign_with_a_pattern_changes_only_the_matching_topics() {
-    let mut cluster = Cluster::start(3);
+    let cluster = Cluster::start(3);
     for topic in ["orders-eu", "orders-us", "payments"] {
         cluster.create_topic(topic, 1, 1, &[]);
     }

@@ -21,12 +21,26 @@ use crate::client::{Client, ClientError, Topic};
 /// Answers read ahead of the printer.
 const READ_AHEAD: usize = 2;
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
-/// How long a partition may fail before that is told.
-const PATIENCE: Duration = Duration::from_secs(30);
 /// How often new partitions are looked for.
 pub(super) const REFRESH: Duration = Duration::from_secs(5);
 
-/// What is heard of partitions.
+/// What a consumer does when none of its partitions can be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OnOutage {
+    /// It fails once that has lasted for a while.
+    Fail,
+    /// It warns and retries without limit, as Kafka's consumers do.
+    Retry,
+}
+
+impl OnOutage {
+    /// How long a partition may fail before it is reported.
+    fn report_delay(self) -> Duration {
+        Duration::from_secs(if self == OnOutage::Fail { 30 } else { 2 })
+    }
+}
+
+/// What happens to partitions.
 pub(super) enum News {
     /// Reading begins.
     Began(TopicPartition, Range),
@@ -35,6 +49,8 @@ pub(super) enum News {
     Stuck(TopicPartition, ClientError),
     /// It can be read again.
     Freed(TopicPartition),
+    /// Its topic was deleted. If that is recreated, it is read from its beginning.
+    Deleted(TopicPartition),
 }
 
 /// What came of one partition.
@@ -60,6 +76,16 @@ pub(super) struct Scope {
     pub(super) end: Option<Start>,
     /// The topics whose new partitions are read too.
     pub(super) follows: Option<Subscription>,
+    pub(super) on_outage: OnOutage,
+}
+
+impl Scope {
+    /// Whether reading continues without this topic when it is deleted.
+    fn may_lose(&self, topic: &str) -> bool {
+        self.follows
+            .as_ref()
+            .is_some_and(|it| self.on_outage == OnOutage::Retry || it.names.iter().all(|name| name != topic))
+    }
 }
 
 /// News, or an error that ends it all.
@@ -159,6 +185,11 @@ impl Driver {
             let topic = topics[&partition.0].as_ref().map_err(ClientError::clone);
             match topic.and_then(|topic| topic.leader(partition.1)) {
                 Ok(leader) => drop(by_leader.entry(leader).or_default().insert(partition, place)),
+                Err(error) if error.is_unknown_topic() && self.scope.may_lose(&partition.0) => {
+                    self.known.remove(&partition);
+                    self.failing.remove(&partition);
+                    self.tell(News::Deleted(partition)).await;
+                }
                 Err(error) => {
                     self.waiting.insert(partition.clone(), place);
                     self.fail(partition, error).await?;
@@ -205,7 +236,7 @@ impl Driver {
         }
         let failing =
             self.failing.entry(partition.clone()).or_insert_with(|| Failing { since: Instant::now(), is_told: false });
-        if !failing.is_told && failing.since.elapsed() > PATIENCE {
+        if !failing.is_told && failing.since.elapsed() > self.scope.on_outage.report_delay() {
             failing.is_told = true;
             self.tell(News::Stuck(partition, error)).await;
         }

@@ -78,6 +78,10 @@ impl Member {
         }
     }
 
+    pub(super) fn is_subscribed(&self, topic: &str) -> bool {
+        self.topics.contains(topic)
+    }
+
     /// Joins the group, or joins it again; returns the partitions that are ours.
     pub(crate) async fn join(&mut self) -> Result<Vec<TopicPartition>, ClientError> {
         let mut deadline = Instant::now() + JOIN_PATIENCE;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 
+pub(crate) use super::fetcher::OnOutage;
 use super::fetcher::{Fetched, Fetcher, News, REFRESH, Scope};
 use super::member::{HEARTBEAT_INTERVAL, Member, MemberState};
 use super::sink::{Origin, Sink};
@@ -34,6 +35,7 @@ pub(crate) struct Plan {
     pub(crate) partition_max_bytes: i32,
     /// The run ends when no record has arrived for this long.
     pub(crate) idle_timeout: Option<Duration>,
+    pub(crate) on_outage: OnOutage,
 }
 
 /// Which of the subscribed partitions this consumer reads.
@@ -66,6 +68,7 @@ pub(crate) async fn run(client: Arc<Client>, plan: Plan, sink: Sink<'_>, stop: &
         partition_max_bytes: plan.partition_max_bytes,
         end: plan.end,
         follows: follows.then(|| plan.subscription.clone()),
+        on_outage: plan.on_outage,
     };
     let (last_record, activity) = watch::channel(Instant::now());
     let idle = idle(activity, plan.idle_timeout);
@@ -172,7 +175,13 @@ impl Session<'_, '_> {
     /// Reads as a member of the group until the plan is complete. May be cancelled at any await.
     async fn read_in_group(&mut self, member: &mut Member) -> Result<(), CliError> {
         loop {
-            let mut fetcher = self.join(member).await?;
+            let mut fetcher = match self.join(member).await {
+                Err(CliError::Client(error)) if error.is_retriable() && self.plan.on_outage == OnOutage::Retry => {
+                    output::complain(&format_args!("cannot join the group, retrying: {error}"));
+                    continue;
+                }
+                joined => joined?,
+            };
             let (mut heartbeat, mut commit) = (ticks(HEARTBEAT_INTERVAL), ticks(COMMIT_INTERVAL));
             let mut refresh = ticks(REFRESH);
             loop {
@@ -204,8 +213,9 @@ impl Session<'_, '_> {
     async fn join(&mut self, member: &mut Member) -> Result<Fetcher, CliError> {
         let started = Instant::now();
         let partitions = member.join().await?;
-        // The old positions must not be committed in the new generation.
+        // The old positions must not be committed in the new generation, nor apply to a recreated topic.
         self.printed.append(&mut self.positions);
+        self.printed.retain(|(topic, _), _| member.is_subscribed(topic));
         self.sink.rebalanced(started.elapsed());
         let committed = member.committed(&partitions).await?;
         let start = |partition: TopicPartition| {
@@ -269,8 +279,15 @@ impl Session<'_, '_> {
             }
             News::Fetched(fetched) => self.print(&fetched)?,
             News::Freed(partition) => drop(self.stuck.remove(&partition)),
+            News::Deleted(partition) => {
+                output::complain(&format_args!("{} was deleted", label(&partition)));
+                self.awaited.remove(&partition);
+                self.positions.remove(&partition);
+                self.stuck.remove(&partition);
+            }
             News::Stuck(partition, error) => {
-                if self.plan.end.is_none() && self.stuck.len() + 1 >= self.awaited.len() + self.positions.len() {
+                let is_outage = self.stuck.len() + 1 >= self.awaited.len() + self.positions.len();
+                if is_outage && self.plan.end.is_none() && self.plan.on_outage == OnOutage::Fail {
                     return Err(error.into());
                 }
                 output::complain(&format_args!("cannot read {}, retrying: {error}", label(&partition)));

@@ -11,7 +11,7 @@ use clap::ValueEnum;
 use super::options::{Options, retry, usage};
 use super::print_error;
 use crate::client::{Client, READ_COMMITTED, READ_UNCOMMITTED, Topic};
-use crate::consume::session::{Mode, PARTITION_MAX_BYTES, Plan};
+use crate::consume::session::{Mode, OnOutage, PARTITION_MAX_BYTES, Plan};
 use crate::consume::start::Start;
 use crate::consume::subscription::{Matcher, Subscription, partitions_of};
 use crate::human;
@@ -136,6 +136,7 @@ impl ClientProperties {
                 .parsed("max.partition.fetch.bytes", PARTITION_MAX_BYTES)?
                 .clamp(1, MAX_FETCH_BYTES),
             idle_timeout,
+            on_outage: OnOutage::Retry,
         };
         let creates = self.parsed("allow.auto.create.topics", true)?;
         let (client, topics) = retry(idle_timeout, async || {

@@ -2,10 +2,14 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command};
+use std::sync::Arc;
 
+use jackdaw_test_support::Broker;
+use jackdaw_test_support::broker::Options;
 use jackdaw_test_support::commands::{self, Ended, finish};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use tokio::net::TcpSocket;
 
 use super::{Cli, sorted};
 
@@ -25,6 +29,12 @@ impl Cli {
 /// Reads the next lines that a running consumer prints. It must print no others meanwhile.
 fn next_lines(consumer: &mut Child, count: usize) -> Vec<String> {
     BufReader::new(consumer.stdout.as_mut().unwrap()).lines().take(count).map(Result::unwrap).collect()
+}
+
+/// Reads standard error until a line has this text.
+fn wait_for_warning(consumer: &mut Child, text: &str) {
+    let mut lines = BufReader::new(consumer.stderr.as_mut().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap().contains(text)), "it exited without {text:?}");
 }
 
 fn terminate(consumer: Child) -> Ended {
@@ -104,6 +114,50 @@ fn the_console_consumer_waits_for_matching_topics_until_its_timeout() {
         cli.run_record_tool(&format!("kafka-console-producer --topic {topic}"), topic).expect(0);
     }
     assert_eq!(finish(consumer, "").expect(0).out, "console-late-b\n");
+}
+
+#[test]
+fn the_console_consumer_warns_of_an_outage_and_continues_after_it() {
+    let mut cli = Cli { broker: Arc::new(Broker::start()) };
+    cli.run_record_tool("kafka-console-producer --topic outage", "before\n").expect(0);
+    let line = "kafka-console-consumer --topic outage --from-beginning --max-messages 2";
+    let mut consumer = cli.record_tool(line).spawn().unwrap();
+    assert_eq!(next_lines(&mut consumer, 1), ["before"]);
+    let broker = Arc::get_mut(&mut cli.broker).unwrap();
+    broker.kill();
+    // Keeps other tests from taking the port.
+    let reserved = TcpSocket::new_v4().unwrap();
+    reserved.set_reuseaddr(true).unwrap();
+    reserved.bind(broker.address()).unwrap();
+    wait_for_warning(&mut consumer, "cannot read outage[0], retrying");
+    let address = broker.address();
+    broker.start_again_with(Options::new().argument("--listen").argument(address));
+    cli.write(&["produce", "outage"], "after\n");
+    assert_eq!(finish(consumer, "").expect(0).out, "after\n");
+}
+
+#[test]
+fn a_recreated_topic_is_consumed_from_its_beginning() {
+    let cli = Cli::new();
+    let create = |lines: &str| {
+        cli.ok(&["topic", "create", "console-recreated", "-p", "1"]);
+        cli.write(&["produce", "console-recreated"], lines);
+    };
+    create("old\n");
+    let mut consumers = [
+        "kafka-console-consumer --topic console-recreated --from-beginning --max-messages 2",
+        "consume console-recreate? --from-beginning --max-messages 2",
+    ]
+    .map(|line| cli.record_tool(line).spawn().unwrap());
+    for consumer in &mut consumers {
+        assert_eq!(next_lines(consumer, 1), ["old"]);
+    }
+    cli.ok(&["topic", "delete", "console-recreated", "--yes"]);
+    for consumer in &mut consumers {
+        wait_for_warning(consumer, "console-recreated[0] was deleted");
+    }
+    create("first\nsecond\n");
+    assert_eq!(consumers.map(|consumer| finish(consumer, "").expect(0).out), ["first\n", "first\n"]);
 }
 
 #[test]
