@@ -83,11 +83,12 @@ const KAFKA_VERSION: &str = "4.3.1";
 
 fn select(arguments: &[OsString]) -> Option<(&'static Tool, &[OsString])> {
     let find = |name: &OsStr| {
-        let name = name.to_str()?;
+        // An image's entry point gets the path of a script as its first argument.
+        let name = Path::new(name).file_name()?.to_str()?;
         TOOLS.iter().copied().find(|tool| tool.name == name.strip_suffix(".sh").unwrap_or(name))
     };
     let (program, rest) = arguments.split_first()?;
-    if let Some(tool) = Path::new(program).file_name().and_then(find) {
+    if let Some(tool) = find(program) {
         return Some((tool, rest));
     }
     let (command, rest) = rest.split_first()?;
@@ -125,10 +126,13 @@ fn joined(items: impl IntoIterator<Item = impl Display>, separator: &str) -> Str
 }
 
 /// Prints one line to standard output. Tabs pass, because Kafka's formats contain them; other unsafe characters are
-/// escaped.
+/// escaped. As in Java, a closed pipe is no error, because the tool may still have changes to make.
 fn print(text: &str) -> Result<(), CliError> {
     let cells: Vec<String> = text.split('\t').map(output::visible).collect();
-    writeln!(io::stdout(), "{}", cells.join("\t")).map_err(CliError::stdout)
+    match writeln!(io::stdout(), "{}", cells.join("\t")) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(CliError::stdout(error)),
+        _ => Ok(()),
+    }
 }
 
 /// Prints one escaped line to standard error, without a prefix.

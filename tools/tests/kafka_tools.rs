@@ -123,3 +123,33 @@ fn a_command_config_may_be_a_pipe() {
     let rejected = commands::run(&mut command(repository(), &line), "security.protocol=NONSENSE\n").expect(1);
     assert!(rejected.err.contains("security.protocol"), "{}", rejected.err);
 }
+
+#[test]
+fn the_first_argument_may_be_the_path_of_a_script() {
+    assert_eq!(run(repository(), "/opt/kafka/bin/kafka-storage.sh random-uuid").expect(0).out.trim().len(), 22);
+}
+
+#[test]
+fn a_tool_does_its_work_although_its_output_is_closed() {
+    let scratch = tempfile::tempdir().unwrap();
+    std::fs::write(scratch.path().join("server"), "log.dirs=data\n").unwrap();
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let line = format!("kafka-storage format -t {CLUSTER_ID} -c server");
+    assert!(command(scratch.path(), &line).stdout(writer).status().unwrap().success());
+    assert!(scratch.path().join("data/format.json").exists());
+}
+
+#[test]
+fn the_configs_of_a_group_need_no_cluster_permission() {
+    let broker = Options::new()
+        .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .set("allow.everyone.if.no.acl.found", true)
+        .start();
+    let tool = |line: &str| run(repository(), &format!("{line} --bootstrap-server {}", broker.address()));
+    tool("kafka-configs --alter --group orders --add-config consumer.session.timeout.ms=50000").expect(0);
+    tool("acl add --cluster --deny-principal User:* --operation DescribeConfigs").expect(0);
+    tool("kafka-configs --describe --entity-type client-metrics").expect(1);
+    let described = tool("kafka-configs --describe --group orders").expect(0).out;
+    assert!(described.contains("consumer.session.timeout.ms=50000"), "{described}");
+}

@@ -61,6 +61,11 @@ public class ToolServer {
         };
         Exit.setExitProcedure(end);
         Exit.setHaltProcedure(end);
+        // The console producer sends its last records in a shutdown hook.
+        List<Runnable> hooks = new ArrayList<>();
+        Exit.setShutdownHookAdder((name, hook) -> {
+            if (name.startsWith("producer-")) hooks.add(hook);
+        });
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line; (line = lines.readLine()) != null; ) {
             String[] words = line.split("\t");
@@ -73,6 +78,8 @@ public class ToolServer {
                 err.target = errors;
                 System.setIn(input);
                 ended = run(classes.get(words[1]), Arrays.copyOfRange(words, 2, words.length));
+                hooks.forEach(Runnable::run);
+                hooks.clear();
                 System.out.flush();
                 System.err.flush();
             }

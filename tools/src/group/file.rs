@@ -133,7 +133,8 @@ fn parse_lines(text: &str, group: &str) -> Result<Vec<(String, Entry)>, String> 
     Ok(entries)
 }
 
-fn unquote(field: &str) -> String {
+/// The text of a CSV field.
+pub(crate) fn unquote(field: &str) -> String {
     let field = field.trim();
     let quoted = field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
     quoted.map_or_else(|| field.to_owned(), |text| text.replace("\"\"", "\""))

@@ -251,10 +251,13 @@ pub(super) fn usage(message: impl Into<String>) -> CliError {
     CliError::Usage(message.into())
 }
 
-/// Parses a list of bootstrap servers. Java's clients ignore a listener name before an address: `PLAINTEXT://`.
+/// Parses a list of bootstrap servers. Java's clients ignore a listener name before an address (`PLAINTEXT://`), and
+/// take an empty host for `localhost`.
 fn addresses(list: &str) -> Result<Vec<String>, CliError> {
     let parse = |text: &str| {
-        output::address(text.split_once("://").map_or(text, |(_, address)| address))
+        let address = text.split_once("://").map_or(text, |(_, address)| address).trim();
+        let host = if address.rfind(':') == Some(0) { "localhost" } else { "" };
+        output::address(&format!("{host}{address}"))
             .map_err(|error| usage(format!("Invalid url in bootstrap.servers: {text}: {error}")))
     };
     list.split(',').filter(|text| !text.trim().is_empty()).map(parse).collect()

@@ -122,12 +122,14 @@ async fn execute(options: &Options, action: &str) -> Result<(), CliError> {
 async fn select(client: &Client, options: &Options, must_exist: bool) -> Result<Vec<Topic>, CliError> {
     let mut topics: Vec<Topic> = client.topics().await?.into_values().collect();
     topics.retain(|topic| !(topic.internal && options.has("exclude-internal")));
-    let id = options.value("topic-id")?.filter(|_| options.has("describe"));
+    let id = options.value("topic-id")?.filter(|id| options.has("describe") && *id != id_text(uuid::Uuid::nil()));
     let wanted = match (id, options.value("topic")?) {
         (Some(id), _) => {
             topics.retain(|topic| id_text(topic.id) == id);
             format!("TopicId '{id}'")
         }
+        // As in Kafka, an empty pattern selects nothing and is no error.
+        (None, Some("")) => return Ok(Vec::new()),
         (None, Some(pattern)) => {
             let filter = TopicFilter::new(pattern)?;
             topics.retain(|topic| filter.matches(&topic.name));

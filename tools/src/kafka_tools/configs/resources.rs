@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use jackdaw_protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
+use jackdaw_protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest, ResponseError};
 
 use super::{Entity, singular};
 use crate::admin::groups;
@@ -42,7 +42,14 @@ fn dynamic_source(code: i8, name: &str) -> &'static str {
 }
 
 pub(super) async fn describe(client: &Client, code: i8, (kind, name): Entity<'_>, all: bool) -> Result<(), CliError> {
-    let mut names = existing(client, code).await?;
+    let mut names = match existing(client, code).await {
+        // Listing needs a cluster permission and Kafka 4.1; describing one group does not.
+        Err(error) if code == RESOURCE_GROUP && cannot_list(&error) => match name {
+            Some(name) => vec![name.to_owned()],
+            None => group_names(client).await?,
+        },
+        names => names?,
+    };
     match name {
         None if code == RESOURCE_BROKER_LOGGER => {
             return Err(usage("An entity name must be specified with --describe of broker-loggers"));
@@ -81,9 +88,18 @@ async fn existing(client: &Client, code: i8) -> Result<Vec<String>, ClientError>
     ClientError::check("config resources", response.error_code, None)?;
     let mut names: BTreeSet<String> = response.config_resources.iter().map(|it| it.resource_name.to_string()).collect();
     if code == RESOURCE_GROUP {
-        names.extend(groups::list(client).await?.groups.into_iter().map(|listed| listed.group));
+        names.extend(group_names(client).await?);
     }
     Ok(names.into_iter().collect())
+}
+
+async fn group_names(client: &Client) -> Result<Vec<String>, ClientError> {
+    Ok(groups::list(client).await?.groups.into_iter().map(|listed| listed.group).collect())
+}
+
+fn cannot_list(error: &ClientError) -> bool {
+    let is_denied = error.code() == Some(ResponseError::ClusterAuthorizationFailed);
+    is_denied || matches!(error, ClientError::Unsupported { .. } | ClientError::Encode { .. })
 }
 
 /// The configs of a resource with their synonyms, by name.

@@ -11,7 +11,7 @@ use crate::consume::start::{self, Start};
 use crate::group::file;
 use crate::human;
 use crate::kafka_tools::options::{Flag, Options, usage};
-use crate::kafka_tools::{print, print_error};
+use crate::kafka_tools::{joined, print, print_error};
 use crate::output::CliError;
 
 pub(super) const FLAGS: &[Flag] = &[
@@ -70,12 +70,19 @@ pub(super) async fn reset(client: &Client, options: &Options) -> Result<(), CliE
     }
     if options.has("export") {
         let first = usize::from(options.values("group").len() == 1);
-        rows.iter().try_for_each(|row| print(&row[first..].join(",")))?;
+        rows.iter().try_for_each(|row| print(&joined(row[first..].iter().map(|cell| csv_field(cell)), ",")))?;
         return print("");
     }
     rows.insert(0, row(&["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]));
     print("")?;
     print_rows(&rows, &[width(&rows, 0, 15), width(&rows, 1, 15), 10, 0])
+}
+
+/// Quotes a field when Kafka's CSV library does: if it is long, or has a character that sorts before the dash.
+fn csv_field(text: &str) -> String {
+    const LONGEST_UNQUOTED: usize = 24;
+    let is_plain = text.encode_utf16().count() <= LONGEST_UNQUOTED && text.chars().all(|character| character >= '-');
+    if is_plain { text.to_owned() } else { format!("\"{}\"", text.replace('"', "\"\"")) }
 }
 
 fn target(options: &Options) -> Result<Target, CliError> {
@@ -105,7 +112,7 @@ fn target(options: &Options) -> Result<Target, CliError> {
 /// The offsets of a group in a file. If several groups are reset, a line counts only for the group that it names.
 fn planned(text: &str, group: &str, options: &Options) -> Result<Offsets, CliError> {
     let is_single = options.values("group").len() == 1;
-    let names_group = |line: &str| line.rsplitn(4, ',').nth(3).is_some_and(|name| name.trim_matches('"') == group);
+    let names_group = |line: &str| line.rsplitn(4, ',').nth(3).is_some_and(|name| file::unquote(name) == group);
     let lines: Vec<&str> = text.lines().map(|line| if is_single || names_group(line) { line } else { "" }).collect();
     if lines.iter().all(|line| line.is_empty()) {
         report(&format!("No reset plan for group {group} found"))?;

@@ -43,3 +43,8 @@ fn an_unsupported_flag_is_named() {
 fn listener_names_before_addresses_are_ignored() {
     assert_eq!(addresses("PLAINTEXT://a:1, b:2,").unwrap(), ["a:1", "b:2"]);
 }
+
+#[test]
+fn an_empty_host_is_localhost() {
+    assert_eq!(addresses(":1, PLAINTEXT://:2,[::1]:3").unwrap(), ["localhost:1", "localhost:2", "[::1]:3"]);
+}
