@@ -1,7 +1,7 @@
 //! Authenticates this node to another before the first request on a connection, and re-authenticates before the session
 //! expires.
 
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -12,7 +12,7 @@ use jackdaw_protocol::login::{self, Ask, Login, Step};
 use jackdaw_security::sasl::client::{Credentials, Next};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use super::connection::Link;
+use super::connection::{Exclusive, Link};
 
 /// Of the time that a login holds, this part may pass before the next.
 const RENEW_AT: f64 = 0.8;
@@ -50,9 +50,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Way for Fresh<'_, S> {
     }
 }
 
-impl Way for Arc<Link> {
+/// A connection that is in use. Apache Kafka closes it if another request arrives within the SASL exchange.
+struct InUse<'a> {
+    link: &'a Link,
+    /// Taken by the first request, so that other calls do not wait for an OAuth server.
+    exclusive: Option<Exclusive<'a>>,
+}
+
+impl Way for InUse<'_> {
     async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
-        self.call(ask.key, ask.version, ask.body).await.map_err(|error| error.to_string())
+        let exclusive = match self.exclusive.take() {
+            Some(exclusive) => exclusive,
+            None => self.link.exclusive().await,
+        };
+        self.exclusive.insert(exclusive).call(ask.key, ask.version, ask.body).await.map_err(|error| error.to_string())
     }
 }
 
@@ -87,12 +98,13 @@ pub(crate) async fn first<S: AsyncRead + AsyncWrite + Unpin>(
     log_in(&mut fresh, login).await
 }
 
-/// Logs in again in time, between other requests, until the connection ends.
+/// Re-authenticates before each session expires, until the connection ends.
 pub(crate) async fn renew(link: Weak<Link>, login: NodeLogin, mut session: Duration) {
     loop {
         tokio::time::sleep(session.mul_f64(RENEW_AT).max(LEAST)).await;
-        let Some(mut link) = link.upgrade().filter(|link| link.is_open()) else { return };
-        match log_in(&mut link, &login).await {
+        let Some(link) = link.upgrade().filter(|link| link.is_open()) else { return };
+        let mut in_use = InUse { link: &link, exclusive: None };
+        match log_in(&mut in_use, &login).await {
             Ok(Some(next)) => session = next,
             Ok(None) => return,
             Err(error) => {

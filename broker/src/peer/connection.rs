@@ -16,7 +16,7 @@ use jackdaw_protocol::messages::{self, Decodable, Request};
 use jackdaw_protocol::{guard, wire};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, RwLock, RwLockWriteGuard, Semaphore, mpsc, oneshot, watch};
 
 use super::{PeerConfig, PeerError};
 use crate::net::buffers;
@@ -52,10 +52,25 @@ pub(crate) struct Link {
     requests: mpsc::UnboundedSender<Outbound>,
     /// Bounds the queue and what is in flight together.
     places: Arc<Semaphore>,
+    /// Shared while a call queues its request, and held by an [`Exclusive`].
+    sending: RwLock<()>,
     ended: watch::Receiver<Option<PeerError>>,
     close: Arc<Notify>,
     answered: watch::Receiver<bool>,
     address: String,
+}
+
+/// The sole use of a connection for several requests in a row. Other calls wait until it is dropped.
+pub(super) struct Exclusive<'a> {
+    link: &'a Link,
+    _sending: RwLockWriteGuard<'a, ()>,
+}
+
+impl Exclusive<'_> {
+    /// Like [`Link::call`].
+    pub(super) async fn call(&self, key: i16, version: i16, body: Bytes) -> Result<Bytes, PeerError> {
+        self.link.send(key, version, body).await?.await.map_err(|_| self.link.why())
+    }
 }
 
 impl Link {
@@ -68,7 +83,7 @@ impl Link {
         let (client_id, timeout, limit) = (config.client_id.clone(), config.request_timeout, config.max_answer_bytes);
         let flight = Flight { address: address.clone(), pending: Mutex::new(VecDeque::new()) };
         let close = Arc::new(Notify::new());
-        let link = Link { requests, places, ended, close: close.clone(), answered, address };
+        let link = Link { requests, places, sending: RwLock::new(()), ended, close: close.clone(), answered, address };
         tokio::spawn(async move {
             let (from, to) = stream.split();
             let why = tokio::select! {
@@ -88,10 +103,22 @@ impl Link {
 
     /// Sends a request and waits for the bytes of its answer, without their header. There is no deadline in here.
     pub(crate) async fn call(&self, key: i16, version: i16, body: Bytes) -> Result<Bytes, PeerError> {
+        let sending = self.sending.read().await;
+        let response = self.send(key, version, body).await?;
+        drop(sending);
+        response.await.map_err(|_| self.why())
+    }
+
+    /// Holds back later calls. Requests that are in flight still get their responses.
+    pub(super) async fn exclusive(&self) -> Exclusive<'_> {
+        Exclusive { link: self, _sending: self.sending.write().await }
+    }
+
+    async fn send(&self, key: i16, version: i16, body: Bytes) -> Result<oneshot::Receiver<Bytes>, PeerError> {
         let place = self.places.clone().acquire_owned().await.map_err(|_| self.why())?;
         let (answer, answered) = oneshot::channel();
         self.requests.send(Outbound { key, version, body, answer, place }).map_err(|_| self.why())?;
-        answered.await.map_err(|_| self.why())
+        Ok(answered)
     }
 
     /// Like [`Link::call`], with encoding and guarded decoding.

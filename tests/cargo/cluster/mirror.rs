@@ -1,5 +1,6 @@
 //! Mirrors: one cluster copies topics and group offsets from another.
 
+mod connection;
 mod failback;
 mod following;
 mod offsets;

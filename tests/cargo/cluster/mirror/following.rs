@@ -16,7 +16,7 @@ use super::support::{Destination, create_request, options, request};
 use crate::{expected, numbered};
 
 /// A broker with a topic of five records.
-fn source_with(topic: &str) -> Broker {
+pub(super) fn source_with(topic: &str) -> Broker {
     let source = options().start();
     requests::create_topic(&mut source.client(), topic, 1);
     requests::produce(&mut source.client(), topic, 0, &numbered(0, 5));
@@ -83,6 +83,22 @@ fn a_topic_that_is_deleted_or_recreated_at_the_source_fails_and_keeps_its_record
         assert_eq!(requests::texts(&mut target.client(), topic, 0), expected(5), "{DATA_LOSS} {topic}");
     }
     assert!(proxy.requests::<FetchRequest>().iter().all(|(version, _)| *version == 12));
+}
+
+#[test]
+fn a_topic_that_is_recreated_while_it_is_fetched_by_id_fails_and_keeps_its_records() {
+    let (source, target) = (source_with("t"), options().start());
+    let (client, proxy) = (&mut source.client(), Proxy::to(source.address()));
+    target.create_mirror(proxy.address(), "t");
+    target.wait_end("t", 0, 5);
+    requests::delete_topic(client, "t");
+    requests::create_topic(client, "t", 1);
+    for from in [100, 105] {
+        requests::produce(client, "t", 0, &numbered(from, 5));
+    }
+    assert_eq!(target.wait_state("t", "failed").cause.unwrap().as_str(), "source_recreated");
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(5), "{DATA_LOSS}");
+    assert!(proxy.requests::<FetchRequest>().iter().all(|(version, _)| *version > 12));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
@@ -15,7 +16,7 @@ use jackdaw_test_support::{Broker, Client, Cluster, DATA_LOSS, transactions};
 
 use super::proxy::Proxy;
 use super::support::{Destination, options, request};
-use crate::numbered;
+use crate::{expected, numbered};
 
 /// A broker whose topic `t` has ten records.
 fn source() -> Broker {
@@ -94,6 +95,20 @@ fn a_group_resumes_at_the_offset_and_epoch_that_it_committed_at_the_source() {
     let response = target.client().call(4, &OffsetForLeaderEpochRequest::default().with_topics(vec![topic]));
     let end = &response.topics[0].partitions[0];
     assert_eq!((end.error_code, end.leader_epoch, end.end_offset), (0, epoch, 20));
+}
+
+#[test]
+fn a_source_that_is_200_ms_away_is_copied_and_promoted() {
+    let (source, target) = (source(), options().start());
+    let proxy = Proxy::to(source.address());
+    proxy.delay(Duration::from_millis(200));
+    commit(source.address(), "app", 5, -1);
+    target.create_mirror(proxy.address(), "t");
+    target.wait_end("t", 0, 10);
+    commit(source.address(), "app", 7, -1);
+    target.alter(&request("promote"));
+    assert_eq!(committed(&target, "app"), Some((7, -1)));
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(10), "{DATA_LOSS}");
 }
 
 #[test]

@@ -17,7 +17,7 @@ use jackdaw_test_support::wire::framed;
 type Edit = Arc<dyn Fn(&Bytes, Bytes) -> Bytes + Send + Sync>;
 
 /// The source advertises the proxy's address through it, so all of a mirror's connections pass it.
-pub struct Proxy {
+pub(crate) struct Proxy {
     address: SocketAddr,
     state: Arc<Mutex<State>>,
 }
@@ -31,10 +31,12 @@ struct State {
     /// The key, version and arrival time of each request.
     requests: Vec<(i16, i16, Instant)>,
     connections: Vec<TcpStream>,
+    /// The API keys of each connection's requests, in their order.
+    sequences: Vec<Vec<i16>>,
 }
 
 impl Proxy {
-    pub fn to(target: SocketAddr) -> Proxy {
+    pub(crate) fn to(target: SocketAddr) -> Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let state = Arc::new(Mutex::new(State { target: Some(target), ..State::default() }));
@@ -43,12 +45,12 @@ impl Proxy {
         Proxy { address, state }
     }
 
-    pub fn address(&self) -> SocketAddr {
+    pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Closes all connections. New ones lead to `target`, or are closed at once.
-    pub fn redirect(&self, target: Option<SocketAddr>) {
+    pub(crate) fn redirect(&self, target: Option<SocketAddr>) {
         let mut state = self.state.lock().unwrap();
         state.target = target;
         for connection in state.connections.drain(..) {
@@ -57,23 +59,23 @@ impl Proxy {
     }
 
     /// Adds a round trip time. Pipelined requests overlap, as on a long link.
-    pub fn delay(&self, delay: Duration) {
+    pub(crate) fn delay(&self, delay: Duration) {
         self.state.lock().unwrap().delay = delay;
     }
 
     /// Changes every later response of one API, in place of an earlier edit. `change` may block to hold the response back.
-    pub fn edit<R: Request>(&self, change: impl Fn(&R, &mut R::Response) + Send + Sync + 'static) {
+    pub(crate) fn edit<R: Request>(&self, change: impl Fn(&R, &mut R::Response) + Send + Sync + 'static) {
         let edit = move |request: &Bytes, response| edited(request, response, &change);
         self.state.lock().unwrap().edits.insert(R::KEY, Arc::new(edit));
     }
 
     /// Ends the [`Proxy::edit`] of one API.
-    pub fn restore<R: Request>(&self) {
+    pub(crate) fn restore<R: Request>(&self) {
         self.state.lock().unwrap().edits.remove(&R::KEY);
     }
 
     /// Advertises only the versions of Apache Kafka 2.8 to new connections.
-    pub fn act_as_kafka_2_8(&self) {
+    pub(crate) fn act_as_kafka_2_8(&self) {
         const NEWEST: [(i16, i16); 8] = [(1, 12), (2, 6), (3, 11), (9, 7), (10, 3), (16, 4), (23, 4), (32, 4)];
         self.edit::<ApiVersionsRequest>(|_, response| {
             for api in &mut response.api_keys {
@@ -82,8 +84,13 @@ impl Proxy {
         });
     }
 
+    /// The API keys of each connection's requests so far, in their order.
+    pub(crate) fn sequences(&self) -> Vec<Vec<i16>> {
+        self.state.lock().unwrap().sequences.clone()
+    }
+
     /// The version and arrival time of each request of one API so far.
-    pub fn requests<R: Request>(&self) -> Vec<(i16, Instant)> {
+    pub(crate) fn requests<R: Request>(&self) -> Vec<(i16, Instant)> {
         let state = self.state.lock().unwrap();
         state.requests.iter().filter(|(key, ..)| *key == R::KEY).map(|(_, version, at)| (*version, *at)).collect()
     }
@@ -104,6 +111,8 @@ fn relay(mut client: TcpStream, port: u16, state: &Arc<Mutex<State>>) {
         locked.connections.push(stream.try_clone().unwrap());
     }
     let (mut from_client, mut to_source) = (client.try_clone().unwrap(), source.try_clone().unwrap());
+    let connection = locked.sequences.len();
+    locked.sequences.push(Vec::new());
     let (sent, in_flight) = mpsc::channel();
     let (received, delayed) = mpsc::channel::<(Instant, Bytes)>();
     let shared = state.clone();
@@ -111,6 +120,7 @@ fn relay(mut client: TcpStream, port: u16, state: &Arc<Mutex<State>>) {
         while let Some(request) = read_frame(&mut from_client) {
             let (key, version) = key_and_version(&request);
             shared.lock().unwrap().requests.push((key, version, Instant::now()));
+            shared.lock().unwrap().sequences[connection].push(key);
             if sent.send(request.clone()).is_err() || to_source.write_all(&framed(&request)).is_err() {
                 break;
             }

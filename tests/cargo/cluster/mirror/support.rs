@@ -9,20 +9,20 @@ use jackdaw_test_support::requests::text;
 use jackdaw_test_support::{Broker, Client, Cluster, Options, PATIENCE};
 
 /// The name of the mirror in every test.
-pub const MIRROR: &str = "old";
+pub(crate) const MIRROR: &str = "old";
 
 /// A single broker whose internal topics are quick to create.
-pub fn options() -> Options {
+pub(crate) fn options() -> Options {
     Options::new().set("transaction.state.log.num.partitions", 1)
 }
 
 /// A request for an action on the whole mirror.
-pub fn request(action: &str) -> AlterMirrorRequest {
+pub(crate) fn request(action: &str) -> AlterMirrorRequest {
     AlterMirrorRequest::default().with_name(text(MIRROR)).with_action(text(action))
 }
 
 /// A request to create the mirror, for the topics that match a pattern and all groups.
-pub fn create_request(source: SocketAddr, topics: &str) -> AlterMirrorRequest {
+pub(crate) fn create_request(source: SocketAddr, topics: &str) -> AlterMirrorRequest {
     request("create")
         .with_bootstrap_servers(Some(vec![text(&source.to_string())]))
         .with_topic_patterns(Some(vec![text(topics)]))
@@ -30,7 +30,7 @@ pub fn create_request(source: SocketAddr, topics: &str) -> AlterMirrorRequest {
 }
 
 /// A cluster that mirrors another one.
-pub trait Destination {
+pub(crate) trait Destination {
     /// A connection to each broker that runs.
     fn clients(&self) -> Vec<Client>;
 
