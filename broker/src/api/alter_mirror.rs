@@ -22,6 +22,7 @@ use super::{ConnectionInfo, Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
 use crate::mirror::discovery::{Found, NO_SETTINGS, inspect};
 use crate::mirror::source::SourceError;
+use crate::peer::PeerError;
 use crate::topics::Caller;
 use change::Change;
 use promote::Promote;
@@ -126,7 +127,14 @@ fn source_failure(error: &SourceError) -> Failure {
         SourceError::OtherCluster { .. } => ResponseError::InconsistentClusterId,
         _ => ResponseError::BrokerNotAvailable,
     };
-    Failure::with(code, format!("cannot use the source: {error}"))
+    // A listener that expects TLS or SASL closes the connection, or responds with a TLS alert.
+    let hint = match error {
+        SourceError::Peer(PeerError::Closed { .. } | PeerError::Malformed { .. }) => {
+            "; check that security.protocol in the client properties (--from-config) matches that listener"
+        }
+        _ => "",
+    };
+    Failure::with(code, format!("cannot use the source: {error}{hint}"))
 }
 
 fn response(change: &Change, plan: &Plan) -> AlterMirrorResponse {

@@ -30,6 +30,9 @@ use crate::replication::leader_offsets::{ByPartition, Leaders};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The time that a local leader has to report its high watermarks.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A denied group that only a wildcard selects is read again after this time, because the source logs each denial.
+const DENIED_INTERVAL: Duration = Duration::from_secs(30);
+const DENIED: &str = "the principal lacks the Describe permission on this group at the source";
 
 /// A mirror topic whose offsets are copied.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,12 +69,15 @@ struct Copier<'a> {
     broker: &'a Arc<Broker>,
     name: &'a str,
     source: &'a Source,
-    histories: HashMap<GroupId, CopyHistory>,
+    /// With the time of each group's last copy, on the monotonic clock.
+    histories: HashMap<GroupId, (CopyHistory, Duration)>,
+    /// When the source last denied each group that only a wildcard selects.
+    denied: HashMap<GroupId, Duration>,
 }
 
 /// Runs until it is dropped.
 pub(super) async fn run(broker: &Arc<Broker>, name: &str, source: &Source, mut requests: mpsc::Receiver<CopyRequest>) {
-    let mut copier = Copier { broker, name, source, histories: HashMap::new() };
+    let mut copier = Copier { broker, name, source, histories: HashMap::new(), denied: HashMap::new() };
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -95,7 +101,11 @@ impl Copier<'_> {
         if mirror.is_some() {
             create_offsets_topic(broker, &image).await;
         }
-        self.histories.retain(|group, _| coordinates(&image, broker.node_id(), group));
+        // The history of a group that the source has deleted is needed until its local offsets expire.
+        let retention = Duration::from_secs(60) * broker.config().offsets_retention_minutes.unsigned_abs();
+        self.histories
+            .retain(|group, (_, at)| *at + retention > started_at && coordinates(&image, broker.node_id(), group));
+        self.denied.retain(|_, at| *at + DENIED_INTERVAL > started_at);
         let offsets_topic = image.topic(CONSUMER_OFFSETS);
         let is_coordinator =
             offsets_topic.is_some_and(|it| it.partitions.iter().any(|it| it.leader == broker.node_id()));
@@ -128,8 +138,12 @@ impl Copier<'_> {
 
     async fn copy(&mut self, image: &Image, mirror: &Mirror, targets: &Targets, is_exact: bool) -> Report {
         let mut report = Report::default();
+        if is_exact {
+            self.denied.clear();
+        }
+        self.denied.keys().for_each(|group| report.skip(group, DENIED));
         let result = match self.read(image, mirror, targets, is_exact, &mut report).await {
-            Ok(groups) => self.store(groups, targets, &mut report).await,
+            Ok(groups) => self.store(groups, mirror, targets, &mut report).await,
             Err(error) => Err(error),
         };
         if let Err(error) = result {
@@ -156,7 +170,9 @@ impl Copier<'_> {
             return Err(SourceError::Unavailable(format!("{CONSUMER_OFFSETS}-{index} has no leader at the source")));
         }
         let node = self.broker.node_id();
-        let is_wanted = |group: &str| mirror.matches_group(group) && coordinates(image, node, group);
+        let is_wanted = |group: &str| {
+            mirror.matches_group(group) && coordinates(image, node, group) && !self.denied.contains_key(group)
+        };
         let connections: Vec<_> = metadata.brokers.keys().filter_map(|id| self.source.broker(*id)).collect();
         let mut calls = Vec::new();
         for connection in &connections {
@@ -173,17 +189,25 @@ impl Copier<'_> {
         groups.sort_by(|one, other| one.id.cmp(&other.id));
         groups.dedup_by(|one, other| one.id == other.id);
         groups.retain(|group| is_wanted(&group.id));
+        // A group that is not listed may exist, and be hidden from the principal.
+        let is_listed = |name: &str| groups.binary_search_by(|group| (*group.id).cmp(name)).is_ok();
+        let unlisted = named_groups(mirror).filter(|name| is_wanted(name) && !is_listed(name));
+        let unlisted: Vec<String> = unlisted.map(str::to_owned).collect();
+        if let Some(connection) = connections.first().filter(|_| !unlisted.is_empty() && report.error.is_none()) {
+            groups.extend(connection.denied_groups(unlisted).await?);
+        }
         Ok(groups)
     }
 
     async fn store(
         &mut self,
         groups: Vec<SourceGroup>,
+        mirror: &Mirror,
         targets: &Targets,
         report: &mut Report,
     ) -> Result<(), SourceError> {
         let (valid, high_watermarks) = self.validate(&groups, targets).await?;
-        let mut writes = Vec::new();
+        let (mut writes, now) = (Vec::new(), self.broker.clock.monotonic());
         for SourceGroup { id, is_share_group, offsets } in groups {
             if is_share_group {
                 report.skip(&id, "the state of share groups is not copied");
@@ -193,6 +217,16 @@ impl Copier<'_> {
                 Ok(offsets) => offsets,
                 // It was deleted after it was listed.
                 Err(ResponseError::GroupIdNotFound) => continue,
+                // A wildcard selects only the groups that the principal may describe, but a named group is required.
+                Err(ResponseError::GroupAuthorizationFailed) => {
+                    report.skip(&id, DENIED);
+                    if named_groups(mirror).any(|name| name == &*id) {
+                        report.fail(&id, format_args!("{DENIED}; grant it, or remove the group with `alter`"));
+                    } else {
+                        self.denied.insert(id, now);
+                    }
+                    continue;
+                }
                 Err(ResponseError::UnstableOffsetCommit) => {
                     report.fail(&id, "a transaction with its offsets is open at the source");
                     continue;
@@ -218,7 +252,7 @@ impl Copier<'_> {
                 mirrored.push(MirroredOffset { commit, high_watermark, since_ms: target.since_ms });
             }
             if !mirrored.is_empty() {
-                let mut history = self.histories.remove(&id).unwrap_or_default();
+                let (mut history, _) = self.histories.remove(&id).unwrap_or_default();
                 let outcome = self.broker.groups.copy_offsets(&id, mirrored, &mut history);
                 writes.push((id, history, outcome));
                 // Requests of the coordinator go first.
@@ -229,7 +263,7 @@ impl Copier<'_> {
             match outcome.wait().await {
                 Ok(not_copied) => {
                     not_copied.into_iter().for_each(|reason| report.skip(&id, reason));
-                    self.histories.insert(id, history);
+                    self.histories.insert(id, (history, now));
                 }
                 Err(error @ (GroupError::LoadInProgress | GroupError::NotCoordinator)) => report.fail(&id, error),
                 Err(error) => {
@@ -278,6 +312,11 @@ fn targets(image: &Image, mirror: &str) -> Targets {
         Some((image.topic_by_id(id)?.name.clone(), Target { id, source_id: topic.source_id, since_ms: topic.since_ms }))
     });
     targets.collect()
+}
+
+/// The groups that a mirror selects without a wildcard.
+fn named_groups(mirror: &Mirror) -> impl Iterator<Item = &str> {
+    mirror.group_patterns.iter().map(String::as_str).filter(|pattern| !pattern.contains(['*', '?']))
 }
 
 fn coordinates(image: &Image, node: i32, group: &str) -> bool {

@@ -210,13 +210,13 @@ fn kafka_storage_takes_the_initial_controllers_variable_as_its_flag() {
 const TOKEN: &str = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSIsImlhdCI6MSwiZXhwIjo5OTk5OTk5OTk5fQ.";
 
 /// A mock OAuth server for the client `id` with the secret `secret`. Its first response is a transient error.
-struct Issuer {
-    url: String,
+pub(crate) struct Issuer {
+    pub(crate) url: String,
     issued: Arc<AtomicU32>,
 }
 
 impl Issuer {
-    fn start(expires_in: u32) -> Issuer {
+    pub(crate) fn start(expires_in: u32) -> Issuer {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let issuer = Issuer { url: format!("http://{}/token", listener.local_addr().unwrap()), issued: Arc::default() };
         let issued = Arc::clone(&issuer.issued);

@@ -1,5 +1,7 @@
 //! A mirror of a source with TLS, SASL and ACLs.
 
+use std::net::SocketAddr;
+
 use jackdaw_protocol::messages::alter_mirror_request::MirrorProperty;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -11,9 +13,26 @@ use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Broker, Client};
 
+use crate::deployed::Issuer;
 use crate::support::{Authority, Files, address_of, start};
 
 const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
+
+fn action(action: &str) -> AlterMirrorRequest {
+    AlterMirrorRequest::default().with_name(text("old")).with_action(text(action))
+}
+
+/// A request to mirror all topics and groups.
+fn create_request(source: SocketAddr, properties: &[(&str, &str)]) -> AlterMirrorRequest {
+    let property = |(name, value): &(&str, &str)| {
+        MirrorProperty::default().with_name(text(name)).with_value(value.as_bytes().to_vec().into())
+    };
+    action("create")
+        .with_bootstrap_servers(Some(vec![text(&source.to_string())]))
+        .with_properties(Some(properties.iter().map(property).collect()))
+        .with_topic_patterns(Some(vec![text("*")]))
+        .with_group_patterns(Some(vec![text("*")]))
+}
 
 fn allow(client: &mut Client, operation: Operation, resource_type: ResourceType, name: &str) {
     const LITERAL: i8 = 3;
@@ -54,22 +73,14 @@ fn a_mirror_needs_only_the_permissions_of_a_consumer_and_shows_no_password() {
     allow(admin, Operation::Describe, ResourceType::Topic, "visible");
     allow(admin, Operation::Read, ResourceType::Group, "app");
 
-    let action = |action: &str| AlterMirrorRequest::default().with_name(text("old")).with_action(text(action));
     let create = |password: &str| {
         let properties = [
-            ("security.protocol", "SASL_SSL".to_owned()),
-            ("ssl.truststore.certificates", authority.pem()),
-            ("sasl.mechanism", "PLAIN".to_owned()),
-            ("sasl.jaas.config", format!("{MODULE} required username=\"mirror\" password=\"{password}\";")),
+            ("security.protocol", "SASL_SSL"),
+            ("ssl.truststore.certificates", &authority.pem()),
+            ("sasl.mechanism", "PLAIN"),
+            ("sasl.jaas.config", &format!("{MODULE} required username=\"mirror\" password=\"{password}\";")),
         ];
-        let properties =
-            properties.map(|(name, value)| MirrorProperty::default().with_name(text(name)).with_value(value.into()));
-        let request = action("create")
-            .with_bootstrap_servers(Some(vec![text(&address_of(&source, "SASL_SSL").to_string())]))
-            .with_properties(Some(properties.to_vec()))
-            .with_topic_patterns(Some(vec![text("*")]))
-            .with_group_patterns(Some(vec![text("*")]));
-        target.client().call(0, &request)
+        target.client().call(0, &create_request(address_of(&source, "SASL_SSL"), &properties))
     };
     let rejected = create("falsch").error_message.unwrap();
     assert!(rejected.contains("authentication") && !rejected.contains("falsch"), "{rejected}");
@@ -92,4 +103,98 @@ fn a_mirror_needs_only_the_permissions_of_a_consumer_and_shows_no_password() {
     let offsets = client.call(7, &OffsetFetchRequest::default().with_group_id(GroupId(text("app"))).with_topics(None));
     assert_eq!(offsets.topics[0].partitions[0].committed_offset, 1);
     assert!(!format!("{mirror:?}{}", target.said()).contains("geheim"));
+}
+
+#[test]
+fn a_denied_group_prevents_the_promotion_only_if_the_mirror_names_it() {
+    let users = format!("{MODULE} required user_mirror=geheim;");
+    let settings = [
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("sasl.jaas.config", users.as_str()),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS"),
+    ];
+    let (source, target) = (start(&["PLAINTEXT", "SASL_PLAINTEXT"], &settings), Broker::start());
+    let (admin, client) = (&mut Client::connect(address_of(&source, "PLAINTEXT")), &mut target.client());
+    requests::create_topic(admin, "t", 1);
+    requests::produce(admin, "t", 0, &Batch::of(["one", "two"]));
+    for group in ["app", "denied"] {
+        requests::coordinator(admin, group);
+        assert_eq!(requests::commit(admin, group, "t", 1, ""), 0);
+    }
+    allow(admin, Operation::Read, ResourceType::Topic, "t");
+    allow(admin, Operation::Read, ResourceType::Group, "app");
+    let properties = [
+        ("security.protocol", "SASL_PLAINTEXT"),
+        ("sasl.mechanism", "PLAIN"),
+        ("sasl.jaas.config", &format!("{MODULE} required username=mirror password=geheim;")),
+    ];
+    let create = create_request(address_of(&source, "SASL_PLAINTEXT"), &properties);
+    assert_eq!(client.call(0, &create.with_group_patterns(Some(vec![text("app"), text("denied")]))).error_code, 0);
+    target.wait_for("the reason", || {
+        let message = client.call(0, &action("promote")).error_message.expect("promoted without a named group");
+        message.contains("group \"denied\": the principal lacks the Describe permission")
+    });
+
+    // With this permission, which `copy-acls` needs, the source lists the denied group too.
+    allow(admin, Operation::Describe, ResourceType::Cluster, "kafka-cluster");
+    assert_eq!(client.call(0, &action("alter").with_group_patterns(Some(vec![text("*")]))).error_code, 0);
+    target.wait_for("a skipped group without an error", || {
+        let mirror = client.call(0, &DescribeMirrorsRequest::default()).mirrors.remove(0);
+        mirror.offsets_error.is_none() && mirror.skipped_groups.iter().any(|group| group.name.as_str() == "denied")
+    });
+    target.wait_for("the promotion", || client.call(0, &action("promote")).error_code == 0);
+    let offsets = client.call(7, &OffsetFetchRequest::default().with_group_id(GroupId(text("app"))).with_topics(None));
+    assert_eq!(offsets.topics[0].partitions[0].committed_offset, 1);
+}
+
+#[test]
+fn a_mirror_authenticates_with_a_client_certificate_and_oauth_client_credentials() {
+    let (files, authority, issuer) = (Files::new(), Authority::new("test"), Issuer::start(3600));
+    let keystore = files.write("keystore.pem", authority.issue("broker").pem());
+    let ca = authority.pem();
+    let truststore = files.write("truststore.pem", &ca);
+    let handler =
+        "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
+    let settings = [
+        ("ssl.keystore.type", "PEM"),
+        ("ssl.keystore.location", keystore.as_str()),
+        ("ssl.truststore.type", "PEM"),
+        ("ssl.truststore.location", truststore.as_str()),
+        ("listener.name.sasl_ssl.ssl.client.auth", "required"),
+        ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+        ("sasl.server.callback.handler.class", handler),
+    ];
+    let (source, target) = (start(&["PLAINTEXT", "SASL_SSL", "SASL_PLAINTEXT"], &settings), Broker::start());
+    let (admin, client) = (&mut Client::connect(address_of(&source, "PLAINTEXT")), &mut target.client());
+    requests::create_topic(admin, "t", 1);
+    requests::produce(admin, "t", 0, &Batch::of(["one", "two"]));
+    for listener in ["SASL_SSL", "SASL_PLAINTEXT"] {
+        let rejected = client.call(0, &create_request(address_of(&source, listener), &[])).error_message.unwrap();
+        assert!(rejected.contains("check that security.protocol"), "{listener}: {rejected}");
+    }
+
+    let identity = authority.issue("mirror");
+    let create = |options: &str| {
+        let module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
+        let properties = [
+            ("security.protocol", "SASL_SSL"),
+            ("ssl.truststore.certificates", ca.as_str()),
+            ("ssl.keystore.key", identity.key.as_str()),
+            ("ssl.keystore.certificate.chain", identity.chain.as_str()),
+            ("sasl.mechanism", "OAUTHBEARER"),
+            ("sasl.oauthbearer.token.endpoint.url", issuer.url.as_str()),
+            ("sasl.jaas.config", &format!("{module} clientId=id scope=kafka {options};")),
+        ];
+        target.client().call(0, &create_request(address_of(&source, "SASL_SSL"), &properties))
+    };
+    let rejected = create("clientSecret=falsch").error_message.unwrap();
+    assert!(rejected.contains("invalid_client") && !rejected.contains("falsch"), "{rejected}");
+    let rejected = create(&format!("clientSecret=secret ssl.truststore.location=\"{truststore}\"")).error_message;
+    assert!(rejected.unwrap().contains("reads no files"));
+    let response = create("clientSecret=secret");
+    assert_eq!(response.error_code, 0, "{response:?}");
+    target.wait_for("the promotion", || client.call(0, &action("promote")).error_code == 0);
+    assert_eq!(requests::texts(client, "t", 0), ["one", "two"]);
+    assert!(!target.said().contains("falsch") && !target.said().contains("PRIVATE KEY"));
 }

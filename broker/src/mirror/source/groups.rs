@@ -1,14 +1,14 @@
 //! Reads the groups that one broker of the source coordinates, with their committed offsets.
 //!
-//! ListGroups returns the groups that the principal may describe, and each from its coordinator. So a consumer's
-//! permissions suffice, and no FindCoordinator is needed.
+//! ListGroups returns each group from its coordinator, so no FindCoordinator is needed. It lists the groups that the
+//! principal may describe; with Describe on the cluster it also lists the others, whose OffsetFetch is then denied.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use jackdaw_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest, ResponseError};
+use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest, ResponseError, StrBytes};
 
 use super::{REQUEST_TIMEOUT, SourceConnection, SourceError};
 
@@ -80,6 +80,25 @@ impl SourceConnection {
                 ids.push(group.group_id);
             }
         }
+        groups.extend(self.offsets_of(&ids, topics, require_stable).await?);
+        Ok(groups)
+    }
+
+    /// Those of the named groups that the principal may not describe. Any broker reports that, not only the coordinator.
+    pub(crate) async fn denied_groups(&self, names: Vec<String>) -> Result<Vec<SourceGroup>, SourceError> {
+        let ids: Vec<GroupId> = names.into_iter().map(|name| GroupId(StrBytes::from_string(name))).collect();
+        let mut groups = self.offsets_of(&ids, &HashMap::<Arc<str>, ()>::new(), false).await?;
+        groups.retain(|group| matches!(group.offsets, Err(ResponseError::GroupAuthorizationFailed)));
+        Ok(groups)
+    }
+
+    async fn offsets_of<T: Sync>(
+        &self,
+        ids: &[GroupId],
+        topics: &HashMap<Arc<str>, T>,
+        require_stable: bool,
+    ) -> Result<Vec<SourceGroup>, SourceError> {
+        let mut groups = Vec::new();
         let request = OffsetFetchRequest::default().with_require_stable(require_stable);
         let is_batched = self.version::<OffsetFetchRequest>().await? >= BATCHED_SINCE;
         let per_request = if is_batched { BATCH } else { 1 };
