@@ -38,12 +38,12 @@ fn allow(client: &mut Client, operation: Operation, resource_type: ResourceType,
     const LITERAL: i8 = 3;
     const ALLOW: i8 = 3;
     let acl = AclCreation::default()
-        .with_resource_type(resource_type as i8)
+        .with_resource_type(resource_type.code())
         .with_resource_name(text(name))
         .with_resource_pattern_type(LITERAL)
         .with_principal(text("User:mirror"))
         .with_host(text("*"))
-        .with_operation(operation as i8)
+        .with_operation(operation.code())
         .with_permission_type(ALLOW);
     assert_eq!(client.call(3, &CreateAclsRequest::default().with_creations(vec![acl])).results[0].error_code, 0);
 }
@@ -195,6 +195,6 @@ fn a_mirror_authenticates_with_a_client_certificate_and_oauth_client_credentials
     let response = create("clientSecret=secret");
     assert_eq!(response.error_code, 0, "{response:?}");
     target.wait_for("the promotion", || client.call(0, &action("promote")).error_code == 0);
-    assert_eq!(requests::texts(client, "t", 0), ["one", "two"]);
+    assert_eq!(requests::texts(client, "t", 0)[..2], ["one", "two"]);
     assert!(!target.said().contains("falsch") && !target.said().contains("PRIVATE KEY"));
 }

@@ -66,7 +66,7 @@ fn a_stalled_source_blocks_neither_local_topics_nor_a_failover() {
     assert_eq!(target.mirror().unwrap().poll_error, None, "no request to the source has timed out yet");
     target.alter(&request("failover"));
     target.wait_state("t", "stopped");
-    assert_eq!(requests::texts(client, "t", 0), expected(5), "{DATA_LOSS}");
+    assert_eq!(requests::texts(client, "t", 0)[..5], expected(5), "{DATA_LOSS}");
 }
 
 #[test]

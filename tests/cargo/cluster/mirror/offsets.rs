@@ -105,10 +105,10 @@ fn a_source_that_is_200_ms_away_is_copied_and_promoted() {
     commit(source.address(), "app", 5, -1);
     target.create_mirror(proxy.address(), "t");
     target.wait_end("t", 0, 10);
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(10), "{DATA_LOSS}");
     commit(source.address(), "app", 7, -1);
     target.alter(&request("promote"));
     assert_eq!(committed(&target, "app"), Some((7, -1)));
-    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(10), "{DATA_LOSS}");
 }
 
 #[test]
