@@ -162,7 +162,8 @@ fn promote_waits_for_records_transactions_and_offsets_and_reports_a_late_produce
     let response = target.try_alter(&request("promote"));
     assert_ne!(response.error_code, 0);
     assert!(response.topics[0].error_message.as_ref().unwrap().contains("ended at offset 12, and now at 13"));
-    assert_eq!(target.wait_state("t", "stopped").cause.unwrap().as_str(), "source_moved");
+    assert_eq!(target.until("the cause", || target.mirror_topic("t")?.cause).as_str(), "source_moved");
+    target.wait_state("t", "stopped");
 }
 
 #[test]
