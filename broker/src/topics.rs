@@ -98,6 +98,10 @@ impl Topics {
     /// The metadata cannot be read or written. A partition that cannot be opened is offline, and no error.
     pub fn host(&self, earlier: Option<&Store>) -> Result<(), MetadataError> {
         self.store.quorum.wait_alone()?;
+        // The logs of all topics that were created after the unreadable record would be taken for strays.
+        if !self.store.quorum.look(jackdaw_quorum::Machine::follows) {
+            return Err(MetadataError::LaterRelease);
+        }
         if let Some(earlier) = earlier.filter(|_| self.store.quorum.is_alone()) {
             self.take_over_log(earlier)?;
         }

@@ -106,6 +106,8 @@ pub enum MetadataError {
          cluster and discard that metadata, delete this directory", path.display()
     )]
     WasAlone { path: PathBuf },
+    #[error("a later release wrote metadata that this release cannot read: start this node with that release")]
+    LaterRelease,
 }
 
 /// The metadata log of an earlier release, or of an import.
