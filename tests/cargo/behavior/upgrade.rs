@@ -237,6 +237,35 @@ fn what_earlier_releases_wrote_is_all_there_after_a_stop_and_after_a_kill() {
     assert!(seen >= 2 && seen % 2 == 0, "{seen} fixtures, a stopped and a killed one of each kind");
 }
 
+/// Renames a record type in the quorum's journal, whose frames are described in `quorum/src/frame.rs`.
+fn rename_record_type(dir: &Path, old: &[u8], new: &[u8]) {
+    let path = dir.join("quorum/quorum.journal");
+    let mut journal = std::fs::read(&path).unwrap();
+    let mut rest = &mut journal[..];
+    while rest.starts_with(b"JKDQ") {
+        let length = u32::from_le_bytes(rest[4..8].try_into().unwrap()) as usize;
+        let frame;
+        (frame, rest) = rest.split_at_mut(20 + length);
+        if let Some(at) = frame.windows(old.len()).position(|bytes| bytes == old) {
+            frame[at..at + old.len()].copy_from_slice(new);
+            let crc = batch::crc32c(&[&frame[4..16], &frame[20..]].concat());
+            frame[16..20].copy_from_slice(&crc.to_le_bytes());
+        }
+    }
+    std::fs::write(path, journal).unwrap();
+}
+
+#[test]
+fn metadata_of_a_later_release_fails_startup_and_no_log_is_set_aside() {
+    let (scratch, name) = (tempfile::tempdir().unwrap(), "72e4aeff-killed.tar.gz");
+    tar(&["-xzf"], &folder().join(name), scratch.path());
+    rename_record_type(scratch.path(), b"mirror_changed", b"future_changed");
+    let output = Options::new().data_dir(scratch.path()).refused();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("start this node with that release"), "{output:?}");
+    rename_record_type(scratch.path(), b"future_changed", b"mirror_changed");
+    opens_whole(scratch.path(), name, &compaction::last_values(100));
+}
+
 #[test]
 fn what_this_release_writes_is_all_there_after_a_stop_and_after_a_kill() {
     for variant in VARIANTS {
