@@ -10,6 +10,7 @@
 
 mod append;
 mod fetcher;
+mod quota_limit;
 mod request;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};

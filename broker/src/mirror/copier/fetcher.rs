@@ -18,6 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use uuid::Uuid;
 
 use super::append::{self, Next, Outcome, Work};
+use super::quota_limit::QuotaLimit;
 use super::request::{self, Reply, Response, SessionTopics};
 use crate::mirror::led::{Key, Led};
 use crate::mirror::source::{SourceConnection, SourceError, topic_name};
@@ -85,6 +86,7 @@ pub(super) struct Fetcher {
     size: usize,
     /// For the part of `size` above the minimum.
     reserved: Option<OwnedSemaphorePermit>,
+    quota_limit: QuotaLimit,
     queued: VecDeque<Job>,
     /// Whether a job is running, and whether it returns partitions to the session.
     running: Option<bool>,
@@ -110,6 +112,7 @@ impl Fetcher {
             used_at: now,
             size: fetch_size::MIN_BYTES,
             reserved: None,
+            quota_limit: QuotaLimit::default(),
             queued: VecDeque::new(),
             running: None,
             unacknowledged: VecDeque::new(),
@@ -170,10 +173,11 @@ impl Fetcher {
         let ask = self.session.next_request();
         // A new member's lag is unknown, and its rewind cannot end, until the first response.
         let is_urgent = self.running == Some(true) || std::mem::take(&mut self.has_new_members);
+        let max_bytes = self.quota_limit.apply(self.size.min(max_bytes));
         let request = self
             .request(ask)
             .with_max_wait_ms(if is_urgent { SHORT_WAIT_MS } else { MAX_WAIT_MS })
-            .with_max_bytes(i32::try_from(self.size.min(max_bytes)).unwrap_or(i32::MAX));
+            .with_max_bytes(i32::try_from(max_bytes).unwrap_or(i32::MAX));
         self.left.clear();
         self.requests += 1;
         (self.sent_at, self.used_at) = (Some(now), now);
@@ -251,6 +255,7 @@ impl Fetcher {
             self.not_before = now + PAUSE;
         }
         self.resize(fetch_size::next(self.size, bytes, elapsed), budget);
+        self.quota_limit.update(response.is_throttled, bytes);
         self.add_trims(&mut job);
         self.queued.push_back(job);
         (bytes, failed)

@@ -244,3 +244,23 @@ fn responses_grow_for_a_distant_source() {
     mirror.wait_end(TOPIC, 0, 40);
     assert!(largest.load(Ordering::SeqCst) >= 2 << 20);
 }
+
+#[test]
+fn responses_shrink_to_fit_the_quota_of_the_source_and_grow_again() {
+    const WINDOW_BYTES: i32 = 200_000;
+    let (source, mirror) = (bulky_source(40), options().start());
+    let (proxy, last) = (Proxy::to(source.address()), Arc::new(AtomicI32::new(0)));
+    let seen = last.clone();
+    // The quota is lifted after the first response that fits it.
+    proxy.edit::<FetchRequest>(move |request, response| {
+        if seen.load(Ordering::SeqCst) == 0 && request.max_bytes > WINDOW_BYTES {
+            (response.throttle_time_ms, response.session_id) = (1, 0);
+            response.responses.clear();
+        } else {
+            seen.store(request.max_bytes, Ordering::SeqCst);
+        }
+    });
+    mirror.create_mirror(proxy.address(), TOPIC);
+    mirror.wait_end(TOPIC, 0, 40);
+    assert!(last.load(Ordering::SeqCst) > 2 * WINDOW_BYTES);
+}
