@@ -1,0 +1,1 @@
+//! Tiered storage: the object layout, the object store and the block cache.
