@@ -25,6 +25,7 @@ mod partitions;
 mod share_fetch;
 mod share_state;
 mod streams;
+mod tiering_status;
 mod tokens;
 mod topics;
 mod transactions;
@@ -52,6 +53,7 @@ described! {
     share_fetch: ShareFetch, ShareAcknowledge;
     share_state: WriteShareGroupState, ReadShareGroupStateSummary, DescribeShareGroupOffsets;
     streams: StreamsGroupHeartbeat, StreamsGroupDescribe, StreamsGroupTopologyDescriptionUpdate;
+    tiering_status: DescribeTiering;
     tokens: CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken;
     topics: CreateTopics, DeleteTopics, DescribeConfigs;
     transactions: WriteTxnMarkers, TxnOffsetCommit;

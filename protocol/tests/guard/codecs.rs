@@ -206,4 +206,5 @@ subjects! {
     AlterMirrorRequest,
     DescribeMirrorsRequest,
     ReportMirrorPartitionsRequest,
+    DescribeTieringRequest,
 }
