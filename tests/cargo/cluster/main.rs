@@ -22,6 +22,7 @@ mod share_fetch;
 mod share_groups;
 mod size_rule;
 mod throttles;
+mod tiered;
 mod transactions;
 mod voters;
 

@@ -1,0 +1,3 @@
+//! Tiered storage: the older records of a topic are stored in a bucket.
+
+mod support;
