@@ -15,8 +15,9 @@ pub const QUORUM_MESSAGE: i16 = 0;
 /// The version of Quorum that asks a node who it is.
 pub const QUORUM_WHO: i16 = 1;
 
-/// The keys of the APIs that only our tools and nodes use: DescribeClients, DescribeNode, and those of mirrors.
-pub const MONITORING_KEYS: Range<i16> = 20_000..20_005;
+/// The keys of the APIs that only our tools and nodes use: DescribeClients, DescribeNode, and those of mirrors
+/// and of tiered storage.
+pub const MONITORING_KEYS: Range<i16> = 20_000..20_007;
 /// The software name that our tools send in ApiVersions. No other client is offered [`MONITORING_KEYS`].
 pub const OWN_SOFTWARE_NAME: &str = "jackdaw";
 
