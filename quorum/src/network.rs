@@ -300,6 +300,10 @@ impl RaftNetwork<TypeConfig> for Line {
             if (appended.vote, appended.prev) != (vote, prev) {
                 continue;
             }
+            // A response to an earlier heartbeat that matched no entry: openraft does not accept that as progress.
+            if appended.last.is_none() && last.is_some() {
+                continue;
+            }
             match appended.answer {
                 // One that was sent before or after may still be answered.
                 Err(AskError::NoAnswer(_)) if !self.appends.is_empty() => {}

@@ -81,3 +81,17 @@ async fn founders_may_start_in_any_order() {
         world.verify(&[1, 2, 3]).await;
     }
 }
+
+/// A response to a heartbeat can arrive while the leader waits for its first entries to be acknowledged.
+#[tokio::test(start_paused = true)]
+async fn a_quorum_forms_although_responses_take_longer_than_a_heartbeat() {
+    for seed in 0..12 {
+        let mut world = World::of(3, seed).await;
+        world.net.lock().weather.delay_ms = 500;
+        world.net.lock().weather.loss = 0.3;
+        world.net.lock().far.insert(seed % 3 + 1, Duration::from_millis(120));
+        world.pass(Duration::from_secs(15)).await;
+        world.heal().await;
+        world.verify(&[1, 2, 3]).await;
+    }
+}
