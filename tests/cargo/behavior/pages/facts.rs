@@ -130,7 +130,8 @@ fn is_setting(name: &str) -> bool {
         table::broker().contains_key(name) || table::topic().contains_key(name) || UNLISTED.contains(&name)
     };
     let is_of_listener = name.starts_with("listener.name.");
-    is_known(name) || is_of_listener && name.match_indices('.').any(|(at, _)| is_known(&name[at + 1..]))
+    let is_of_provider = name.strip_prefix("config.providers.").is_some_and(|rest| rest.ends_with(".class"));
+    is_known(name) || is_of_provider || is_of_listener && name.match_indices('.').any(|(at, _)| is_known(&name[at + 1..]))
 }
 
 #[test]
