@@ -162,6 +162,7 @@ pub fn append(error: &AppendError) -> Failure {
 pub fn read(error: &ReadError) -> Failure {
     match error {
         ReadError::OutOfRange { .. } => Failure::with(ResponseError::OffsetOutOfRange, error.to_string()),
+        ReadError::NotLocal { .. } => Failure::with(ResponseError::KafkaStorageError, error.to_string()),
         // Consumers give up on this code and name the offset; on the code for a failed disk they would ask for ever.
         ReadError::Storage(StorageError::Corrupt { .. }) => Failure::from(ResponseError::CorruptMessage),
         ReadError::Storage(error) => storage(error),
@@ -217,7 +218,7 @@ pub(crate) fn read_failure(failure: &ReadFailure) -> i16 {
         }
         ReadFailure::AheadOfReplica { is_leader: false } => ResponseError::OffsetNotAvailable,
         ReadFailure::Deleted => ResponseError::UnknownTopicOrPartition,
-        ReadFailure::Quarantined => ResponseError::KafkaStorageError,
+        ReadFailure::Quarantined | ReadFailure::NotLocal => ResponseError::KafkaStorageError,
         ReadFailure::OutOfRange { .. } => ResponseError::OffsetOutOfRange,
         ReadFailure::Unconvertible => ResponseError::CorruptMessage,
         ReadFailure::Records(error) => read(&ReadError::Storage(error.clone())).error,

@@ -340,6 +340,14 @@ pub enum ReadError {
         /// Log end offset.
         end: i64,
     },
+    /// The offset is in the log, but its record is only in tiered storage.
+    #[error("offset {offset} is in tiered storage: the local log starts at offset {local_start}")]
+    NotLocal {
+        /// The requested offset.
+        offset: i64,
+        /// The local start offset.
+        local_start: i64,
+    },
     /// The disk failed, or the range is quarantined.
     #[error(transparent)]
     Storage(#[from] StorageError),

@@ -12,6 +12,7 @@
 //! - `sketch`: pure. An estimate of the distinct keys of a segment, stored next to it and merged by `log/keys`.
 //! - `producers`, `epochs`, `checkpoint`, `closed`: pure. Sequence windows and transactions; leader epochs; checkpoint files;
 //!   the index that replaces them at a startup after a clean shutdown.
+//! - `local_start`: pure. The file that separates the local start offset (`log/local`) from the log start offset.
 //! - `journal`: one sync for small appends to many logs. `log/journaled` and `dir/journal` decide which appends use it.
 //! - `recovery`: validates and repairs a partition directory. The only other repair is that of a segment's indexes when they
 //!   are read. `walk`: reads batches with `pread`.
@@ -32,7 +33,9 @@
 //!   only above all live slices, once the reads in flight have ended (`segment/readers`); otherwise it creates a new file.
 //! - A flush syncs without the append lock. Truncation holds that lock across its syncs.
 //! - The recovery point advances only after data, indexes, snapshots and epochs are synced.
-//! - Indexes, snapshots and leader epochs can be rebuilt from the `.log` files. A missing index is never treated as empty.
+//! - Indexes, snapshots and leader epochs can be rebuilt from the `.log` files and `local-start`. A missing index is never
+//!   treated as empty.
+//! - A read below the local start offset fails. It never skips to the first local record.
 //! - Only NotFound means that a file is missing.
 //! - A directory that is offline after a failed write or sync still serves reads from this crate.
 //!
@@ -57,6 +60,7 @@ mod error;
 mod index;
 pub mod inspect;
 mod journal;
+mod local_start;
 mod log;
 mod names;
 mod producers;

@@ -15,6 +15,7 @@ mod flush;
 mod follow;
 mod journaled;
 mod keys;
+mod local;
 mod lookup;
 mod moving;
 mod producer_limit;
@@ -73,6 +74,8 @@ pub struct Log {
     /// Never empty; by base offset. The last one is the active one.
     segments: ArcSwap<Vec<Arc<Segment>>>,
     start: AtomicI64,
+    /// At least `start`. The records between the two are only in tiered storage.
+    local_start: AtomicI64,
     end: AtomicI64,
     high_watermark: AtomicI64,
     recent: Recent,
@@ -190,6 +193,7 @@ pub(crate) struct LogParts {
     pub(crate) config: Arc<LogConfig>,
     pub(crate) segments: Vec<Arc<Segment>>,
     pub(crate) start: i64,
+    pub(crate) local_start: i64,
     pub(crate) high_watermark: i64,
     pub(crate) flushed: i64,
     pub(crate) writer: Writer,
@@ -201,7 +205,8 @@ impl Log {
         let mut writer = parts.writer;
         let end = writer.end.offset;
         let start = parts.start.min(end);
-        let high_watermark = parts.high_watermark.clamp(start, end);
+        let local_start = parts.local_start.clamp(start, end);
+        let high_watermark = parts.high_watermark.clamp(local_start, end);
         writer.producers.on_high_watermark(high_watermark);
         let is_known = !parts.topic_id.is_nil();
         Log {
@@ -214,6 +219,7 @@ impl Log {
             config: ArcSwap::new(parts.config),
             segments: ArcSwap::from_pointee(parts.segments),
             start: AtomicI64::new(start),
+            local_start: AtomicI64::new(local_start),
             end: AtomicI64::new(end),
             high_watermark: AtomicI64::new(high_watermark),
             recent: Recent::new(),
@@ -276,7 +282,7 @@ impl Log {
         &self.path
     }
 
-    /// The first offset that may be read.
+    /// The first offset that may be read, here or from tiered storage.
     pub fn log_start_offset(&self) -> i64 {
         self.start.load(Ordering::Acquire)
     }
@@ -506,6 +512,7 @@ impl std::fmt::Debug for Log {
             .field("topic", &self.topic)
             .field("partition", &self.partition)
             .field("start", &self.log_start_offset())
+            .field("local_start", &self.local_start_offset())
             .field("end", &self.log_end_offset())
             .field("high_watermark", &self.high_watermark())
             .finish_non_exhaustive()

@@ -10,6 +10,7 @@ mod epochs;
 mod listing;
 mod progress;
 mod quarantine;
+mod remote;
 mod resume;
 mod segments;
 mod txns;
@@ -25,6 +26,7 @@ use crate::disk::Disk;
 use crate::disk::unless_full;
 use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
+use crate::local_start::LOCAL_START;
 use crate::log::{Damage, Directory, Hole, Log, LogParts, SealedFiles, Writer};
 use crate::producers::Producers;
 use crate::segment::scan::Replay;
@@ -38,6 +40,7 @@ pub(crate) use listing::unchecked_bytes;
 use listing::{Listing, list, read_epochs, read_topic_id};
 pub(crate) use progress::Watch;
 pub(crate) use quarantine::{QUARANTINED, is_quarantine_kept};
+use remote::{RemotePart, restore_snapshot};
 
 /// What is known of a partition before its directory is read.
 pub(crate) struct LoadRequest<'a> {
@@ -51,6 +54,7 @@ pub(crate) struct LoadRequest<'a> {
     pub(crate) recovery_point: Option<i64>,
     /// Below it, the log has been compacted.
     pub(crate) cleaned: i64,
+    /// The log start offset of the checkpoint; during the load, the local start offset.
     pub(crate) log_start: Option<i64>,
     pub(crate) high_watermark: i64,
     /// The last broker closed the directory in order.
@@ -68,10 +72,11 @@ pub(crate) struct Loaded {
 /// Loads one partition.
 pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let disk = request.disk;
-    let listing = list(disk, &request.path)?;
+    let mut listing = list(disk, &request.path)?;
     if listing.was_quarantined {
         quarantine::look_again(&mut request)?;
     }
+    let remote = listing.has_local_start.then(|| RemotePart::read(&mut request, &mut listing)).transpose()?;
     let topic_id = read_topic_id(disk, &request.path)?;
     let checked_from = if request.clean { i64::MAX } else { request.recovery_point.unwrap_or(0) };
     let stored_epochs = read_epochs(disk, &request.path)?;
@@ -80,10 +85,15 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         // The file may be older than a truncation: the batches say better what it says of offsets above.
         epochs.truncate_end(checked_from);
     }
+    let epochs_known = epochs.is_some();
+    let mut epochs = epochs.unwrap_or_default();
+    if let Some(remote) = &remote {
+        epochs = remote.with_epochs(epochs);
+    }
     let mut loader = Loader {
         checked_from,
-        epochs_known: epochs.is_some(),
-        replay: Replay { epochs: epochs.unwrap_or_default(), ..Replay::default() },
+        epochs_known,
+        replay: Replay { epochs, ..Replay::default() },
         request,
         segments: Vec::new(),
         since_index: 0,
@@ -96,7 +106,7 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         rebuilt_until: None,
     };
     loader.load_segments(&listing)?;
-    loader.finish(topic_id, stored_epochs.as_ref())
+    loader.finish(topic_id, stored_epochs.as_ref(), remote)
 }
 
 struct Loader<'a> {
@@ -216,7 +226,12 @@ impl Loader<'_> {
         );
     }
 
-    fn finish(mut self, topic_id: Uuid, stored_epochs: Option<&Epochs>) -> Result<Loaded, OpenError> {
+    fn finish(
+        mut self,
+        topic_id: Uuid,
+        stored_epochs: Option<&Epochs>,
+        remote: Option<RemotePart>,
+    ) -> Result<Loaded, OpenError> {
         let last_end = |segments: &[Arc<Segment>]| segments.last().map_or(0, |s| s.end().offset);
         let first_base = self.segments.first().map_or(0, |s| s.base());
         let start = self.request.log_start.unwrap_or(0).max(first_base);
@@ -226,7 +241,16 @@ impl Loader<'_> {
             (true, None) => quarantine::lift(&self.request)?,
             _ => {}
         }
-        if start > last_end(&self.segments) && self.damage.is_none() {
+        let log_start = remote.as_ref().map_or(start, |remote| remote.log_start);
+        if remote.is_some() && log_start == start {
+            self.request.disk.remove_file(&self.request.path.join(LOCAL_START))?;
+            self.request.disk.sync_dir(&self.request.path)?;
+        }
+        let without_records = remote.and_then(|remote| remote.state);
+        let without_records =
+            without_records.filter(|state| state.offset == start && start >= last_end(&self.segments));
+        let lacks_segment = without_records.is_some() && self.segments.last().is_some_and(|last| last.base() < start);
+        if (start > last_end(&self.segments) || lacks_segment) && self.damage.is_none() {
             // Everything up to the start was deleted, and what would show it is lost.
             for segment in std::mem::take(&mut self.segments) {
                 segment.remove(0)?;
@@ -235,13 +259,17 @@ impl Loader<'_> {
             remove_snapshots_above(self.request.disk, &self.request.path, -1)?;
             self.start_at(start)?;
         }
+        if let Some(state) = without_records {
+            restore_snapshot(&self.request, &state)?;
+            (self.replay.epochs, self.replay.producers) = (state.epochs, state.producers);
+        }
         let end = last_end(&self.segments);
         let mut epochs = self.replay.epochs;
         epochs.truncate_end(end);
         if !self.request.clean && self.damage.is_none() {
             epochs = completed(epochs, &self.segments, start)?;
         }
-        epochs.truncate_start(start);
+        epochs.truncate_start(log_start);
         if self.damage.is_none() {
             if stored_epochs != Some(&epochs) {
                 // Rebuildable like the indexes, and synced with them before the recovery point moves.
@@ -277,7 +305,8 @@ impl Loader<'_> {
             shared: self.request.shared,
             config: self.request.config,
             segments: self.segments,
-            start,
+            start: log_start,
+            local_start: start,
             high_watermark: self.request.high_watermark,
             flushed,
             writer,

@@ -13,6 +13,7 @@ mod full_disk;
 mod journal;
 mod keys;
 mod limits;
+mod local_start;
 mod log;
 mod lookup;
 mod model;

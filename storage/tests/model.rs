@@ -1,5 +1,5 @@
 //! A log against plain vectors: random histories of appends (idempotent, transactional, of several leader epochs),
-//! rolls, flushes, syncs by the journal, cuts at both ends, retention, compaction, full disks, clean and unclean restarts, and power cuts at
+//! rolls, flushes, syncs by the journal, cuts at both ends, retention, deletion of tiered segments, compaction, full disks, clean and unclean restarts, and power cuts at
 //! any moment, which lose what was not synced and tear pages of 512 and 4096 bytes. After the steps the log must hold what
 //! the vectors hold; after a power cut, what was flushed, and of the rest a beginning. Slices that readers hold across the
 //! steps must keep their bytes.
@@ -57,6 +57,10 @@ struct Model {
     /// Slices that slow readers hold, each with a copy of its bytes.
     held: Vec<(bytes::Bytes, Vec<u8>)>,
     start: i64,
+    /// The records between `start` and it count as tiered.
+    local_start: i64,
+    /// Whether local segments are deleted as if they were tiered.
+    is_tiered: bool,
     end: i64,
     /// Below it, nothing may be lost.
     durable_end: i64,
@@ -108,6 +112,8 @@ impl Model {
             history: History::default(),
             held: Vec::new(),
             start: 0,
+            local_start: 0,
+            is_tiered: !compact && seed.is_multiple_of(3),
             end: 0,
             durable_end: 0,
             durable_start: 0,

@@ -121,6 +121,8 @@ pub(crate) enum ReadFailure {
     OutOfRange {
         log_start_offset: Option<i64>,
     },
+    /// The offset is only in tiered storage.
+    NotLocal,
     /// The consumer is ahead of this follower (KIP-392), of this former leader, or of this mirror.
     AheadOfReplica {
         is_leader: bool,
@@ -201,6 +203,7 @@ impl Partition {
                 ReadFailure::AheadOfReplica { is_leader: self.is_leader() }
             }
             ReadError::OutOfRange { .. } => ReadFailure::OutOfRange { log_start_offset: None },
+            ReadError::NotLocal { .. } => ReadFailure::NotLocal,
             ReadError::Storage(error) => ReadFailure::Records(error),
         })?;
         if consumer.read_committed {
@@ -227,6 +230,7 @@ impl Partition {
         }
         read_records(log, params, limit, false, read).map_err(|error| match error {
             ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
+            ReadError::NotLocal { .. } => ReadFailure::NotLocal,
             ReadError::Storage(error) => ReadFailure::Records(error),
         })?;
         if !read.records.is_empty() {

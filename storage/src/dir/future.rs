@@ -143,6 +143,7 @@ impl FutureLog {
         let syncs_wait = source.hold_flushes();
         catch_up(&self.log, source)?;
         self.log.flush()?;
+        self.log.copy_local_start(source)?;
         check_free(&self.to, source)?;
         if self.to.checkpointing.lock().contains(&(Arc::clone(source.topic_arc()), source.partition())) {
             // The entries of a former log of this name would be taken for the new one's.

@@ -122,6 +122,7 @@ impl Shared {
             config,
             segments: vec![active],
             start: base,
+            local_start: base,
             high_watermark: base,
             flushed: base,
             writer,

@@ -7,6 +7,7 @@ use crate::checkpoint::{
 use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
 use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, TORN_JOURNALS};
+use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 
@@ -60,6 +61,8 @@ pub enum FileKind {
     OffsetCheckpoint,
     /// Which leader epoch began where.
     LeaderEpochs,
+    /// The state of a tiered log at its first local offset.
+    LocalStart,
     /// The topic's id.
     PartitionMetadata,
     /// Whose data directory it is.
@@ -99,6 +102,7 @@ impl FileKind {
             PARTITION_METADATA => return FileKind::PartitionMetadata,
             META_PROPERTIES => return FileKind::MetaProperties,
             CLEAN_SHUTDOWN => return FileKind::CleanShutdown,
+            LOCAL_START => return FileKind::LocalStart,
             CLOSED_INDEX | KNOWN_TIMES => return FileKind::ClosedIndex,
             UNFINISHED_IMPORT => return FileKind::UnfinishedImport,
             DAMAGE_REPORT | QUARANTINED => return FileKind::DamageReport,

@@ -59,6 +59,7 @@ impl Log {
         let is_closed = !self.is_deleted()
             && !self.is_moved()
             && self.quarantine().is_none()
+            && !self.has_remote_part()
             && writer.closed_at == Some(writer.end.offset)
             && self.flushed_offset() == writer.end.offset
             && self.first_unstable.load(Ordering::Acquire) == i64::MAX

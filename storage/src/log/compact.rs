@@ -133,7 +133,7 @@ impl Log {
 
     fn compaction_bounds(&self) -> Bounds {
         Bounds {
-            log_start: self.log_start_offset(),
+            log_start: self.local_start_offset(),
             log_end: self.log_end_offset(),
             last_stable: self.last_stable_offset(),
             cleaned: self.cleaned_offset(),

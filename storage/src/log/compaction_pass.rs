@@ -90,7 +90,7 @@ impl Log {
             return Err(CompactError::Interrupted);
         }
         let writer = self.writer.lock(); // under which the start moves and a checkpoint becomes due
-        let start = self.log_start_offset();
+        let start = self.local_start_offset();
         drop(writer);
         if let Some(shared) = self.shared.upgrade() {
             // Above its recovery point, a start takes a gap for a lost tail, and cuts what follows.

@@ -1,5 +1,5 @@
 //! Lookups by time: the time index narrows, the batches' headers decide, and the records of one batch are walked over.
-//! Compressed ones come piece by piece, so that many lookups at once take little memory.
+//! Compressed ones come piece by piece, so that many lookups at once take little memory. Only local records are searched.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use crate::walk::{Step, Walker, Want};
 impl Log {
     /// The first record whose timestamp is not below `timestamp`, in ms; `None` if all are older.
     pub fn offset_for_timestamp(&self, timestamp: i64) -> Result<Option<TimestampOffset>, StorageError> {
-        let log_start = self.log_start_offset();
+        let log_start = self.local_start_offset();
         self.with_segments(|segments| offset_for_timestamp(segments, timestamp, log_start))
     }
 
     /// The first record at or after `offset` that a consumer receives: transaction markers are skipped.
     pub fn first_record_from(&self, offset: i64) -> Result<Option<TimestampOffset>, StorageError> {
-        let offset = offset.max(self.log_start_offset());
+        let offset = offset.max(self.local_start_offset());
         self.with_segments(|segments| {
             for segment in segments.iter().filter(|segment| segment.end().offset > offset) {
                 let record = |step: Step<'_>| {
@@ -38,13 +38,13 @@ impl Log {
 
     /// The first of the records with the largest timestamp; `None` if no record has one.
     pub fn max_timestamp(&self) -> Result<Option<TimestampOffset>, StorageError> {
-        let log_start = self.log_start_offset();
+        let log_start = self.local_start_offset();
         self.with_segments(|segments| max_timestamp(segments, log_start))
     }
 
-    /// The first offset of each segment and then the log end offset, ascending, without those below the log start offset.
+    /// The first offset of each segment and then the log end offset, ascending, without those below the local start offset.
     pub fn segment_boundaries(&self) -> Vec<i64> {
-        let (segments, start) = (self.segments.load(), self.log_start_offset());
+        let (segments, start) = (self.segments.load(), self.local_start_offset());
         let offsets = segments.iter().map(|segment| segment.base()).chain([self.log_end_offset()]);
         let mut offsets: Vec<i64> = offsets.map(|offset| offset.max(start)).collect();
         offsets.dedup();
@@ -56,7 +56,7 @@ impl Log {
         self.with_segments(|segments| {
             for segment in segments.iter().rev() {
                 if self.disk.modified_ms(&segment.path("log"))? <= time_ms {
-                    return Ok(Some(segment.base().max(self.log_start_offset())));
+                    return Ok(Some(segment.base().max(self.local_start_offset())));
                 }
             }
             Ok(None)

@@ -63,6 +63,7 @@ impl Log {
             config: self.config(),
             segments,
             start: self.log_start_offset(),
+            local_start: self.local_start_offset(),
             high_watermark: 0,
             flushed: self.flushed_offset(),
             writer: renamed,
@@ -70,9 +71,10 @@ impl Log {
         }))
     }
 
-    /// Begins where `source` does.
+    /// Takes over both start offsets of `source`.
     pub(crate) fn adopt_start(&self, source: &Log) {
         self.start.store(source.log_start_offset().min(self.log_end_offset()), Ordering::Release);
+        self.local_start.store(source.local_start_offset().min(self.log_end_offset()), Ordering::Release);
     }
 
     /// Copies what is left, less than a segment, and closes this log for appends; runs `taken` before anybody can find
@@ -114,7 +116,7 @@ impl Log {
             new.first_append_ms = writer.first_append_ms;
             let snapshot = to.path.join(file_name(new.end.offset, "snapshot"));
             to.disk.write_file(&snapshot, &encode_snapshot(&new.producers))?;
-            to.start.store(self.log_start_offset(), Ordering::Release);
+            to.adopt_start(self);
             // A thread that has raised it here may be waiting to tell the producers.
             let high_watermark = self.high_watermark();
             to.high_watermark.store(high_watermark, Ordering::Release);

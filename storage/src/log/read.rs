@@ -29,10 +29,10 @@ impl Log {
         loop {
             // Before the start: retention raises that first, so that what has left the list lies below what is read here.
             let segments = self.segments.load();
-            let (start, end) = (self.log_start_offset(), self.log_end_offset());
+            let (local_start, end) = (self.local_start_offset(), self.log_end_offset());
             let sound = self.damage.as_ref().map_or(Ok(i64::MAX), |damage| damage.at(offset))?;
-            if offset < start || offset > end {
-                return Err(ReadError::OutOfRange { offset, start, end });
+            if offset < local_start || offset > end {
+                return Err(self.not_readable(offset, local_start, end));
             }
             let bound = upper_bound.min(end).min(sound);
             let nothing = Slice { bytes: Bytes::new(), first_offset: offset, source: None };
@@ -70,6 +70,16 @@ impl Log {
         }
     }
 
+    #[cold]
+    fn not_readable(&self, offset: i64, local_start: i64, end: i64) -> ReadError {
+        let start = self.log_start_offset();
+        if (start..local_start).contains(&offset) {
+            ReadError::NotLocal { offset, local_start }
+        } else {
+            ReadError::OutOfRange { offset, start, end }
+        }
+    }
+
     /// Whether [`Log::read`] would probably wait for the disk. Then that read and [`Slice::populate`] should run first, on
     /// a thread that may block.
     ///
@@ -84,7 +94,7 @@ impl Log {
         let first = segments.partition_point(|s| s.base() <= offset).saturating_sub(1);
         // After compaction, the next record may be in a later segment.
         let segment = segments[first..].iter().find(|s| s.end().offset > offset && s.end().size > 0);
-        offset >= self.log_start_offset() && segment.is_some_and(|s| s.is_cold(offset, max_bytes))
+        offset >= self.local_start_offset() && segment.is_some_and(|s| s.is_cold(offset, max_bytes))
     }
 
     /// Whether a reader from `from` on may need to know aborted transactions: cheaper than to ask which.
@@ -126,9 +136,9 @@ impl Log {
         })
     }
 
-    /// Skips the segments below the log start: after a crash they may hold anything.
+    /// Skips the segments below the local start offset: after a crash they may hold anything.
     pub(super) fn above_start<'a>(&self, segments: &'a [Arc<Segment>]) -> &'a [Arc<Segment>] {
-        let start = self.log_start_offset();
+        let start = self.local_start_offset();
         let deleted = segments.iter().take_while(|segment| segment.end().offset <= start).count();
         &segments[deleted..]
     }

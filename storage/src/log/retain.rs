@@ -114,7 +114,10 @@ impl Log {
         now_ms: i64,
         hold: &Hold,
     ) -> Result<Plan, StorageError> {
-        let bounds = Bounds { log_start: self.log_start_offset(), high_watermark: self.high_watermark(), now_ms };
+        // Deleting a local segment by these rules would move the log start offset past the whole remote part.
+        let keep_all = self.has_remote_part().then(|| LogConfig { delete: false, ..config.clone() });
+        let config = keep_all.as_ref().unwrap_or(config);
+        let bounds = Bounds { log_start: self.local_start_offset(), high_watermark: self.high_watermark(), now_ms };
         let facts = |i: usize| {
             let end = segments[i].end();
             Facts { end: end.offset, size: end.size }
@@ -147,8 +150,8 @@ impl Log {
         dropped.iter().enumerate().map(describe).collect()
     }
 
-    /// Takes the first segments off the log, and moves its start to the next one if it lies below. Their files are the
-    /// caller's to remove, after [`Log::flush_before_removal`]. The last segment always stays.
+    /// Takes the first segments off the log, and raises the local start offset to the next one; the log start offset too,
+    /// unless the log has a remote part. The caller removes their files after [`Log::flush_before_removal`]. The last segment always stays.
     pub(super) fn drop_front(&self, writer: &mut Writer, count: usize) -> Vec<Arc<Segment>> {
         let segments = self.segments.load_full();
         let (dropped, kept) = segments.split_at(count.min(segments.len() - 1));
@@ -156,7 +159,10 @@ impl Log {
             return Vec::new();
         }
         // Before the segments go: a reader of what they held must find itself out of range, not further on.
-        self.start.fetch_max(kept[0].base(), Ordering::SeqCst);
+        if !self.has_remote_part() {
+            self.start.fetch_max(kept[0].base(), Ordering::SeqCst);
+        }
+        self.local_start.fetch_max(kept[0].base(), Ordering::SeqCst);
         self.checkpoint_is_due();
         if writer.epochs.truncate_start(self.log_start_offset()) {
             writer.epochs_dirty = true;

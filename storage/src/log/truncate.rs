@@ -76,7 +76,11 @@ impl Log {
         if wanted <= self.log_start_offset() {
             return Ok(self.log_start_offset());
         }
+        if self.has_remote_part() && wanted >= self.local_start_offset() {
+            self.remove_local_start()?;
+        }
         self.start.store(wanted, Ordering::SeqCst);
+        self.local_start.fetch_max(wanted, Ordering::SeqCst);
         self.checkpoint_is_due();
         self.stir();
         if writer.epochs.truncate_start(wanted) {
@@ -92,7 +96,8 @@ impl Log {
         Ok(wanted)
     }
 
-    /// Drops all records at and above `offset`. Slices that readers hold stay valid.
+    /// Drops all records at and above `offset`. Slices that readers hold stay valid. Within the remote part the producers
+    /// are unknown, so an offset there empties the log, which then ends at its log start offset.
     ///
     /// # Errors
     /// A full disk changes nothing. It fails a truncation that needs a new file: one that leaves no record, that removes
@@ -109,8 +114,15 @@ impl Log {
         if offset >= writer.end.offset {
             return Ok(());
         }
-        let start_over = (offset <= self.log_start_offset()).then_some(offset);
-        self.cut_end(&mut writer, offset, start_over)
+        let (start, local_start) = (self.log_start_offset(), self.local_start_offset());
+        if offset > local_start {
+            self.cut_end(&mut writer, offset, None)
+        } else if offset == local_start && start < local_start {
+            self.truncate_to_local_start(&mut writer)
+        } else {
+            let offset = offset.min(start);
+            self.cut_end(&mut writer, offset, Some(offset))
+        }
     }
 
     /// Drops all records; the next one is that of `offset`, and may be read from `start` on, which may lie above: for a
@@ -125,6 +137,7 @@ impl Log {
     }
 
     /// Lets the log, which has left the journal, end at `offset`; with `start_over`, nothing is kept, and the log starts there.
+    /// A start below `offset` needs the `local-start` file.
     pub(super) fn cut_end(
         &self,
         writer: &mut Writer,
@@ -223,9 +236,9 @@ impl Log {
     /// The recovery point on the disk must never lie above the end of the log: recovery would take it for damage. Nor
     /// may the log start. Where the disk is too full to say so, only our recovery point is lower than need be.
     fn lower_checkpoints(&self, offset: i64, start_over: Option<i64>) -> Result<(), StorageError> {
-        let start = self.log_start_offset();
+        let (start, local_start) = (self.log_start_offset(), self.local_start_offset());
         if let Some(start) = start_over {
-            self.start.store(start, Ordering::Release);
+            self.set_starts(start, start.max(offset));
         }
         self.flushed.fetch_min(offset, Ordering::AcqRel);
         self.durable.fetch_min(offset, Ordering::AcqRel);
@@ -236,7 +249,14 @@ impl Log {
                 Some(cleaned) if cleaned > offset => shared.set_cleaned_offset(self, offset),
                 _ => Ok(()),
             })
-            .inspect_err(|_| self.start.store(start, Ordering::Release))
+            .inspect_err(|_| self.set_starts(start, local_start))
+    }
+
+    /// Sets both start offsets in an order that shows readers no remote part where there is none.
+    fn set_starts(&self, start: i64, local_start: i64) {
+        self.local_start.fetch_min(local_start, Ordering::SeqCst);
+        self.start.store(start, Ordering::SeqCst);
+        self.local_start.store(local_start, Ordering::SeqCst);
     }
 
     /// Makes the file of a segment that begins at `offset`, under a name that a start does not look at.
@@ -253,6 +273,9 @@ impl Log {
             segment.remove(self.config.load().file_delete_delay_ms)?;
         }
         remove_snapshots_above(&self.disk, &self.path, -1)?;
+        if !self.has_remote_part() {
+            self.remove_local_start()?;
+        }
         let active = self.empty_segment(offset);
         self.disk.rename(&empty, &active.path("log"))?;
         self.install(vec![Arc::new(active)])

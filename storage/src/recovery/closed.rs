@@ -59,6 +59,7 @@ pub(crate) fn from_closed(shares: &Shares<'_>, path: Arc<Path>, closed: &ClosedL
         config: Arc::clone(&shares.config),
         segments,
         start: closed.start,
+        local_start: closed.start,
         high_watermark: closed.high_watermark,
         flushed: closed.end.offset,
         writer,

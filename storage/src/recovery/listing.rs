@@ -11,6 +11,7 @@ use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epochs, decode
 use crate::disk::Disk;
 use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
+use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of, file_name};
 use crate::swap::{CLEANED, SWAP, settle};
 
@@ -23,6 +24,7 @@ pub(super) struct Listing {
     pub(super) sketches: Vec<i64>,
     /// The last start found it damaged.
     pub(super) was_quarantined: bool,
+    pub(super) has_local_start: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -68,6 +70,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             listing.sketches.push(base);
         } else if name == QUARANTINED {
             listing.was_quarantined = true;
+        } else if name == LOCAL_START {
+            listing.has_local_start = true;
         }
     }
     for base in listing.sketches.iter().filter(|base| !listing.logs.contains_key(base)) {

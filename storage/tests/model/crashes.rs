@@ -49,9 +49,14 @@ impl Model {
         assert!(is_boundary, "ends within a batch: {end}");
         let may_be_start = self.durable_start.min(end)..=self.start.max(end);
         assert!(may_be_start.contains(&start), "starts at {start}");
+        // Only a deletion of all tiered records may raise the log start offset to the local one.
+        assert!(start <= self.start || self.local_start == self.start, "the remote part is lost: starts at {start}");
         self.history.truncate(end);
         self.end = end;
         self.start = start;
+        let local_start = self.log.local_start_offset();
+        assert!((start..=self.local_start.max(start)).contains(&local_start), "local start {local_start}");
+        self.local_start = local_start;
         if std::mem::take(&mut self.was_compacting) {
             self.adopt_compaction(start);
         }
@@ -107,13 +112,20 @@ impl Model {
                     self.durable_start = self.durable_start.min(to);
                 }
             }
+            3 if self.is_tiered => {
+                self.log.set_high_watermark(self.end);
+                self.disk.cut_power_after(operations);
+                let done = self.log.delete_local_before(self.end);
+                tell!(self, "  delete local segments: {done:?}");
+                self.local_start = self.end; // at most
+            }
             3 => {
                 self.log.set_high_watermark(self.end);
                 self.disk.cut_power_after(operations);
                 if let Ok(retained) = self.log.retain(self.made, Hold::NONE) {
                     tell!(self, "  retain: {retained:?}");
                 }
-                self.start = self.end; // at most
+                (self.start, self.local_start) = (self.end, self.end); // at most
             }
             4 => {
                 self.disk.cut_power_after(operations);
@@ -180,7 +192,7 @@ impl Model {
             assert_eq!(self.durable_end, 0, "the partition is gone");
             tell!(self, "  the partition never was");
             drop(create(&dir, &self.config));
-            (self.start, self.durable_start) = (0, 0);
+            (self.start, self.local_start, self.durable_start) = (0, 0, 0);
             self.history = Default::default();
             self.end = 0;
         }

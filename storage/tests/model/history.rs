@@ -157,9 +157,9 @@ impl History {
     }
 }
 
-/// Whole batches from the log start on, read in pieces of random size.
+/// Whole batches from the local start offset on, read in pieces of random size.
 pub(crate) fn read_log(log: &Log, mut piece: impl FnMut() -> usize) -> Vec<Batch> {
-    let (mut offset, end) = (log.log_start_offset(), log.log_end_offset());
+    let (mut offset, end) = (log.local_start_offset(), log.log_end_offset());
     let mut batches = Vec::new();
     while offset < end {
         let max_bytes = piece();

@@ -34,6 +34,7 @@ impl Model {
             0..30 => self.append(),
             30..42 => self.append_durably(),
             42..46 if self.config.compact => self.compact(),
+            42..46 | 72..75 if self.is_tiered => self.delete_local(),
             42..46 => self.append(),
             46..52 => self.flush(),
             52..54 => self.finish_recovery(),
@@ -311,6 +312,16 @@ impl Model {
         tell!(self, "delete records before {to}");
         self.start = self.log.delete_records_before(to).unwrap();
         assert_eq!(self.start, to);
+        self.local_start = self.local_start.max(to);
+    }
+
+    fn delete_local(&mut self) {
+        self.log.set_high_watermark(self.end);
+        let to = self.rng.random_range(self.local_start..=self.end);
+        let local_start = self.log.delete_local_before(to).unwrap();
+        tell!(self, "delete local segments before {to}: local start {} -> {local_start}", self.local_start);
+        assert!((self.local_start..=to).contains(&local_start));
+        self.local_start = local_start;
     }
 
     fn retain(&mut self) {
@@ -320,9 +331,11 @@ impl Model {
         tell!(self, "retain: {} segments go, start {} -> {start}", retained.dropped.len(), self.start);
         assert!(start >= self.start && start <= self.end);
         if let Some(last) = retained.dropped.last() {
-            assert!(last.end_offset <= start);
+            assert!(last.end_offset <= start.max(self.local_start));
         }
+        assert!(start == self.start || self.local_start == self.start, "retention dropped the remote part");
         self.start = start;
+        self.local_start = self.local_start.max(start);
     }
 
     /// To where a batch begins, as followers do; now and then to the start or below.
@@ -335,7 +348,7 @@ impl Model {
 
     pub(crate) fn cut_place(&mut self) -> i64 {
         let mut places: Vec<i64> =
-            self.history.batches.iter().map(|b| b.base).filter(|&base| base >= self.start).collect();
+            self.history.batches.iter().map(|b| b.base).filter(|&base| base >= self.local_start).collect();
         places.extend([self.end, (self.start - 2).max(0), self.start]);
         places[self.rng.random_range(0..places.len())]
     }
@@ -346,7 +359,7 @@ impl Model {
         }
         self.history.truncate(to);
         if to <= self.start {
-            self.start = to;
+            (self.start, self.local_start) = (to, to);
             self.durable_start = to;
             self.history.batches.clear();
         }

@@ -1,5 +1,6 @@
 //! Whether the log holds what the history says.
 
+use jackdaw_storage::ReadError;
 use rand::Rng;
 
 use crate::model::Model;
@@ -8,11 +9,16 @@ use crate::model::history::{read_log, records_of};
 impl Model {
     pub(crate) fn verify(&mut self) {
         assert_eq!((self.log.log_start_offset(), self.log.log_end_offset()), (self.start, self.end));
+        assert_eq!(self.log.local_start_offset(), self.local_start);
+        for offset in self.start..self.local_start {
+            let read = self.log.read(offset, 300, true, self.end);
+            assert!(matches!(read, Err(ReadError::NotLocal { .. })), "offset {offset} is not local");
+        }
         assert!(self.log.flushed_offset() <= self.end);
         let rng = &mut self.rng;
         let batches = read_log(&self.log, || rng.random_range(1..2000));
-        let found = records_of(&batches, self.start);
-        let expected: Vec<_> = self.history.records.range(self.start..self.end).collect();
+        let found = records_of(&batches, self.local_start);
+        let expected: Vec<_> = self.history.records.range(self.local_start..self.end).collect();
         let found: Vec<_> = found.iter().collect();
         let differs = found.iter().zip(&expected).position(|(found, expected)| found != expected);
         if let Some(at) = differs {
@@ -63,7 +69,7 @@ impl Model {
         // it all the same.
         let begins_there = self.history.was_cut_after_compaction && self.history.is_compacted_away(stable);
         assert!(may_be.contains(&stable) || begins_there, "last stable offset {stable}, not one of {may_be:?}");
-        let listed = self.log.aborted_transactions(self.start, self.end).unwrap();
+        let listed = self.log.aborted_transactions(self.local_start, self.end).unwrap();
         let ended = self.history.ended_transactions();
         for aborted in &listed {
             let is_known = ended
@@ -71,7 +77,7 @@ impl Model {
                 .any(|t| t.is_aborted && (t.producer, t.last) == (aborted.producer_id, aborted.last_offset));
             assert!(is_known || aborted.first_offset < self.start, "{aborted:?} was never aborted");
         }
-        for aborted in ended.iter().filter(|t| t.is_aborted && t.first >= self.start) {
+        for aborted in ended.iter().filter(|t| t.is_aborted && t.first >= self.start && t.last >= self.local_start) {
             // Its first batches may have gone with an earlier transaction that a cut then opened again.
             let may_be_later = self.history.was_cut_after_compaction;
             let is_listed = listed.iter().any(|t| {
@@ -90,21 +96,21 @@ impl Model {
 
     fn verify_times(&mut self) {
         let target = self.rng.random_range(0..self.made.max(1) + 40);
-        let mut records = self.history.records.range(self.start..self.end);
+        let mut records = self.history.records.range(self.local_start..self.end);
         let first = records.find(|(_, record)| record.timestamp >= target).map(|(offset, _)| *offset);
         let found = self.log.offset_for_timestamp(target).unwrap().map(|f| f.offset);
         assert_eq!(found, first, "timestamp {target}");
-        let records = self.history.records.range(self.start..self.end);
+        let records = self.history.records.range(self.local_start..self.end);
         let largest = records.map(|(_, r)| r.timestamp).max();
         assert_eq!(self.log.max_timestamp().unwrap().map(|f| f.timestamp), largest);
     }
 
     /// A read between bounds gives the batch of its offset, and nothing above the upper one.
     fn verify_bounds(&mut self) {
-        if self.start == self.end {
+        if self.local_start == self.end {
             return;
         }
-        let offset = self.rng.random_range(self.start..self.end);
+        let offset = self.rng.random_range(self.local_start..self.end);
         let upper = self.rng.random_range(offset..=self.end);
         let slice = self.log.read(offset, 300, true, upper).unwrap();
         for batch in jackdaw_protocol::records::Batch::split_all(slice.bytes) {

@@ -161,6 +161,11 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
                 format!("{} bytes: the state of every partition, for a fast startup after a clean shutdown", entry.len);
             printer.note(&text, json!({"closed_index_bytes": entry.len}))
         }
+        FileKind::LocalStart => {
+            let text =
+                format!("{} bytes: the leader epochs and producers of the records that are only tiered", entry.len);
+            printer.note(&text, json!({"local_start_bytes": entry.len}))
+        }
         FileKind::Journal => {
             let text = format!(
                 "{} bytes: copies of the latest appends, which recovery replays into their segments",

@@ -1,0 +1,154 @@
+//! The local start offset: the records between the log start offset and it are only in tiered storage.
+//!
+//! The `local-start` file is durable before the local start offset rises above the log start offset, and is removed when the
+//! two meet again. Every change holds the flush lock.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::{Log, Writer};
+use crate::disk::unless_full;
+use crate::epochs::Epochs;
+use crate::error::StorageError;
+use crate::local_start::{LOCAL_START, LocalStart};
+use crate::names::file_name;
+use crate::producers::{Producers, encode_snapshot};
+use crate::segment::Segment;
+use crate::segment::snapshots::load_producers;
+
+impl Log {
+    /// The first offset that [`Log::read`] serves. It is above the log start offset only in a tiered log.
+    pub fn local_start_offset(&self) -> i64 {
+        self.local_start.load(Ordering::Acquire)
+    }
+
+    /// Whether some records are only in tiered storage.
+    pub(crate) fn has_remote_part(&self) -> bool {
+        // In this order, because the log start offset of a log that is not tiered rises first.
+        self.local_start_offset() > self.log_start_offset()
+    }
+
+    /// Deletes the rolled segments that end at or below both `offset` and the high watermark, and returns the local start
+    /// offset. The log start offset and the leader epochs stay. The caller guarantees that these records are tiered.
+    pub fn delete_local_before(&self, offset: i64) -> Result<i64, StorageError> {
+        let flushing = self.flush_lock.lock();
+        self.check_writable()?;
+        let segments = self.segments.load_full();
+        let bound = offset.min(self.high_watermark());
+        let count = segments[..segments.len() - 1].partition_point(|segment| segment.end().offset <= bound);
+        let base = segments[count].base();
+        if count == 0 {
+            return Ok(self.local_start_offset());
+        }
+        if base > self.local_start_offset() {
+            let state = self.state_at(&segments, base)?;
+            // Deletion is what ends a full disk, so it must not depend on free space.
+            if !unless_full(self.write_local_start(&state))? {
+                let path = self.path.join(LOCAL_START);
+                if !self.disk.exists(&path)? {
+                    self.disk.write_file(&path, &[])?;
+                }
+                self.disk.sync_dir(&self.path)?;
+            }
+        }
+        let mut writer = self.writer.lock();
+        self.local_start.fetch_max(base, Ordering::SeqCst);
+        let gone = self.drop_front(&mut writer, count);
+        let _flushing = self.flush_before_removal(writer, flushing, &gone)?;
+        let delay_ms = self.config.load().file_delete_delay_ms;
+        gone.iter().try_for_each(|segment| segment.remove(delay_ms))?;
+        Ok(self.local_start_offset())
+    }
+
+    /// The epochs and producers at `offset`, where one of `segments` begins. Takes the append lock briefly.
+    pub(super) fn state_at(&self, segments: &[Arc<Segment>], offset: i64) -> Result<LocalStart, StorageError> {
+        let (epochs, producers) = state_in_memory(&self.writer.lock(), offset);
+        self.completed_state(segments, offset, epochs, producers)
+    }
+
+    fn completed_state(
+        &self,
+        segments: &[Arc<Segment>],
+        offset: i64,
+        epochs: Epochs,
+        producers: Option<Producers>,
+    ) -> Result<LocalStart, StorageError> {
+        let producers = match producers {
+            Some(producers) => producers,
+            None => load_producers(&self.disk, &self.path, self.above_start(segments), offset)?,
+        };
+        Ok(LocalStart { offset, log_start: self.log_start_offset(), epochs, producers })
+    }
+
+    /// Drops all local records of a log that has a remote part.
+    pub(super) fn truncate_to_local_start(&self, writer: &mut Writer) -> Result<(), StorageError> {
+        let offset = self.local_start_offset();
+        let (epochs, producers) = state_in_memory(writer, offset);
+        let state = self.completed_state(&self.segments.load(), offset, epochs, producers)?;
+        self.restart_with(writer, state)
+    }
+
+    /// Drops all segments, and continues at `state.offset`. A crash leaves the log as it was, a prefix of it, or restarted.
+    /// So the log must end below that offset, or have that state there.
+    pub(super) fn restart_with(&self, writer: &mut Writer, state: LocalStart) -> Result<(), StorageError> {
+        self.write_local_start(&state)?;
+        // From here on, recovery completes the restart, so the log must not continue as it was.
+        let LocalStart { offset, log_start, epochs, producers } = state;
+        let is_ahead = offset > writer.end.offset;
+        if let Err(error) = self.cut_end(writer, offset, Some(log_start)) {
+            if is_ahead && let Err(error) = self.remove_local_start_after_failure() {
+                self.disk.take_offline(&error);
+            }
+            return Err(error);
+        }
+        writer.epochs = epochs;
+        writer.producers = producers;
+        self.publish_stability(&writer.producers);
+        let snapshot = self.path.join(file_name(offset, "snapshot"));
+        // Truncation and uploads read the producers from there.
+        let written = self.disk.write_file(&snapshot, &encode_snapshot(&writer.producers));
+        written.inspect_err(|error| self.disk.take_offline(error))
+    }
+
+    /// Takes back the file of a restart that failed. A log with a remote part keeps an empty one.
+    fn remove_local_start_after_failure(&self) -> Result<(), StorageError> {
+        if !self.has_remote_part() {
+            return self.remove_local_start();
+        }
+        self.disk.replace_file(&self.path.join(LOCAL_START), &[])?;
+        self.disk.sync_dir(&self.path)
+    }
+
+    fn write_local_start(&self, state: &LocalStart) -> Result<(), StorageError> {
+        self.disk.replace_file(&self.path.join(LOCAL_START), &state.encode())?;
+        self.disk.sync_dir(&self.path)
+    }
+
+    /// Records that the log has no remote part.
+    pub(super) fn remove_local_start(&self) -> Result<(), StorageError> {
+        let path = self.path.join(LOCAL_START);
+        if !self.disk.exists(&path)? {
+            return Ok(());
+        }
+        // Segments that were just removed must not come back without it.
+        self.disk.sync_dir(&self.path)?;
+        self.disk.remove_file(&path)?;
+        self.disk.sync_dir(&self.path)
+    }
+
+    /// Gives the copy of a moving log the `local-start` file of `source`, whose flushes the caller holds.
+    pub(crate) fn copy_local_start(&self, source: &Log) -> Result<(), StorageError> {
+        if !source.has_remote_part() {
+            return Ok(());
+        }
+        self.write_local_start(&source.state_at(&source.segments.load(), source.local_start_offset())?)
+    }
+}
+
+/// The epochs below `offset`, and the producers there if their snapshot may not be written yet.
+fn state_in_memory(writer: &Writer, offset: i64) -> (Epochs, Option<Producers>) {
+    let mut epochs = writer.epochs.clone();
+    epochs.truncate_end(offset);
+    let rolled = writer.sealed.iter().find(|sealed| sealed.segment.end().offset == offset);
+    (epochs, rolled.and_then(|sealed| sealed.producers()))
+}
