@@ -13,6 +13,7 @@ mod recovery_point;
 mod retention_schedule;
 mod shared;
 mod startup;
+mod uploads;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -97,6 +98,7 @@ impl LogDir {
             journal: Journal::new(options.journal_bytes, options.descriptor_budget / 2),
             checkpointing: Mutex::default(),
             unsketched: Mutex::default(),
+            to_upload: Mutex::default(),
             to_compact: Mutex::default(),
             agenda: Agenda::default(),
             cleaned: Default::default(),

@@ -27,15 +27,17 @@ mod reserve;
 mod retain;
 mod roll;
 mod rollback;
+mod tiered;
 mod truncate;
 mod types;
 mod undo;
+mod upload;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -59,7 +61,9 @@ use reservation::Reservation;
 pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
+pub use tiered::Tiering;
 pub use types::{Append, Appended, Slice, TimestampOffset};
+pub use upload::{Boundary, LocalSegment, Upload};
 
 /// The log of one partition. All methods may be called from any thread.
 pub struct Log {
@@ -71,6 +75,7 @@ pub struct Log {
     disk: Arc<Disk>,
     shared: Weak<dyn Directory>,
     config: ArcSwap<LogConfig>,
+    tiering: ArcSwapOption<Tiering>,
     /// Never empty; by base offset. The last one is the active one.
     segments: ArcSwap<Vec<Arc<Segment>>>,
     start: AtomicI64,
@@ -217,6 +222,7 @@ impl Log {
             disk: parts.disk,
             shared: parts.shared,
             config: ArcSwap::new(parts.config),
+            tiering: ArcSwapOption::empty(),
             segments: ArcSwap::from_pointee(parts.segments),
             start: AtomicI64::new(start),
             local_start: AtomicI64::new(local_start),

@@ -27,4 +27,5 @@ mod retain;
 mod roll;
 mod support;
 mod sync_errors;
+mod tiered;
 mod truncate;

@@ -41,6 +41,8 @@ pub(crate) struct Shared {
     pub(super) unsketched: Mutex<BTreeSet<(Arc<str>, i32)>>,
     /// Logs that a compaction may find something in, and some in which it will not.
     pub(super) to_compact: Mutex<BTreeSet<(Arc<str>, i32)>>,
+    /// Tiered logs that may have records to upload, now or later.
+    pub(super) to_upload: Mutex<BTreeSet<(Arc<str>, i32)>>,
     pub(super) cleaned: Cleaned,
     pub(crate) agenda: Agenda,
     pub(super) found_damage: FoundDamage,
@@ -261,6 +263,10 @@ impl Directory for Shared {
 
     fn queue_for_compaction(&self, log: &Log) {
         self.to_compact.lock().insert((Arc::clone(log.topic_arc()), log.partition()));
+    }
+
+    fn queue_for_upload(&self, log: &Log) {
+        self.to_upload.lock().insert((Arc::clone(log.topic_arc()), log.partition()));
     }
 
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError) {

@@ -254,6 +254,7 @@ impl Log {
         if writer.end.size == 0 {
             writer.first_timestamp = Some(max_timestamp);
             writer.first_append_ms = Some(now_ms);
+            self.queue_for_upload();
         }
         writer.end.offset = last_offset + 1;
         writer.end.size += append.batch.size_in_bytes() as u32;

@@ -13,6 +13,8 @@ pub(crate) trait Directory: Send + Sync {
     fn queue_for_sketches(&self, log: &Log);
     /// A log rolled, was loaded or cut, or its policy changed: a compaction may find something in it now.
     fn queue_for_compaction(&self, log: &Log);
+    /// A tiered log may have records to upload, now or later.
+    fn queue_for_upload(&self, log: &Log);
     /// A read met damage at `offset`.
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError);
     /// Below it, the log has been compacted; `None` if it never was.

@@ -98,7 +98,7 @@ impl Log {
         writer.epochs_dirty |= writer.epochs.truncate_end(end);
     }
 
-    fn check_fence(&self, writer: &Writer, epoch: i32) -> Result<(), AppendError> {
+    pub(super) fn check_fence(&self, writer: &Writer, epoch: i32) -> Result<(), AppendError> {
         if epoch < writer.fence { Err(AppendError::Fenced { epoch, current: writer.fence }) } else { Ok(()) }
     }
 

@@ -125,6 +125,7 @@ impl Log {
         }
         to.stir();
         to.config.store(self.config.load_full());
+        to.set_tiering(self.tiering());
         to.queue_for_compaction();
         taken();
         // A thread that raised it here since then did so before it looked for the log again, or finds the new one.

@@ -71,7 +71,7 @@ impl Log {
     }
 
     #[cold]
-    fn not_readable(&self, offset: i64, local_start: i64, end: i64) -> ReadError {
+    pub(super) fn not_readable(&self, offset: i64, local_start: i64, end: i64) -> ReadError {
         let start = self.log_start_offset();
         if (start..local_start).contains(&offset) {
             ReadError::NotLocal { offset, local_start }

@@ -54,6 +54,9 @@ impl Log {
     /// What the policy will do next. Looks at the disk at most once for each segment, and not at all where nothing can
     /// be due; allocates nothing.
     pub fn retention_outlook(&self, now_ms: i64) -> Result<Outlook, StorageError> {
+        if let Some(tiering) = self.tiering() {
+            return self.local_outlook(tiering, now_ms);
+        }
         let (config, segments) = (self.config.load(), self.segments.load());
         let plan = self.plan(&segments, &config, now_ms, &Hold::NONE)?;
         self.warn_of_future(plan, now_ms)?;
@@ -78,7 +81,12 @@ impl Log {
     /// Costs a look at memory where nothing is due. Otherwise it waits for a sync that is going on, and holds up appends
     /// only while the list of segments is changed. A compaction goes on with what is left: if it gave up each time, it
     /// would never come to the end of a large log.
+    ///
+    /// For a tiered log, see [`Log::set_tiering`].
     pub fn retain(&self, now_ms: i64, hold: Hold) -> Result<Retained, StorageError> {
+        if let Some(tiering) = self.tiering() {
+            return self.retain_local(tiering, now_ms);
+        }
         let ahead = self.plan(&self.segments.load(), &self.config.load(), now_ms, &hold)?;
         self.warn_of_future(ahead, now_ms)?;
         if ahead.drop == 0 {
@@ -127,7 +135,7 @@ impl Log {
         plan(segments.len(), facts, |i| segments[i].surely_newest_ms(horizon_ms), config, bounds, hold)
     }
 
-    fn describe(
+    pub(super) fn describe(
         &self,
         dropped: &[Arc<Segment>],
         all: &[Arc<Segment>],

@@ -243,8 +243,9 @@ impl Log {
         self.flushed.fetch_min(offset, Ordering::AcqRel);
         self.durable.fetch_min(offset, Ordering::AcqRel);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
+        // A start below the end is in the `local-start` file, so a restore does not write a checkpoint for each partition.
         shared
-            .lower_checkpoint(self, offset, start_over.is_some())
+            .lower_checkpoint(self, offset, start_over.is_some_and(|start| start >= offset))
             .and_then(|()| match shared.cleaned_offset(self) {
                 Some(cleaned) if cleaned > offset => shared.set_cleaned_offset(self, offset),
                 _ => Ok(()),

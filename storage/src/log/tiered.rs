@@ -1,0 +1,217 @@
+//! The log's side of tiered storage: local retention, rolling by age, and the restart at the tiered end.
+
+use std::sync::Arc;
+
+use jackdaw_protocol::records::{Batch, EndTransactionMarker};
+
+use super::{Append, Boundary, Log, Outlook, Retained};
+use crate::config::LogConfig;
+use crate::disk::unless_full;
+use crate::epochs::{Epoch, Epochs};
+use crate::error::{AppendError, StorageError};
+use crate::index::AbortedTxn;
+use crate::local_start::{LOCAL_START, LocalStart};
+use crate::producers::{Origin, decode_snapshot};
+use crate::retention::{Bounds, Facts, Hold, Plan, plan};
+use crate::segment::Segment;
+
+/// What is tiered of a log, and how long it stays on the local disk too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tiering {
+    /// The records below this offset are committed to tiered storage.
+    pub tiered_end: i64,
+    /// `local.retention.ms`; -1 for no limit.
+    pub local_retention_ms: i64,
+    /// `local.retention.bytes`; -1 for no limit.
+    pub local_retention_bytes: i64,
+    /// The active segment is rolled, and so can be uploaded, this long after its first append; -1 for never.
+    pub upload_age_ms: i64,
+}
+
+/// What local retention would do now.
+struct LocalPlan {
+    /// The segments that are past the local limits, whether or not they are tiered.
+    plan: Plan,
+    /// The limits, as a policy.
+    config: LogConfig,
+    /// The number of segments to delete.
+    delete: usize,
+    /// Only the active segment remains, and it is past the limits.
+    rolls: bool,
+}
+
+impl Log {
+    /// Turns tiering on or off, or updates it. While it is on, [`Log::retain`] applies only the local limits, and never
+    /// moves the log start offset.
+    pub fn set_tiering(&self, tiering: Option<Tiering>) {
+        if self.tiering() != tiering {
+            self.tiering.store(tiering.map(Arc::new));
+            self.stir();
+            self.queue_for_upload();
+        }
+    }
+
+    /// The value of the last [`Log::set_tiering`]. It is not stored on the disk.
+    pub fn tiering(&self) -> Option<Tiering> {
+        self.tiering.load().as_deref().copied()
+    }
+
+    /// Adds a tiered log to those that [`crate::LogDir::upload_candidates`] checks.
+    pub(super) fn queue_for_upload(&self) {
+        if self.tiering.load().is_some()
+            && let Some(shared) = self.shared.upgrade()
+        {
+            shared.queue_for_upload(self);
+        }
+    }
+
+    /// Rolls the active segment if it has reached the upload age. Returns whether the log has records that will become
+    /// uploadable without another append.
+    pub(crate) fn roll_for_upload(&self, tiering: Tiering, now_ms: i64) -> Result<bool, StorageError> {
+        let next = tiering.tiered_end.max(self.log_start_offset());
+        if tiering.upload_age_ms < 0 {
+            return Ok(self.segments.load().last().is_some_and(|active| active.base() > next));
+        }
+        // An append that holds the lock may be about to add the first record.
+        let Some(mut writer) = self.writer.try_lock() else { return Ok(true) };
+        if writer.end.size > 0 && writer.end.offset > next {
+            self.check_writable()?;
+            let since_ms = match writer.first_append_ms {
+                Some(since_ms) => since_ms,
+                None => self.disk.modified_ms(&writer.active.path("log"))?.min(now_ms),
+            };
+            writer.first_append_ms = Some(since_ms);
+            if now_ms.saturating_sub(since_ms) >= tiering.upload_age_ms {
+                self.roll(&mut writer, &self.config.load())?;
+                drop(writer);
+                return self.tend().map(|()| true);
+            }
+        }
+        Ok(writer.end.offset > next)
+    }
+
+    fn local_plan(&self, segments: &[Arc<Segment>], tiering: Tiering, now_ms: i64) -> Result<LocalPlan, StorageError> {
+        let config = LogConfig {
+            delete: true,
+            retention_ms: tiering.local_retention_ms,
+            retention_bytes: tiering.local_retention_bytes,
+            ..LogConfig::clone(&self.config.load())
+        };
+        let bounds = Bounds { log_start: self.local_start_offset(), high_watermark: self.high_watermark(), now_ms };
+        let facts = |i: usize| Facts { end: segments[i].end().offset, size: segments[i].end().size };
+        let plan = plan(segments.len(), facts, |i| self.local_age_from(&segments[i]), &config, bounds, &Hold::NONE)?;
+        let rolled = &segments[..plan.due.min(segments.len() - 1)];
+        let delete = rolled.partition_point(|segment| segment.end().offset <= tiering.tiered_end).max(plan.start);
+        Ok(LocalPlan { plan, config, delete, rolls: plan.due == segments.len() && delete == rolled.len() })
+    }
+
+    /// The time from which `local.retention.ms` counts. Timestamps in the future do not keep a segment on the disk
+    /// (KAFKA-20609).
+    fn local_age_from(&self, segment: &Segment) -> Result<i64, StorageError> {
+        Ok(segment.newest_ms()?.min(self.disk.modified_ms(&segment.path("log"))?))
+    }
+
+    /// [`Log::retention_outlook`] of a tiered log. No record is near its end, because the deleted ones stay readable.
+    pub(super) fn local_outlook(&self, tiering: Tiering, now_ms: i64) -> Result<Outlook, StorageError> {
+        let segments = self.segments.load_full();
+        let local = self.local_plan(&segments, tiering, now_ms)?;
+        // Segments that are due and wait for their upload need no timer: `set_tiering` reports the upload.
+        let next = segments.get(local.plan.due).filter(|next| next.end().size > 0 && tiering.local_retention_ms >= 0);
+        let look_at_ms = match next {
+            Some(next) => self.local_age_from(next)?.saturating_add(tiering.local_retention_ms),
+            None => i64::MAX,
+        };
+        let is_due = local.delete > 0 || local.rolls;
+        Ok(Outlook { is_due, near_until: self.log_start_offset(), goes_at_ms: None, look_at_ms })
+    }
+
+    /// [`Log::retain`] of a tiered log.
+    pub(super) fn retain_local(&self, tiering: Tiering, now_ms: i64) -> Result<Retained, StorageError> {
+        let segments = self.segments.load_full();
+        let LocalPlan { plan, config, delete, rolls } = self.local_plan(&segments, tiering, now_ms)?;
+        let mut dropped = self.describe(&segments[..delete], &segments, plan, &config, now_ms)?;
+        if let Some(last) = dropped.last() {
+            let local_start = self.delete_local_before(last.end_offset)?;
+            dropped.retain(|segment| segment.end_offset <= local_start);
+        }
+        if rolls {
+            let mut writer = self.writer.lock();
+            self.check_writable()?;
+            if segments.last().is_some_and(|active| Arc::ptr_eq(active, &writer.active))
+                && unless_full(self.roll(&mut writer, &config))?
+            {
+                drop(writer);
+                self.stir(); // another leader may have uploaded it already
+                unless_full(self.tend())?;
+            }
+        }
+        Ok(Retained { dropped, held_bytes: 0 })
+    }
+
+    /// Drops all local records, and continues at the end of what is tiered, with the epochs and producers there. The
+    /// records from `log_start` up to that end are the log's remote part.
+    ///
+    /// # Errors
+    /// A leader epoch above `leader_epoch` has begun ([`Log::fence`]) or the producers are corrupt: nothing changes then. Or
+    /// the disk failed or is full.
+    pub fn restart_at_tiered(&self, leader_epoch: i32, log_start: i64, end: &Boundary) -> Result<(), AppendError> {
+        let producers = decode_snapshot(&end.producers).map_err(|error| {
+            let reason = format!("the producers in tiered storage are corrupt: {error}");
+            StorageError::io("write", &self.path.join(LOCAL_START), std::io::Error::other(reason))
+        })?;
+        let entries = end.epochs.iter().map(|entry| Epoch { epoch: entry.epoch, start_offset: entry.start_offset });
+        let mut epochs = Epochs::from_entries(entries);
+        epochs.truncate_end(end.offset);
+        epochs.truncate_start(log_start);
+        let _not_cleaning = self.pause_cleaning();
+        let _not_journaled = self.leave_journal()?;
+        let _flushing = self.flush_lock.lock();
+        let mut writer = self.writer.lock();
+        self.check_fence(&writer, leader_epoch)?;
+        self.check_writable()?;
+        if log_start >= end.offset {
+            return Ok(self.cut_end(&mut writer, log_start, Some(log_start))?);
+        }
+        if writer.end.offset >= end.offset || self.log_start_offset() > log_start {
+            // Otherwise a crash could leave records of another history after the tiered ones.
+            self.cut_end(&mut writer, log_start, Some(log_start))?;
+        }
+        Ok(self.restart_with(&mut writer, LocalStart { offset: end.offset, log_start, epochs, producers })?)
+    }
+
+    /// Whether a transaction that began below `offset` has no marker in this log.
+    pub fn has_open_transaction_before(&self, offset: i64) -> bool {
+        self.first_unstable_offset().is_some_and(|first| first < offset)
+            && self.producers().iter().any(|producer| producer.txn_start_offset.is_some_and(|first| first < offset))
+    }
+
+    /// Appends the markers of the transactions that began below `tiered_end` and are open here. Only decided transactions
+    /// are tiered, so their markers were lost. `aborted` are those of the last tiered object; the others were committed.
+    pub fn end_tiered_transactions(
+        &self,
+        tiered_end: i64,
+        aborted: &[AbortedTxn],
+        leader_epoch: i32,
+        now_ms: i64,
+    ) -> Result<(), AppendError> {
+        for producer in self.producers() {
+            if producer.txn_start_offset.is_none_or(|first| first >= tiered_end) {
+                continue;
+            }
+            let was_aborted =
+                |txn: &AbortedTxn| txn.producer_id == producer.producer_id && txn.last_offset >= tiered_end;
+            let marker = EndTransactionMarker {
+                committed: !aborted.iter().any(was_aborted),
+                producer_id: producer.producer_id,
+                producer_epoch: producer.epoch,
+                coordinator_epoch: producer.coordinator_epoch.max(0),
+            };
+            let batch = Batch::from_log(marker.to_batch(now_ms))
+                .map_err(|error| StorageError::io("write", &self.path, std::io::Error::other(error.to_string())))?;
+            let mut results = Vec::new();
+            self.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }], now_ms, &mut results);
+            results.into_iter().try_for_each(|result| result.map(drop))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,192 @@
+//! What may be uploaded to tiered storage: rolled segments below the last stable offset, from any batch on.
+
+use std::io;
+use std::sync::Arc;
+
+use super::Log;
+use crate::disk::DataFile;
+use crate::error::{ReadError, StorageError};
+use crate::index::AbortedTxn;
+use crate::inspect::EpochStart;
+use crate::producers::encode_snapshot;
+use crate::segment::Segment;
+use crate::segment::scan::as_storage;
+use crate::walk::{Walker, Want};
+
+/// What a replica needs to continue a log at an offset without the records below it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Boundary {
+    /// The offset of the next record.
+    pub offset: i64,
+    /// All leader epochs from the log start offset up to `offset`.
+    pub epochs: Vec<EpochStart>,
+    /// The producer snapshot at `offset`.
+    pub producers: Vec<u8>,
+}
+
+/// The rest of a rolled segment. [`io::Read`] returns its batches, unchecked, even if the segment is deleted meanwhile.
+pub struct Upload {
+    /// The requested offset. The first batch may begin below it, or above it after a gap.
+    pub base_offset: i64,
+    /// The bytes of the batches.
+    pub size: u64,
+    /// Every aborted transaction that overlaps these offsets, wherever its marker is.
+    pub aborted: Vec<AbortedTxn>,
+    /// The state after the last batch.
+    pub end: Boundary,
+    /// When the segment was last written, in ms.
+    pub written_ms: i64,
+    file: DataFile,
+    position: u64,
+    end_position: u64,
+}
+
+impl Upload {
+    /// The leader epoch of the last batch; -1 if it has none.
+    pub fn last_epoch(&self) -> i32 {
+        self.end.epochs.last().map_or(-1, |entry| entry.epoch)
+    }
+}
+
+impl io::Read for Upload {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let wanted = (self.end_position - self.position).min(buffer.len() as u64) as usize;
+        let read = self.file.read_at(&mut buffer[..wanted], self.position).map_err(io::Error::other)?;
+        if read == 0 && wanted > 0 {
+            let reason = format!("{} ends at byte {}", self.file.path().display(), self.position);
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, reason));
+        }
+        self.position += read as u64;
+        Ok(read)
+    }
+}
+
+/// The facts about a local segment that retention over both tiers needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LocalSegment {
+    /// Its first offset.
+    pub base_offset: i64,
+    /// The offset after its last record.
+    pub end_offset: i64,
+    /// The bytes of its batches.
+    pub bytes: u64,
+    /// Its largest timestamp, or the time of its last write if no record has one.
+    pub newest_ms: i64,
+}
+
+impl Log {
+    /// The end of the last rolled segment at or below the last stable offset; 0 if there is none.
+    pub fn uploadable_end(&self) -> i64 {
+        let segments = self.segments.load();
+        uploadable(&segments, self.last_stable_offset()).last().map_or(0, |segment| segment.end().offset)
+    }
+
+    /// The batches from the one with offset `from` to the end of their segment; `None` if that segment is active, or has
+    /// records at or above the last stable offset. A missing producer snapshot is rebuilt from the batches. Blocks.
+    ///
+    /// # Errors
+    /// `from` is below the local start offset, the log is corrupt or was truncated meanwhile, or the disk failed.
+    pub fn next_upload(&self, from: i64) -> Result<Option<Upload>, ReadError> {
+        self.check_here()?;
+        let cuts = self.cuts();
+        let stable = self.last_stable_offset();
+        let upload = self.with_segments(|segments| {
+            let has_batches = |segment: &&Arc<Segment>| segment.end().offset > from && segment.end().size > 0;
+            for segment in uploadable(segments, stable).iter().filter(has_batches) {
+                if let Some(upload) = self.upload_of(segments, segment, from)? {
+                    return Ok(Some(upload));
+                }
+            }
+            Ok(None)
+        })?;
+        // Last, because the local start offset rises before segments leave the list.
+        let local_start = self.local_start_offset();
+        if from < local_start {
+            return Err(self.not_readable(from, local_start, self.log_end_offset()));
+        }
+        if self.cuts() != cuts {
+            return Err(self.truncated_error().into());
+        }
+        Ok(upload)
+    }
+
+    fn upload_of(
+        &self,
+        segments: &[Arc<Segment>],
+        segment: &Segment,
+        from: i64,
+    ) -> Result<Option<Upload>, StorageError> {
+        let (file, end) = (segment.open_read()?, segment.end());
+        let (position, end_position) = (position_of(segment, &file, from)?, u64::from(end.size));
+        if position == end_position {
+            return Ok(None); // compaction left a gap here
+        }
+        let state = self.state_at(segments, end.offset)?;
+        let epochs = state.epochs.entries().iter();
+        Ok(Some(Upload {
+            base_offset: from,
+            size: end_position - position,
+            aborted: self.aborted_transactions(from, end.offset)?,
+            end: Boundary {
+                offset: end.offset,
+                epochs: epochs
+                    .map(|entry| EpochStart { epoch: entry.epoch, start_offset: entry.start_offset })
+                    .collect(),
+                producers: encode_snapshot(&state.producers),
+            },
+            written_ms: self.disk.modified_ms(&segment.path("log"))?,
+            file,
+            position,
+            end_position,
+        }))
+    }
+
+    /// The bytes of the local batches from offset `tiered_end` on. Reads the disk only if that is within a segment.
+    pub fn untiered_bytes(&self, tiered_end: i64) -> Result<u64, StorageError> {
+        self.with_segments(|segments| {
+            let untiered = &segments[segments.partition_point(|segment| segment.end().offset <= tiered_end)..];
+            let tiered = match untiered.first() {
+                Some(first) if first.base() < tiered_end => position_of(first, &first.open_read()?, tiered_end)?,
+                _ => 0,
+            };
+            Ok(untiered.iter().map(|segment| u64::from(segment.end().size)).sum::<u64>().saturating_sub(tiered))
+        })
+    }
+
+    /// The local segments that have batches, oldest first; the active one too. Blocks.
+    pub fn local_segments(&self) -> Result<Vec<LocalSegment>, StorageError> {
+        self.with_segments(|segments| {
+            let describe = |segment: &Arc<Segment>| {
+                let end = segment.end();
+                let newest_ms = segment.surely_newest_ms(i64::MAX)?;
+                Ok(LocalSegment {
+                    base_offset: segment.base(),
+                    end_offset: end.offset,
+                    bytes: end.size.into(),
+                    newest_ms,
+                })
+            };
+            self.above_start(segments).iter().filter(|segment| segment.end().size > 0).map(describe).collect()
+        })
+    }
+}
+
+fn uploadable(segments: &[Arc<Segment>], last_stable_offset: i64) -> &[Arc<Segment>] {
+    let rolled = &segments[..segments.len() - 1];
+    &rolled[..rolled.partition_point(|segment| segment.end().offset <= last_stable_offset)]
+}
+
+/// The position of the first batch that ends at or above `offset`, or the size of the segment.
+fn position_of(segment: &Segment, file: &DataFile, offset: i64) -> Result<u64, StorageError> {
+    if offset <= segment.base() {
+        return Ok(0);
+    }
+    let (start, size) = (segment.walk_start(offset)?, u64::from(segment.end().size));
+    let mut walker = Walker::new(file, u64::from(start), size, segment.base());
+    while let Some(step) = walker.next(|_| Want::Header).map_err(|error| as_storage(segment, error))? {
+        if step.header.last_offset() >= offset {
+            return Ok(step.position);
+        }
+    }
+    Ok(size)
+}
