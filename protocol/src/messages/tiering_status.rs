@@ -20,8 +20,7 @@ api! {
             is_enabled: bool,
             /// Whether a cluster that was restored from the bucket has fenced this one.
             is_fenced: bool,
-            /// Why this node's last request to the store failed; null after a success. This and the fields of the
-            /// checkpoint need DESCRIBE on the cluster.
+            /// Why this node's last request to the store failed; null after a success.
             store_error: Option<StrBytes> = None,
             /// The time since the bucket last had a current checkpoint, on the active controller.
             checkpoint_age_ms: i64 = -1,
