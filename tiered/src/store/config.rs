@@ -1,0 +1,225 @@
+//! The settings of a store, and the client that they select.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
+use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
+use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{BackoffConfig, ClientConfigKey, ObjectStore, RetryConfig, StaticCredentialProvider};
+
+use crate::error::{Error, Result};
+
+/// The location of a store and its credentials. Values that are not set come from the provider's usual environment variables
+/// (`AWS_*`, `GOOGLE_*`, `AZURE_*`), and credentials finally from the metadata service of the machine.
+#[derive(Clone, PartialEq, Eq)]
+pub struct StoreConfig {
+    /// `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`.
+    pub url: String,
+    /// The `http://` or `https://` address of a server that replaces the provider's.
+    pub endpoint: Option<String>,
+    /// The region of an S3 bucket.
+    pub region: Option<String>,
+    /// The access key id for S3, or the storage account for Azure.
+    pub access_key: Option<String>,
+    /// The secret access key for S3, the account key for Azure, or the JSON key of a service account for Google.
+    pub secret_key: Option<String>,
+    /// The deadline of one request, including its retries.
+    pub timeout: Duration,
+}
+
+impl fmt::Debug for StoreConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StoreConfig").field("url", &self.url).field("endpoint", &self.endpoint).finish_non_exhaustive()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Provider {
+    S3,
+    Google,
+    Azure,
+    File,
+}
+
+/// A parsed URL.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Location {
+    pub(super) provider: Provider,
+    /// Empty for a directory.
+    pub(super) bucket: String,
+    /// Without a slash at either end.
+    pub(super) prefix: String,
+}
+
+impl StoreConfig {
+    /// The settings for `url`, with a deadline of 30 s.
+    pub fn new(url: impl Into<String>) -> StoreConfig {
+        let timeout = Duration::from_secs(30);
+        StoreConfig { url: url.into(), endpoint: None, region: None, access_key: None, secret_key: None, timeout }
+    }
+
+    /// Checks the settings without any IO.
+    pub fn validate(&self) -> Result<()> {
+        self.location().map(drop)
+    }
+
+    pub(super) fn location(&self) -> Result<Location> {
+        let location = parse_url(&self.url)?;
+        let invalid = |message: &str| Err(Error::Config(message.to_owned()));
+        if self.endpoint.as_deref().is_some_and(|endpoint| !is_endpoint(endpoint)) {
+            return invalid(
+                "the object store's endpoint must be http://HOST[:PORT] or https://HOST[:PORT], without credentials",
+            );
+        }
+        if location.provider == Provider::S3 && self.access_key.is_some() != self.secret_key.is_some() {
+            return invalid("the object store has only one of access key and secret key: set both or neither");
+        }
+        // The client panics on values that are invalid in a URL or a header.
+        let is_name = |text: &str| !text.is_empty() && text.bytes().all(is_name_byte);
+        if self.region.as_deref().is_some_and(|region| !is_name(region)) {
+            return invalid("the object store's region must be a name such as us-east-1");
+        }
+        if self.access_key.as_deref().is_some_and(|key| !key.bytes().all(|byte| byte.is_ascii_graphic())) {
+            return invalid("the object store's access key contains a space or a special character: remove it");
+        }
+        if self.timeout.is_zero() {
+            return invalid("the object store's timeout must be positive");
+        }
+        Ok(location)
+    }
+
+    /// Builds the client. It sends no request.
+    pub(super) fn client(&self, location: &Location) -> Result<Arc<dyn ObjectStore>> {
+        // This fails only if a provider is installed already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let client = match location.provider {
+            Provider::S3 => self.s3(&location.bucket),
+            Provider::Google => self.google(&location.bucket),
+            Provider::Azure => self.azure(&location.bucket),
+            Provider::File => return Ok(Arc::new(LocalFileSystem::new().with_fsync(true))),
+        };
+        client.map_err(|error| Error::Config(format!("cannot use the object store {}: {error}", self.url)))
+    }
+
+    fn s3(&self, bucket: &str) -> object_store::Result<Arc<dyn ObjectStore>> {
+        // Not every S3-compatible server has bulk deletion.
+        let mut builder = AmazonS3Builder::from_env()
+            .with_bucket_name(bucket)
+            .with_retry(self.retry())
+            .with_disable_bulk_delete(true);
+        if let Some(endpoint) = &self.endpoint {
+            // This key overrides all of the environment's variables for the endpoint.
+            builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
+        }
+        if let Some(region) = &self.region {
+            builder = builder.with_region(region);
+        }
+        if let (Some(key_id), Some(secret_key)) = (self.access_key.clone(), self.secret_key.clone()) {
+            // A session token in the environment belongs to other keys.
+            let credential = AwsCredential { key_id, secret_key, token: None };
+            builder = builder.with_credentials(Arc::new(StaticCredentialProvider::new(credential)));
+        }
+        for (key, value) in self.http_options() {
+            builder = builder.with_config(AmazonS3ConfigKey::Client(key), value);
+        }
+        Ok(Arc::new(builder.build()?))
+    }
+
+    fn google(&self, bucket: &str) -> object_store::Result<Arc<dyn ObjectStore>> {
+        let mut builder = match &self.secret_key {
+            Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
+            None => GoogleCloudStorageBuilder::from_env(),
+        };
+        if let Some(endpoint) = &self.endpoint {
+            builder = builder.with_base_url(endpoint.trim_end_matches('/'));
+        }
+        for (key, value) in self.http_options() {
+            builder = builder.with_config(GoogleConfigKey::Client(key), value);
+        }
+        Ok(Arc::new(builder.with_bucket_name(bucket).with_retry(self.retry()).build()?))
+    }
+
+    fn azure(&self, container: &str) -> object_store::Result<Arc<dyn ObjectStore>> {
+        let mut builder = MicrosoftAzureBuilder::from_env().with_container_name(container).with_retry(self.retry());
+        if let Some(endpoint) = &self.endpoint {
+            builder = builder.with_endpoint(endpoint.clone());
+        }
+        if let Some(account) = &self.access_key {
+            builder = builder.with_account(account);
+        }
+        if let Some(key) = &self.secret_key {
+            builder = builder.with_access_key(key);
+        }
+        for (key, value) in self.http_options() {
+            builder = builder.with_config(AzureConfigKey::Client(key), value);
+        }
+        Ok(Arc::new(builder.build()?))
+    }
+
+    /// Retries end well before the deadline, so that the error names the cause instead of the deadline.
+    fn retry(&self) -> RetryConfig {
+        let backoff =
+            BackoffConfig { init_backoff: Duration::from_millis(50), max_backoff: Duration::from_secs(2), base: 3.0 };
+        RetryConfig { backoff, max_retries: 4, retry_timeout: self.timeout / 4 * 3 }
+    }
+
+    fn http_options(&self) -> Vec<(ClientConfigKey, String)> {
+        // An attempt gets half of the deadline, so that a request on a dead connection is retried once.
+        let mut options = vec![(ClientConfigKey::Timeout, format!("{}ms", self.timeout.as_millis().div_ceil(2)))];
+        if self.endpoint.as_deref().is_some_and(|endpoint| endpoint.starts_with("http://")) {
+            options.push((ClientConfigKey::AllowHttp, "true".to_owned()));
+            // A machine without CA certificates can still use plain HTTP.
+            if self.secret_key.is_some() && self.url.starts_with("s3://") {
+                options.push((ClientConfigKey::NoSystemCertificates, "true".to_owned()));
+            }
+        }
+        options
+    }
+}
+
+fn is_name_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"-._".contains(&byte)
+}
+
+fn is_endpoint(text: &str) -> bool {
+    (text.starts_with("http://") || text.starts_with("https://"))
+        && !text.contains(['@', '?', '#'])
+        && text.parse::<hyper::Uri>().is_ok()
+        && reqwest::Url::parse(text).is_ok()
+}
+
+fn parse_url(url: &str) -> Result<Location> {
+    if !url.starts_with("file://") && url.contains(['@', '?']) {
+        // The message omits the URL, which may contain a secret.
+        let message = "the object store's URL must not contain credentials or a query: use the settings for the keys";
+        return Err(Error::Config(message.to_owned()));
+    }
+    let invalid = |reason: &str| {
+        Error::Config(format!(
+            "the object store's URL {url:?} {reason}: use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX \
+             or file:///PATH"
+        ))
+    };
+    let (scheme, rest) = url.split_once("://").ok_or_else(|| invalid("has no scheme"))?;
+    let provider = match scheme {
+        "s3" => Provider::S3,
+        "gs" => Provider::Google,
+        "az" => Provider::Azure,
+        "file" => Provider::File,
+        _ => return Err(invalid("has an unknown scheme")),
+    };
+    let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    let prefix = Path::parse(prefix).map_err(|_| invalid("has an empty, relative or invalid path component"))?;
+    if provider == Provider::File {
+        if !bucket.is_empty() || prefix.is_root() {
+            return Err(invalid("does not name an absolute path below the root"));
+        }
+    } else if bucket.is_empty() || !bucket.bytes().all(is_name_byte) {
+        return Err(invalid("has no valid bucket name"));
+    }
+    Ok(Location { provider, bucket: bucket.to_owned(), prefix: prefix.into() })
+}
