@@ -25,6 +25,7 @@ mod partitions;
 mod share_fetch;
 mod share_state;
 mod streams;
+mod tiered_heads;
 mod tiering_status;
 mod tokens;
 mod topics;
@@ -53,6 +54,7 @@ described! {
     share_fetch: ShareFetch, ShareAcknowledge;
     share_state: WriteShareGroupState, ReadShareGroupStateSummary, DescribeShareGroupOffsets;
     streams: StreamsGroupHeartbeat, StreamsGroupDescribe, StreamsGroupTopologyDescriptionUpdate;
+    tiered_heads: AdvanceTieredHeads;
     tiering_status: DescribeTiering;
     tokens: CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken;
     topics: CreateTopics, DeleteTopics, DescribeConfigs;

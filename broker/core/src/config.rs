@@ -4,6 +4,7 @@
 //! - [`load`]: the sources of values and their precedence. [`broker`]: the typed result, [`Config`].
 //! - `providers`: `${...}` references in values. `images`: the security variables of other projects' container images.
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
+//! - [`remote`]: tiered storage.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 pub mod alter;
@@ -23,6 +24,7 @@ pub mod load;
 mod memory;
 mod providers;
 pub mod quorum;
+pub mod remote;
 pub mod sasl;
 pub mod size_rule;
 mod sources;

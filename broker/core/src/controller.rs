@@ -24,6 +24,7 @@ pub mod reassign;
 pub mod recovery;
 pub mod registration;
 pub mod size_rule;
+pub mod tiered;
 
 use crate::config::Config;
 use crate::metadata::record::ElectionDefaults;

@@ -3,6 +3,7 @@
 //! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
 //! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those),
+//! `tiered` (what each partition has in the object store),
 //! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
 //! earlier releases cannot read), `growth` (limits on what clients can add), `footprint` (the sizes that those limits
@@ -26,6 +27,7 @@ pub mod read_only;
 pub mod record;
 pub mod record_versions;
 pub mod snapshot;
+pub mod tiered;
 
 pub use not_changed::{NotChanged, NotChangedCause};
 

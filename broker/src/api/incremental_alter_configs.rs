@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Settings};
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, topic};
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
+use jackdaw_broker_core::controller::tiered;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_broker_core::metadata::read_only;
@@ -344,6 +345,7 @@ fn altered_topic(
         return Err(Failure::with(ResponseError::UnknownTopicOrPartition, message));
     };
     read_only::check_settings(image, topic, &after).map_err(|error| errors::read_only(&error))?;
+    tiered::check_settings(image, topic, &after).map_err(|error| config(&error))?;
     Ok((after != topic.configs).then(|| (topic.id, after)))
 }
 

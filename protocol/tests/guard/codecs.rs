@@ -203,6 +203,7 @@ subjects! {
     UnregisterControllerRequest,
     DescribeClientsRequest,
     DescribeNodeRequest,
+    AdvanceTieredHeadsRequest,
     AlterMirrorRequest,
     DescribeMirrorsRequest,
     ReportMirrorPartitionsRequest,

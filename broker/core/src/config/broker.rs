@@ -8,6 +8,7 @@ use super::group::{ConsumerGroupSettings, ShareCoordinatorSettings, ShareGroupSe
 use super::listener::Listener;
 use super::memory::MemoryLimits;
 use super::quorum::{self, Voter};
+use super::remote::RemoteSettings;
 use super::sasl::Sasl;
 use super::table;
 use super::topic::TopicConfig;
@@ -134,6 +135,9 @@ pub struct Config {
     /// Limits on the state that clients can create.
     pub memory: MemoryLimits,
 
+    /// Tiered storage.
+    pub remote: RemoteSettings,
+
     /// Logins, here and at other nodes.
     pub sasl: Sasl,
 
@@ -228,6 +232,7 @@ impl Config {
             controller_quorum_bootstrap_servers: v.list("controller.quorum.bootstrap.servers"),
             controller_quorum_election_timeout_ms: ms("controller.quorum.election.timeout.ms"),
             memory: MemoryLimits::from_values(v),
+            remote: RemoteSettings::from_values(v),
             sasl: Sasl::from_values(v),
             topic_defaults: TopicConfig::from_values(v),
             values,

@@ -7,6 +7,7 @@ use super::broker::metrics_listener;
 use super::definition::Update;
 use super::error::ConfigError;
 use super::group;
+use super::remote;
 use super::size_rule;
 use super::table;
 use super::values::Values;
@@ -227,11 +228,7 @@ fn check_cordoned(values: &Values, errors: &mut Vec<ConfigError>) {
 
 /// Settings whose silent neglect would leave a hole.
 fn check_promises(values: &Values, errors: &mut Vec<ConfigError>) {
-    if values.flag("remote.log.storage.system.enable") {
-        let message = "remote.log.storage.system.enable=true enables tiered storage, which this version of Jackdaw does not \
-             support: set it to false; all data stays on local disks.";
-        errors.push(fault(values, "remote.log.storage.system.enable", message.to_owned()));
-    }
+    errors.extend(remote::contradiction(values).map(|(key, message)| fault(values, key, message)));
 }
 
 fn fault(values: &Values, key: &str, message: String) -> ConfigError {

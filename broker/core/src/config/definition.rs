@@ -82,7 +82,7 @@ pub enum Feature {
 }
 
 /// A feature leaves this list when it is served. Its settings then say what they do.
-const NOT_SERVED: &[Feature] = &[Feature::TieredStorage];
+const NOT_SERVED: &[Feature] = &[];
 
 impl Feature {
     const fn name(self) -> &'static str {

@@ -8,6 +8,7 @@ use jackdaw_storage::{LogConfig, TimestampType};
 use super::broker::Config;
 use super::definition;
 use super::error::ConfigError;
+use super::remote::TopicRemote;
 use super::size_rule;
 use super::table;
 use super::throttled::Throttled;
@@ -70,6 +71,8 @@ pub struct TopicConfig {
     pub min_compaction_lag_ms: i64,
     pub min_insync_replicas: i32,
     pub preallocate: bool,
+    /// Tiered storage.
+    pub remote: TopicRemote,
     /// -1: no bound.
     pub retention_bytes: i64,
     /// `retention.hold.groups`: dropped is only what these have consumed, within the two bounds that follow.
@@ -170,9 +173,11 @@ impl TopicConfig {
             |name: &str| get(name).map_or(Throttled::None, |value| Throttled::parse(&definition::list(&value)));
         let policy = get("cleanup.policy").unwrap_or_default();
         let policy = definition::list(&policy);
+        let remote = TopicRemote::read(long, flag);
         Self {
             overrides: overrides.clone(),
-            compact: policy.contains(&"compact"),
+            // The broker's default policy can change after a topic was tiered.
+            compact: policy.contains(&"compact") && !remote.enabled,
             delete: policy.contains(&"delete"),
             compression_type: compression_type(get("compression.type").as_deref()),
             compression_gzip_level: int("compression.gzip.level"),
@@ -198,6 +203,7 @@ impl TopicConfig {
             min_compaction_lag_ms: long("min.compaction.lag.ms"),
             min_insync_replicas: int("min.insync.replicas"),
             preallocate: flag("preallocate"),
+            remote,
             retention_bytes: long("retention.bytes"),
             retention_hold_groups: hold_groups(get(table::RETENTION_HOLD_GROUPS).as_deref()),
             retention_hold_max_bytes: u64::try_from(long(table::RETENTION_HOLD_MAX_BYTES)).unwrap_or(0),
@@ -293,16 +299,9 @@ pub fn validate_all(topic: &str, overrides: &BTreeMap<String, String>, broker: &
             format!("Topic {topic}: min.compaction.lag.ms={least} must not be more than max.compaction.lag.ms={most}."),
         ));
     }
-    if overrides.get("remote.storage.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
-        return Err(ConfigError::new(
-            "remote.storage.enable",
-            Some("true"),
-            format!(
-                "Topic {topic}: remote.storage.enable=true enables tiered storage, which the broker does not \
-                 support. Leave it false; all data stays on the brokers' disks."
-            ),
-        ));
-    }
+    let policy = effective("cleanup.policy", overrides, &broker.values).unwrap_or_default();
+    let compact = definition::list(&policy).contains(&"compact");
+    config.remote.check(topic, compact, [config.retention_ms, config.retention_bytes], broker.remote.url.is_some())?;
     size_rule::check_topic(topic, config.max_message_bytes, broker)
 }
 

@@ -14,6 +14,7 @@ use super::names::{self, InvalidName};
 use super::placement::{self, PlacementError, State};
 use super::read_only::{self, ReadOnly};
 use super::record::Record;
+use super::tiered;
 use crate::config::topic;
 
 /// Producer ids handed to a broker at a time. A crash wastes at most one block.
@@ -222,7 +223,9 @@ impl Catalog {
                 let name: Arc<str> = name.as_str().into();
                 self.note_name(&name);
                 let partitions = new_partitions(&self.image, assignments, &[]);
-                self.image.put(TopicImage { name, id: *id, partitions, configs: configs.clone() });
+                let topic = TopicImage { name, id: *id, partitions, configs: configs.clone() };
+                self.image.tiered.configure(&topic, false);
+                self.image.put(topic);
             }
             Record::PartitionsAdded { id, assignments } => {
                 let topic = self.image.topic_by_id(*id).ok_or(ApplyError::UnknownTopic(*id))?;
@@ -235,7 +238,7 @@ impl Catalog {
                 }
             })?,
             Record::TopicRemoved { id } => self.remove_topic(*id)?,
-            Record::TopicConfigsChanged { id, configs } => self.configure_topic(*id, configs)?,
+            Record::TopicConfigsChanged { id, configs } => self.replace_topic_configs(*id, configs)?,
             Record::BrokerConfigsChanged { broker: None, configs } => self.configure_brokers(configs)?,
             Record::BrokerConfigsChanged { broker: Some(broker), configs } => {
                 let all = Arc::make_mut(&mut self.image.broker_configs);
@@ -255,10 +258,7 @@ impl Catalog {
                 Arc::make_mut(&mut self.image.features).insert(name.clone(), *level);
             }
             Record::PartitionChanged { id, partition, state } => {
-                let unknown = ApplyError::UnknownPartition { id: *id, partition: *partition };
-                let topic = self.image.topic_by_id(*id).ok_or(ApplyError::UnknownTopic(*id))?;
-                let index = usize::try_from(*partition).ok().filter(|index| *index < topic.partitions.len());
-                let index = index.ok_or(unknown)?;
+                let index = self.partition_index(*id, *partition)?;
                 self.edit(*id, |topic| topic.partitions[index] = state.clone().into())?;
             }
             Record::BrokerStarted { broker } => self.start_epochs_led_by(*broker),
@@ -281,8 +281,27 @@ impl Catalog {
                 self.image.topic_by_id(*id).ok_or(ApplyError::UnknownTopic(*id))?;
                 self.image.mirrors.set_topic(*id, topic.clone());
             }
+            Record::TieredHeadChanged { id, partition, head } => {
+                self.partition_index(*id, *partition)?;
+                self.image.tiered.set_head(*id, *partition, head.clone());
+            }
+            Record::TieredOwnerChanged { owner } => self.image.tiered.owner = *owner,
         }
         self.image.version += 1;
+        Ok(())
+    }
+
+    fn partition_index(&self, id: Uuid, partition: i32) -> Result<usize, ApplyError> {
+        let topic = self.image.topic_by_id(id).ok_or(ApplyError::UnknownTopic(id))?;
+        let index = usize::try_from(partition).ok().filter(|index| *index < topic.partitions.len());
+        index.ok_or(ApplyError::UnknownPartition { id, partition })
+    }
+
+    fn replace_topic_configs(&mut self, id: Uuid, configs: &Configs) -> Result<(), ApplyError> {
+        let was_tiered = self.image.topic_by_id(id).is_some_and(|topic| tiered::is_enabled(&topic.configs));
+        self.configure_topic(id, configs)?;
+        let topic = self.image.topic_by_id(id).cloned().ok_or(ApplyError::UnknownTopic(id))?;
+        self.image.tiered.configure(&topic, was_tiered);
         Ok(())
     }
 
@@ -292,6 +311,7 @@ impl Catalog {
             self.colliding.remove(&(Arc::<str>::from(key), topic.name.clone()));
         }
         self.image.mirrors.remove_topic(id, &topic.name);
+        self.image.tiered.remove_topic(id);
         Ok(())
     }
 

@@ -170,6 +170,8 @@ fn replaced_bytes(image: &Image, record: &Record) -> Option<(EntryType, usize, u
         }
         // The size of a mirror topic's state is bounded by its partitions, and no limit may block a failover.
         Record::MirrorTopicChanged { .. }
+        | Record::TieredHeadChanged { .. }
+        | Record::TieredOwnerChanged { .. }
         | Record::PartitionsAdded { .. }
         | Record::PartitionChanged { .. }
         | Record::LeaderEpochsRaised { .. }

@@ -14,6 +14,7 @@ use super::footprint::{self, Footprint};
 use super::mirrors::Mirrors;
 use super::persistent_map::PersistentMap;
 use super::record::{PartitionState, Registration};
+use super::tiered::Tiered;
 
 /// Overrides by Kafka's names.
 pub type Configs = BTreeMap<String, String>;
@@ -50,6 +51,8 @@ pub struct Image {
     pub access: Access,
     /// Mirrors and their topics.
     pub mirrors: Mirrors,
+    /// What partitions have in the object store.
+    pub tiered: Tiered,
     /// The first producer id that no broker has.
     pub next_producer_id: i64,
 }

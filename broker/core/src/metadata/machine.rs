@@ -193,6 +193,8 @@ impl Touched {
             | Record::BrokerCordoned { .. }
             | Record::LogDirsChanged { .. }
             | Record::MirrorChanged { .. }
+            | Record::TieredHeadChanged { .. }
+            | Record::TieredOwnerChanged { .. }
             | Record::AccessChanged { .. } => {}
             Record::BrokerStarted { .. }
             | Record::BrokerRegistered { .. }

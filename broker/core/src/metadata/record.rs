@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::access::AccessChange;
 use super::mirrors::{Mirror, MirrorTopic};
+use super::tiered::{Head as TieredHead, Owner};
 
 /// The version that this release writes, and the highest it reads.
 const VERSION: u16 = 0;
@@ -101,6 +102,15 @@ pub enum Record {
         id: Uuid,
         topic: Option<MirrorTopic>,
     },
+    /// What a partition has in the object store from now on.
+    TieredHeadChanged {
+        #[serde(with = "uuid_text")]
+        id: Uuid,
+        partition: i32,
+        head: TieredHead,
+    },
+    /// The cluster's claim to the object store from now on.
+    TieredOwnerChanged { owner: Owner },
 }
 
 /// A partition as a record tells of it.

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use super::image::Image;
 use super::record::Record;
+use super::tiered;
 
 /// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
 /// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
-/// Generation 3 reads mirrors.
-pub const READS: u16 = 3;
+/// Generation 3 reads mirrors, and generation 4 tiered storage.
+pub const READS: u16 = 4;
 
 /// A node could not read the change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,12 +28,22 @@ fn generation(record: &Record) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
+        Record::TieredHeadChanged { .. } | Record::TieredOwnerChanged { .. } => 4,
+        // An earlier release would delete segments of a tiered topic that are not uploaded.
+        Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
+            if tiered::is_enabled(configs) =>
+        {
+            4
+        }
         _ => 0,
     }
 }
 
 /// What a node must be able to read to know all of this.
 pub fn of(image: &Image) -> u16 {
+    if !image.tiered.is_empty() {
+        return 4;
+    }
     if !image.mirrors.is_empty() {
         return 3;
     }

@@ -16,10 +16,11 @@ use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, Ra
 use super::mirrors::Mirrors;
 use super::record::{Registration, uuid_text};
 use super::record_versions;
+use super::tiered::Tiered;
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of records in it, so that an earlier release
 /// rejects what it would lose. Generation 2 added none.
-const VERSION: u16 = 3;
+const VERSION: u16 = 4;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<Topics> {
@@ -39,6 +40,8 @@ struct Stored<Topics> {
     access: Access,
     #[serde(default, skip_serializing_if = "Mirrors::is_empty")]
     mirrors: Mirrors,
+    #[serde(default, skip_serializing_if = "Tiered::is_empty")]
+    tiered: Tiered,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -112,6 +115,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         next_producer_id,
         access,
         mirrors,
+        tiered,
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
     let stored = Stored {
@@ -128,6 +132,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         next_producer_id: *next_producer_id,
         access: access.clone(),
         mirrors: mirrors.clone(),
+        tiered: tiered.clone(),
     };
     serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
 }
@@ -161,6 +166,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         next_producer_id: stored.next_producer_id,
         access: stored.access,
         mirrors: stored.mirrors,
+        tiered: stored.tiered,
         ..Image::default()
     };
     for topic in stored.topics.0 {

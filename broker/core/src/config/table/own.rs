@@ -26,6 +26,16 @@ pub const METRICS_LISTENER: &str = "metrics.listener";
 
 pub(super) const TOPIC_DEFS: &[Def] = &[
     row(
+        "remote.upload.max.age.ms",
+        Long,
+        Some("3600000"),
+        Check::Range(-1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. The age at which the active segment of a tiered topic is rolled, so that it is uploaded. It \
+         bounds what a restore from the object store can lose. -1: only segment.bytes and segment.ms roll it.",
+    ),
+    row(
         WRITE_CACHING,
         Boolean,
         Some("false"),

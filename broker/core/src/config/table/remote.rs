@@ -1,11 +1,16 @@
-//! Tiered storage (KIP-405). Jackdaw has none yet: the names are known so that files that carry them load.
+//! Tiered storage: Kafka's settings (KIP-405), then Jackdaw's own.
 
-use super::{MAX_INT, MAX_LONG, row};
+use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, row};
 use crate::config::definition::Feature::TieredStorage;
-use crate::config::definition::Importance::{Low, Medium};
-use crate::config::definition::Type::{Boolean, Double, Int, Long, String};
+use crate::config::definition::Importance::{High, Low, Medium};
+use crate::config::definition::Type::{Boolean, Double, Int, Long, Password, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
+
+const BOUNDED_BY_CACHE: &str = "Has no effect: reads from the object store are bounded by remote.log.cache.bytes.";
+const NO_POOL: &str = "Has no effect: this work needs no thread pool of its own.";
+const NO_WINDOWS: &str = "Has no effect: the quota is a token bucket, which has no windows.";
+const UNREAD: &str = "Has no effect: Apache Kafka does not read it either.";
 
 pub(super) const DEFS: &[Def] = &[
     row(
@@ -15,7 +20,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Whether an empty follower skips the records that are already in remote storage.",
+        "Has no effect: a follower that is behind the leader's local log always skips the tiered records.",
     )
     .needs(TieredStorage),
     row(
@@ -25,7 +30,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The bytes of newer records after which a segment is copied to remote storage.",
+        "Has no effect: a segment is uploaded as soon as it is rolled and stable.",
     )
     .needs(TieredStorage),
     row(
@@ -35,7 +40,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The age at which a segment is copied to remote storage.",
+        "Has no effect: a segment is uploaded as soon as it is rolled and stable.",
     )
     .needs(TieredStorage),
     row(
@@ -65,7 +70,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ClusterWide,
-        "Disk space for indexes that were fetched from remote storage.",
+        BOUNDED_BY_CACHE,
     )
     .needs(TieredStorage),
     row(
@@ -75,7 +80,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_LONG),
         Low,
         ReadOnly,
-        "How long an index from remote storage is cached after its last use. -1: until the cache is full.",
+        BOUNDED_BY_CACHE,
     )
     .needs(TieredStorage)
     .internal(),
@@ -86,7 +91,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "Threads that copy segments to remote storage.",
+        "The number of partitions that the broker uploads concurrently.",
     )
     .needs(TieredStorage),
     row(
@@ -106,7 +111,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The number of windows over which the rate of copies to remote storage is measured.",
+        NO_WINDOWS,
     )
     .needs(TieredStorage),
     row(
@@ -116,7 +121,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The length of each window of remote.log.manager.copy.quota.window.num.",
+        NO_WINDOWS,
     )
     .needs(TieredStorage),
     row(
@@ -126,7 +131,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "Threads that delete expired segments from remote storage.",
+        NO_POOL,
     )
     .needs(TieredStorage),
     row(
@@ -146,7 +151,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The number of windows over which the rate of reads from remote storage is measured.",
+        NO_WINDOWS,
     )
     .needs(TieredStorage),
     row(
@@ -156,7 +161,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The length of each window of remote.log.manager.fetch.quota.window.num.",
+        NO_WINDOWS,
     )
     .needs(TieredStorage),
     row(
@@ -166,7 +171,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "Threads with which followers look up the highest offset of their partitions in remote storage.",
+        NO_POOL,
     )
     .needs(TieredStorage),
     row(
@@ -176,7 +181,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "How often the broker checks for segments to copy to remote storage or to delete from it.",
+        "How often a leader checks for segments to upload.",
     )
     .needs(TieredStorage),
     row(
@@ -186,7 +191,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "Intended as the maximum backoff before a failed task is retried. Apache Kafka does not read it either.",
+        UNREAD,
     )
     .needs(TieredStorage)
     .internal(),
@@ -197,31 +202,15 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "Intended as the initial backoff before a failed task is retried. Apache Kafka does not read it either.",
+        UNREAD,
     )
     .needs(TieredStorage)
     .internal(),
-    row(
-        "remote.log.manager.task.retry.jitter",
-        Double,
-        Some("0.2"),
-        Check::Fraction(0.0, 0.5),
-        Low,
-        ReadOnly,
-        "Intended as the jitter of the retry backoff. Apache Kafka does not read it either.",
-    )
-    .needs(TieredStorage)
-    .internal(),
-    row(
-        "remote.log.manager.thread.pool.size",
-        Int,
-        Some("2"),
-        Check::Range(1, MAX_INT),
-        Medium,
-        ReadOnly,
-        "The old name of remote.log.manager.follower.thread.pool.size.",
-    )
-    .needs(TieredStorage),
+    row("remote.log.manager.task.retry.jitter", Double, Some("0.2"), Check::Fraction(0.0, 0.5), Low, ReadOnly, UNREAD)
+        .needs(TieredStorage)
+        .internal(),
+    row("remote.log.manager.thread.pool.size", Int, Some("2"), Check::Range(1, MAX_INT), Medium, ReadOnly, NO_POOL)
+        .needs(TieredStorage),
     row(
         "remote.log.metadata.custom.metadata.max.bytes",
         Int,
@@ -229,7 +218,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Low,
         ReadOnly,
-        "The maximum size of the custom metadata that a storage plugin may add to a segment.",
+        NO_JAVA_CLASSES,
     )
     .needs(TieredStorage),
     row(
@@ -239,19 +228,11 @@ pub(super) const DEFS: &[Def] = &[
         Check::NotEmpty,
         Medium,
         ReadOnly,
-        "The Java class that keeps the metadata of segments in remote storage.",
+        NO_JAVA_CLASSES,
     )
     .needs(TieredStorage),
-    row(
-        "remote.log.metadata.manager.class.path",
-        String,
-        None,
-        Check::Any,
-        Medium,
-        ReadOnly,
-        "The class path of remote.log.metadata.manager.class.name.",
-    )
-    .needs(TieredStorage),
+    row("remote.log.metadata.manager.class.path", String, None, Check::Any, Medium, ReadOnly, NO_JAVA_CLASSES)
+        .needs(TieredStorage),
     row(
         "remote.log.metadata.manager.impl.prefix",
         String,
@@ -259,19 +240,11 @@ pub(super) const DEFS: &[Def] = &[
         Check::NotEmpty,
         Medium,
         ReadOnly,
-        "The name prefix of the settings for remote.log.metadata.manager.class.name.",
+        NO_JAVA_CLASSES,
     )
     .needs(TieredStorage),
-    row(
-        "remote.log.metadata.manager.listener.name",
-        String,
-        None,
-        Check::NotEmpty,
-        Medium,
-        ReadOnly,
-        "The broker's listener that remote.log.metadata.manager.class.name connects to.",
-    )
-    .needs(TieredStorage),
+    row("remote.log.metadata.manager.listener.name", String, None, Check::NotEmpty, Medium, ReadOnly, NO_JAVA_CLASSES)
+        .needs(TieredStorage),
     row(
         "remote.log.reader.max.pending.tasks",
         Int,
@@ -279,39 +252,15 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "The maximum number of queued reads from remote storage. Above it, a Fetch request fails.",
+        BOUNDED_BY_CACHE,
     )
     .needs(TieredStorage),
-    row(
-        "remote.log.reader.threads",
-        Int,
-        Some("10"),
-        Check::Range(1, MAX_INT),
-        Medium,
-        ClusterWide,
-        "Threads that read from remote storage.",
-    )
-    .needs(TieredStorage),
-    row(
-        "remote.log.storage.manager.class.name",
-        String,
-        None,
-        Check::NotEmpty,
-        Medium,
-        ReadOnly,
-        "The Java class that writes segments to remote storage and reads them back.",
-    )
-    .needs(TieredStorage),
-    row(
-        "remote.log.storage.manager.class.path",
-        String,
-        None,
-        Check::Any,
-        Medium,
-        ReadOnly,
-        "The class path of remote.log.storage.manager.class.name.",
-    )
-    .needs(TieredStorage),
+    row("remote.log.reader.threads", Int, Some("10"), Check::Range(1, MAX_INT), Medium, ClusterWide, BOUNDED_BY_CACHE)
+        .needs(TieredStorage),
+    row("remote.log.storage.manager.class.name", String, None, Check::NotEmpty, Medium, ReadOnly, NO_JAVA_CLASSES)
+        .needs(TieredStorage),
+    row("remote.log.storage.manager.class.path", String, None, Check::Any, Medium, ReadOnly, NO_JAVA_CLASSES)
+        .needs(TieredStorage),
     row(
         "remote.log.storage.manager.impl.prefix",
         String,
@@ -319,7 +268,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::NotEmpty,
         Medium,
         ReadOnly,
-        "The name prefix of the settings for remote.log.storage.manager.class.name.",
+        NO_JAVA_CLASSES,
     )
     .needs(TieredStorage),
     row(
@@ -329,6 +278,98 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Tiered storage is not supported yet: true is rejected.",
+        "Not needed: remote.log.storage.url enables tiered storage. If it is set, it must agree with that setting.",
+    ),
+    row(
+        "remote.log.storage.url",
+        String,
+        None,
+        Check::Any,
+        High,
+        ReadOnly,
+        "Jackdaw only. Enables tiered storage: s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or \
+         file:///path. It must name the same place on every node, controllers included.",
+    ),
+    row(
+        "remote.log.storage.endpoint",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Jackdaw only. The URL of the object store's server, if it is not the provider's default.",
+    ),
+    row(
+        "remote.log.storage.region",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Jackdaw only. The region of the S3 bucket. Unset: AWS_REGION.",
+    ),
+    row(
+        "remote.log.storage.access.key.id",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Jackdaw only. The S3 access key id, or the Azure account. Unset: the provider's usual environment variables, \
+         then the machine's identity.",
+    ),
+    row(
+        "remote.log.storage.secret.access.key",
+        Password,
+        None,
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Jackdaw only. The S3 secret access key, the Azure account key, or the JSON key of a Google service account.",
+    ),
+    row(
+        "remote.log.storage.request.timeout.ms",
+        Long,
+        Some("30000"),
+        Check::Range(1, MAX_INT),
+        Low,
+        ReadOnly,
+        "Jackdaw only. The maximum time of one request to the object store, including its retries.",
+    ),
+    row(
+        "remote.log.cache.bytes",
+        Long,
+        Some("67108864"),
+        Check::Range(1 << 20, MAX_LONG),
+        Medium,
+        ReadOnly,
+        "Jackdaw only. The memory for records from the object store: cached, being downloaded or being sent.",
+    ),
+    row(
+        "remote.log.checkpoint.interval.ms",
+        Long,
+        Some("60000"),
+        Check::Range(10, MAX_INT),
+        Low,
+        ReadOnly,
+        "Jackdaw only. How often changed metadata and group offsets are uploaded for `jackdaw cluster restore`.",
+    ),
+    row(
+        "remote.log.sweep.grace.ms",
+        Long,
+        Some("3600000"),
+        Check::Range(10, MAX_LONG),
+        Low,
+        ReadOnly,
+        "Jackdaw only. How long an object stays in the store after it has expired, was replaced or was deleted.",
+    ),
+    row(
+        "log.remote.upload.max.age.ms",
+        Long,
+        Some("3600000"),
+        Check::Range(-1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. Default of the topic setting remote.upload.max.age.ms.",
     ),
 ];

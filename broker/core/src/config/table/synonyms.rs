@@ -70,6 +70,7 @@ const TOPIC: &[(&str, &[Synonym])] = &[
     ("preallocate", &[same("log.preallocate")]),
     ("remote.copy.lag.bytes", &[same("log.remote.copy.lag.bytes")]),
     ("remote.copy.lag.ms", &[same("log.remote.copy.lag.ms")]),
+    ("remote.upload.max.age.ms", &[same("log.remote.upload.max.age.ms")]),
     ("retention.bytes", &[same("log.retention.bytes")]),
     ("retention.ms", &[same("log.retention.ms"), minutes("log.retention.minutes"), hours("log.retention.hours")]),
     ("segment.bytes", &[same("log.segment.bytes")]),

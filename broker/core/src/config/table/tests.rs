@@ -44,15 +44,14 @@ fn a_name_that_is_too_long_to_be_meant_for_a_known_one_is_not_compared_with_all(
 }
 
 #[test]
-fn a_setting_names_the_feature_that_it_waits_for() {
+fn a_setting_of_a_supported_feature_says_what_it_does_or_why_it_has_no_effect() {
     assert_eq!(
         group()["share.auto.offset.reset"].documentation(),
         "Where a group starts to read: latest, earliest or by_duration:PERIOD."
     );
     assert_eq!(
         broker()["remote.log.reader.threads"].documentation(),
-        "Has no effect until the broker supports tiered storage (KIP-405): threads that read from remote \
-         storage."
+        "Has no effect: reads from the object store are bounded by remote.log.cache.bytes."
     );
 }
 

@@ -265,7 +265,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The bytes of newer records after which a segment is copied to remote storage.",
+        "Has no effect: a segment is uploaded as soon as it is rolled and stable.",
     )
     .needs(TieredStorage),
     row(
@@ -275,7 +275,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(-1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The age at which a segment is copied to remote storage.",
+        "Has no effect: a segment is uploaded as soon as it is rolled and stable.",
     )
     .needs(TieredStorage),
     row(
@@ -305,7 +305,9 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Tiered storage is not supported yet: true is rejected.",
+        "Whether rolled segments are uploaded to the object store of remote.log.storage.url, so that \
+         local.retention.ms and local.retention.bytes limit only the local copy. Not for compacted, internal or \
+         mirror topics.",
     ),
     row(
         "retention.bytes",

@@ -180,7 +180,7 @@ fn the_size_rule_holds_for_a_topic_that_inherits_and_one_that_does_not() {
 }
 
 #[test]
-fn tiered_storage_is_refused_rather_than_ignored() {
+fn a_tiered_topic_is_rejected_by_a_broker_without_an_object_store() {
     let error = validate_all("t", &own(&[("remote.storage.enable", "true")]), &Config::default()).unwrap_err();
     assert!(error.to_string().contains("tiered storage"), "{error}");
 }

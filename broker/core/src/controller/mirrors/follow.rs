@@ -142,6 +142,12 @@ impl Follower<'_> {
         if !mirror.failback {
             return Err(TopicError::NeedsFailback);
         }
+        if crate::metadata::tiered::is_enabled(&local.configs) {
+            return Err(rejected(
+                "the local topic has remote.storage.enable=true, and a mirror topic cannot be tiered: delete the local \
+                 topic, or change the mirror's patterns",
+            ));
+        }
         let theirs = self.source.leader_epochs.len();
         if local.partitions.len() > theirs {
             return Err(TopicError::MorePartitions { local: local.partitions.len(), theirs });

@@ -1,0 +1,200 @@
+//! Decides which uploads and log start offsets of tiered partitions count. Pure.
+//!
+//! An upload counts only if the partition's current leader built it on the current head and it begins where that head ends.
+//! So objects have no gaps and no overlaps, and a deposed leader can leave only garbage.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use uuid::Uuid;
+
+use crate::config::ConfigError;
+use crate::config::remote::{DELETE_ON_DISABLE, ENABLE};
+use crate::metadata::image::{Configs, Image, TopicImage};
+use crate::metadata::record::Record;
+use crate::metadata::tiered::{Head, is_enabled};
+
+/// Bounds what one head adds to the metadata.
+const MAX_MANIFEST_ID_LEN: usize = 128;
+
+/// A change that a leader proposes for the head of its partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Advance {
+    /// The topic's id.
+    pub topic: Uuid,
+    /// The partition's index.
+    pub partition: i32,
+    /// The epoch in which the broker leads the partition.
+    pub leader_epoch: i32,
+    /// The change.
+    pub change: Change,
+}
+
+/// The ways in which a head advances. Repeating one is harmless.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Objects and their manifest are in the store.
+    Upload(Upload),
+    /// Retention or DeleteRecords raises the log start offset.
+    LogStart {
+        /// The new log start offset.
+        offset: i64,
+        /// The generation of the head from which `bytes` was computed.
+        generation: u64,
+        /// The size of the objects that remain, if it is known.
+        bytes: Option<u64>,
+    },
+}
+
+/// Contiguous objects, and a manifest that lists them after those of the current head.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Upload {
+    /// The generation of the head that it extends, plus one.
+    pub generation: u64,
+    /// The offset at which the first new object begins.
+    pub first_offset: i64,
+    /// The offset at which the last one ends, exclusive.
+    pub end: i64,
+    /// The leader epoch of the last batch.
+    pub last_epoch: i32,
+    /// The size of the partition's objects, old and new.
+    pub bytes: u64,
+    /// The id of the manifest.
+    pub manifest: Arc<str>,
+    /// The time of the upload, in milliseconds since the epoch.
+    pub uploaded_ms: i64,
+}
+
+/// Why a change of a head is rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Rejection {
+    /// The topic was deleted, or has no such partition.
+    #[error("the partition does not exist")]
+    UnknownPartition,
+    /// `remote.storage.enable` is false.
+    #[error("the topic is not tiered")]
+    NotTiered,
+    /// Another broker leads the partition, or this one in another epoch.
+    #[error("the broker does not lead the partition in that epoch")]
+    NotLeader,
+    /// The store belongs to a cluster that was restored from it.
+    #[error("another cluster owns the object store")]
+    Fenced,
+    /// The head has changed since the upload began.
+    #[error("the upload does not extend the current head")]
+    StaleGeneration,
+    /// The upload would leave a gap or an overlap.
+    #[error("the upload does not begin at the end of the tiered records")]
+    NotContiguous,
+    /// The upload has no records, or its manifest id is empty or too long.
+    #[error("the upload is malformed")]
+    Malformed,
+}
+
+/// The records that apply the advances of `broker`, and the result of each advance. The caller has checked the broker epoch.
+pub fn decide(image: &Image, broker: i32, advances: &[Advance]) -> (Vec<Record>, Vec<Result<(), Rejection>>) {
+    let none = Head::default();
+    let mut changed = BTreeMap::new();
+    let apply = |advance: &Advance| {
+        check_leader(image, broker, advance)?;
+        let key = (advance.topic, advance.partition);
+        let before = changed.get(&key).or(image.tiered.head(key.0, key.1)).unwrap_or(&none);
+        let after = advanced(before, &advance.change)?;
+        if after != *before {
+            changed.insert(key, after);
+        }
+        Ok(())
+    };
+    let results = advances.iter().map(apply).collect();
+    let records = changed.into_iter().map(|((id, partition), head)| Record::TieredHeadChanged { id, partition, head });
+    (records.collect(), results)
+}
+
+fn check_leader(image: &Image, broker: i32, advance: &Advance) -> Result<(), Rejection> {
+    let topic = image.topic_by_id(advance.topic).ok_or(Rejection::UnknownPartition)?;
+    let partition = usize::try_from(advance.partition).ok().and_then(|index| topic.partitions.get(index));
+    let partition = partition.ok_or(Rejection::UnknownPartition)?;
+    if partition.leader != broker || partition.leader_epoch != advance.leader_epoch {
+        return Err(Rejection::NotLeader);
+    }
+    if image.tiered.owner.fenced {
+        return Err(Rejection::Fenced);
+    }
+    if is_enabled(&topic.configs) { Ok(()) } else { Err(Rejection::NotTiered) }
+}
+
+/// The head after a change by the partition's leader.
+///
+/// # Errors
+/// An upload does not extend this head.
+pub fn advanced(head: &Head, change: &Change) -> Result<Head, Rejection> {
+    match *change {
+        Change::Upload(ref upload) => with_upload(head, upload),
+        Change::LogStart { offset, .. } if offset < head.log_start => Ok(head.clone()),
+        // The manifest goes with its last record. That uses a generation, so that no upload can revive expired objects.
+        Change::LogStart { offset, .. } if offset >= head.end => Ok(Head {
+            generation: head.generation + u64::from(!head.is_empty()),
+            log_start: offset,
+            end: offset,
+            uploaded_ms: head.uploaded_ms,
+            ..Head::default()
+        }),
+        Change::LogStart { offset, generation, bytes } => {
+            let bytes = bytes.filter(|_| generation == head.generation).unwrap_or(head.bytes);
+            Ok(Head { log_start: offset, bytes, ..head.clone() })
+        }
+    }
+}
+
+fn with_upload(head: &Head, upload: &Upload) -> Result<Head, Rejection> {
+    if upload.end <= upload.first_offset || !(1..=MAX_MANIFEST_ID_LEN).contains(&upload.manifest.len()) {
+        return Err(Rejection::Malformed);
+    }
+    if upload.generation == head.generation && head.manifest.as_ref() == Some(&upload.manifest) {
+        // A retry after a lost response.
+        return Ok(head.clone());
+    }
+    if upload.generation != head.generation + 1 {
+        return Err(Rejection::StaleGeneration);
+    }
+    // The first object begins at the leader's log start offset, which an empty head may not have reached.
+    let is_first = head.is_empty() && upload.first_offset >= head.log_start;
+    if !is_first && upload.first_offset != head.next_offset() {
+        return Err(Rejection::NotContiguous);
+    }
+    Ok(Head {
+        generation: upload.generation,
+        log_start: if is_first { upload.first_offset } else { head.log_start },
+        end: upload.end,
+        last_epoch: upload.last_epoch,
+        bytes: upload.bytes,
+        manifest: Some(upload.manifest.clone()),
+        uploaded_ms: upload.uploaded_ms,
+    })
+}
+
+/// Checks that the settings of an existing topic may become `after`.
+///
+/// # Errors
+/// Tiering would be disabled without consent to the deletion, or enabled on a mirror topic that is not stopped.
+pub fn check_settings(image: &Image, topic: &TopicImage, after: &Configs) -> Result<(), ConfigError> {
+    let name = &topic.name;
+    let deletes = after.get(DELETE_ON_DISABLE).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+    let message = match (is_enabled(after), image.mirrors.read_only(topic.id)) {
+        (false, _) if is_enabled(&topic.configs) && !deletes => format!(
+            "Topic {name}: It is invalid to disable remote storage without deleting remote data. To keep the remote data \
+             readable and stop uploads, set {ENABLE}=true,remote.log.copy.disable=true. To delete the remote data, set \
+             {ENABLE}=false,{DELETE_ON_DISABLE}=true."
+        ),
+        (true, Some(mirrored)) => format!(
+            "Topic {name} is a read-only copy in mirror {0}, and a mirror topic cannot be tiered. Set {ENABLE}=true \
+             after `jackdaw mirror promote {0}`.",
+            mirrored.mirror
+        ),
+        _ => return Ok(()),
+    };
+    Err(ConfigError::new(ENABLE, after.get(ENABLE).map(String::as_str), message))
+}
+
+#[cfg(test)]
+mod tests;
