@@ -90,5 +90,5 @@ pub use log::{
     TimestampOffset, Upload,
 };
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
-pub use retention::{Hold, Reason};
+pub use retention::{History, Hold, Reason, Span};
 pub use segment::SENDFILE_MIN;

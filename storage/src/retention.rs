@@ -13,6 +13,10 @@
 //!
 //! On top of Kafka's rules, a [`Hold`] keeps segments that are due, within its caps.
 
+mod total;
+
+pub use total::{History, Span};
+
 use crate::config::LogConfig;
 
 /// What keeps records that are due by size or time: readers that have not come so far. Deletion up to the log start is

@@ -127,3 +127,19 @@ fn a_hold_does_not_keep_what_lies_below_the_log_start() {
     let hold = Hold { keep_from: 0, max_ms: i64::MAX, max_bytes: u64::MAX };
     assert_eq!(decide(&FOUR, &policy(0, -1), 20, i64::MAX, &hold).drop, 2);
 }
+
+#[test]
+fn bytes_that_are_not_tiered_count_towards_the_size_but_never_expire() {
+    let spans = FOUR.map(|(end_offset, bytes, newest_ms)| Span { end_offset, bytes: bytes.into(), newest_ms }).to_vec();
+    let expiry = |later_bytes, config: LogConfig, hold| {
+        let history = History { log_start: 3, spans: spans.clone(), later_bytes };
+        let (outlook, retained) = history.expiry(&config, NOW, &hold);
+        let dropped: Vec<_> = retained.dropped.iter().map(|it| (it.base_offset, it.end_offset, it.reason)).collect();
+        (dropped, retained.held_bytes, outlook.near_until)
+    };
+    assert_eq!(expiry(0, policy(-1, 1000), Hold::NONE), (vec![], 0, 3));
+    assert_eq!(expiry(700, policy(-1, 1000), Hold::NONE), (vec![(3, 10, Reason::Size)], 0, 30));
+    assert_eq!(expiry(10 << 32, policy(0, 10 << 32), Hold::NONE).0.last(), Some(&(30, 40, Reason::Size)));
+    let hold = Hold { keep_from: 15, max_ms: 1000, max_bytes: 1000 };
+    assert_eq!(expiry(0, policy(150, -1), hold), (vec![(3, 10, Reason::Time)], 200, 30));
+}
