@@ -95,7 +95,7 @@ pub enum Rejection {
 pub fn decide(image: &Image, broker: i32, advances: &[Advance]) -> (Vec<Record>, Vec<Result<(), Rejection>>) {
     let none = Head::default();
     let mut changed = BTreeMap::new();
-    let apply = |advance: &Advance| {
+    let apply = |advance: &Advance| -> Result<(), Rejection> {
         check_leader(image, broker, advance)?;
         let key = (advance.topic, advance.partition);
         let before = changed.get(&key).or(image.tiered.head(key.0, key.1)).unwrap_or(&none);
