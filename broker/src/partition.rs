@@ -4,6 +4,7 @@
 //!   them to the log.
 //! - `mirror`: a leader that appends the batches of another cluster.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
+//! - `tiered_reads`: reads of the records that only the object store has.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
@@ -41,6 +42,7 @@ pub(crate) mod retained_sets;
 mod role;
 mod stall;
 pub mod throttle;
+pub(crate) mod tiered_reads;
 pub(crate) mod traffic;
 pub(crate) mod validation;
 mod view;

@@ -42,6 +42,7 @@ use crate::net::bind::{Bound, ListenError, Reserved, bind, reserve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::retained_sets::RetainedSets;
+use crate::partition::tiered_reads::TieredReads;
 use crate::replication;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
@@ -235,6 +236,8 @@ impl Broker {
         let topics = Topics::open(quorum, flushers.clone(), failed, config.clone(), clock.clone())?;
         let groups = Arc::new(Groups::new(config.clone(), clock.clone()));
         let transactions = Arc::new(Transactions::new(config.clone(), clock.clone()));
+        let (remote, hosted) = (None, topics.clone());
+        let tiered_reads = TieredReads::new(remote, move || hosted.image(), config.clone(), clock.clone());
         let broker = Arc::new(Broker {
             channel: Channel::new(config.clone(), cluster.clone(), tls.clone()),
             share_states: Arc::new(ShareStates::new(config.clone(), clock.clone(), groups.budget())),
@@ -249,7 +252,7 @@ impl Broker {
             request_budget: RequestBudget::new(budget),
             ask_here: local_dispatch::answer,
             clients: Arc::new(Clients::new(&config.load(), clock.clone())),
-            cold_reads: ColdReads::new(&flushers),
+            cold_reads: ColdReads::new(&flushers, tiered_reads),
             retained_fetches: RetainedSets::default(),
             share_leader: ShareLeader::default(),
             connections: Registry::default(),

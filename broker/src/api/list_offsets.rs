@@ -2,7 +2,7 @@
 //!
 //! Version notes: 2 adds the isolation level, 4 leader epochs, 7 the largest timestamp (-3), 8 the local log start (-4),
 //! 9 the end of tiered storage (-5), 10 a timeout for tiered storage, 11 the earliest offset that awaits upload to it (-6).
-//! Jackdaw has no tiered storage, so -5 and -6 find no offset, as on a Kafka topic without it.
+//! Lookups by time, including -3, search the local segments and then the object store.
 //!
 //! Version 0 returns a list instead: the segment boundaries up to that time, newest first, by the files' modification times.
 //!
@@ -13,18 +13,22 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use jackdaw_protocol::extensions::{RECORD_TIMES_TAG, read_longs, write_longs};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, ResponseError, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::TimestampOffset;
+use tokio::time::timeout;
 
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
-use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time};
+use crate::partition::tiered_reads::{Lookup, TieredReads};
+use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -50,6 +54,17 @@ enum Visible {
     LogEnd,
 }
 
+impl Visible {
+    fn end(self, partition: &Partition) -> i64 {
+        let log = partition.log();
+        match self {
+            Visible::Stable => log.last_stable_offset(),
+            Visible::HighWatermark => log.high_watermark(),
+            Visible::LogEnd => log.log_end_offset(),
+        }
+    }
+}
+
 /// The result of a lookup.
 enum Found {
     Offset(Option<TimestampOffset>),
@@ -64,6 +79,19 @@ struct Search {
     request: ListOffsetsPartition,
     /// The offsets whose record times are requested.
     timed_offsets: Option<Vec<i64>>,
+}
+
+impl Search {
+    fn finish(
+        self,
+        result: Result<Found, ResponseError>,
+        times: Option<Vec<i64>>,
+        version: i16,
+    ) -> (TopicName, ListOffsetsPartitionResponse) {
+        let mut response = response(&self.request, result, version);
+        response.unknown_tagged_fields.extend(times.map(|times| (RECORD_TIMES_TAG, write_longs(&times))));
+        (self.topic, response)
+    }
 }
 
 /// The responses by topic and partition.
@@ -82,23 +110,41 @@ impl Handler for ListOffsetsRequest {
             return Reply::Now(assemble(responses));
         }
         let now_ms = ctx.broker.clock.now_ms();
+        // Versions below 10 have no timeout.
+        let timeout_ms = u64::try_from(self.timeout_ms).ok().filter(|ms| *ms > 0);
+        let within = Duration::from_millis(timeout_ms.unwrap_or(ctx.broker.config().remote.list_offsets_timeout_ms));
+        let tiered = ctx.broker.cold_reads.tiered.clone();
         let searching = tokio::spawn(async move {
-            let (mut found, mut times_left) = (Vec::with_capacity(searches.len()), MAX_RECORD_TIMES);
-            for Search { topic, partition, request, timed_offsets } in searches {
+            let (mut found, mut remote, mut times_left) =
+                (Vec::with_capacity(searches.len()), Vec::new(), MAX_RECORD_TIMES);
+            let tiered = &*tiered;
+            for mut search in searches {
+                let Search { partition, request, timed_offsets, .. } = &mut search;
                 // The leader may have changed while the lookup was queued.
-                let search = || {
-                    check(&partition, &request, visible, version)
-                        .and_then(|()| look_up(&partition, &request, visible, version, now_ms))
+                let local = || {
+                    check(partition, request, visible, version)
+                        .and_then(|()| look_up(partition, request, visible, version, now_ms, tiered))
                 };
-                let mut response = response(&request, partition.on_disk_thread(search).await, version);
-                if let Some(mut offsets) = timed_offsets.filter(|_| response.error_code == 0) {
+                let local = partition.on_disk_thread(local).await;
+                let mut times = None;
+                if let Some(offsets) = timed_offsets.as_mut().filter(|_| local.is_ok()) {
                     offsets.truncate(times_left);
                     times_left -= offsets.len();
-                    let times = record_times(&partition, offsets).await;
-                    response.unknown_tagged_fields.insert(RECORD_TIMES_TAG, write_longs(&times));
+                    times = Some(record_times(partition, offsets).await);
                 }
-                found.push((topic, response));
+                match local {
+                    Ok(local) if partition.has_remote_records() => remote.push(async move {
+                        let result = timeout(within, search_remote(tiered, &search, local, visible)).await;
+                        if let Some(times) = &mut times {
+                            remote_record_times(tiered, &search, times).await;
+                        }
+                        search.finish(result.unwrap_or(Err(ResponseError::RequestTimedOut)), times, version)
+                    }),
+                    local => found.push(search.finish(local, times, version)),
+                }
             }
+            // All at once, so that the store's latency counts once. Its cache bounds their memory.
+            found.extend(join_all(remote).await);
             found
         });
         Reply::later(async move {
@@ -146,7 +192,7 @@ fn respond_from_memory(
                     let timed_offsets =
                         tag.filter(|_| ctx.check_cluster(Operation::ClusterAction).is_ok()).map(read_longs);
                     if timed_offsets.is_none() && !needs_disk(&partition, asked.timestamp) {
-                        return look_up(&partition, &asked, visible, version, now_ms);
+                        return look_up(&partition, &asked, visible, version, now_ms, &ctx.broker.cold_reads.tiered);
                     }
                     searches.push(Search {
                         topic: topic.name.clone(),
@@ -164,13 +210,50 @@ fn respond_from_memory(
     answers
 }
 
+/// Extends the result of a lookup by time to the object store.
+async fn search_remote(
+    tiered: &TieredReads,
+    Search { partition, request, .. }: &Search,
+    local: Found,
+    visible: Visible,
+) -> Result<Found, ResponseError> {
+    let extend = |lookup, local| async move {
+        let found = tiered.extend(partition, lookup, local).await.map_err(|_| ResponseError::KafkaStorageError)?;
+        Ok::<_, ResponseError>(found.filter(|found| found.offset < visible.end(partition)))
+    };
+    match (local, request.timestamp) {
+        (Found::Offset(local), MAX_TIMESTAMP) => extend(Lookup::MaxTimestamp, local).await.map(Found::Offset),
+        (Found::Offset(local), time_ms @ 0..) => extend(Lookup::Time(time_ms), local).await.map(Found::Offset),
+        (Found::Boundaries(local), time_ms @ 0..) if local.is_empty() => {
+            let Some(newest) = extend(Lookup::WrittenBy(time_ms), None).await? else {
+                return Ok(Found::Boundaries(local));
+            };
+            let older = Some(partition.log().log_start_offset()).filter(|start| *start < newest.offset);
+            let count = usize::try_from(request.max_num_offsets).unwrap_or(0);
+            Ok(Found::Boundaries(std::iter::once(newest.offset).chain(older).take(count).collect()))
+        }
+        (local, _) => Ok(local),
+    }
+}
+
 /// Each lookup is a job of its own, so that other work for the disk gets its turn.
-async fn record_times(partition: &Partition, offsets: Vec<i64>) -> Vec<i64> {
+async fn record_times(partition: &Partition, offsets: &[i64]) -> Vec<i64> {
     let mut times = Vec::with_capacity(offsets.len());
-    for offset in offsets {
+    for &offset in offsets {
         times.push(partition.on_disk_thread(|| record_time(partition, offset)).await);
     }
     times
+}
+
+/// Sets the times of the offsets that are only in the object store.
+async fn remote_record_times(tiered: &TieredReads, search: &Search, times: &mut [i64]) {
+    let mut lookups = Vec::new();
+    for (&offset, time) in search.timed_offsets.iter().flatten().zip(times) {
+        if search.partition.is_remote(offset) {
+            lookups.push(async move { *time = remote_record_time(tiered, &search.partition, offset).await });
+        }
+    }
+    join_all(lookups).await;
 }
 
 fn assemble(responses: Responses) -> ListOffsetsResponse {
@@ -184,7 +267,7 @@ fn needs_disk(partition: &Partition, timestamp: i64) -> bool {
     match timestamp {
         0.. | MAX_TIMESTAMP => true,
         // Their leader epoch is read under the append lock.
-        EARLIEST | EARLIEST_LOCAL => partition.is_stalled(),
+        EARLIEST | EARLIEST_LOCAL | EARLIEST_PENDING_UPLOAD => partition.is_stalled(),
         LATEST => partition.is_mirror() && partition.is_stalled(),
         _ => false,
     }
@@ -225,16 +308,12 @@ fn look_up(
     visible: Visible,
     version: i16,
     now_ms: i64,
+    tiered: &TieredReads,
 ) -> Result<Found, ResponseError> {
-    let log = partition.log();
-    let end = match visible {
-        Visible::Stable => log.last_stable_offset(),
-        Visible::HighWatermark => log.high_watermark(),
-        Visible::LogEnd => log.log_end_offset(),
-    };
+    let end = visible.end(partition);
     match version {
         0 => boundaries(partition, request, end, now_ms).map(Found::Boundaries),
-        _ => offset(partition, request.timestamp, end).map(Found::Offset),
+        _ => offset(partition, request.timestamp, end, tiered).map(Found::Offset),
     }
 }
 
@@ -256,25 +335,38 @@ fn boundaries(
     let Some(newest) = newest.map(|offset| offset.min(end)) else { return Ok(Vec::new()) };
     let count = usize::try_from(request.max_num_offsets).unwrap_or(0);
     let older = if count > 1 { log.segment_boundaries() } else { Vec::new() };
-    let older = older.into_iter().rev().filter(|offset| *offset < newest);
+    // The tiered records count as one segment.
+    let tiered = partition.has_remote_records().then(|| log.log_start_offset());
+    let older = older.into_iter().rev().chain(tiered).filter(|offset| *offset < newest);
     Ok(std::iter::once(newest).chain(older).take(count).collect())
 }
 
-fn offset(partition: &Partition, timestamp: i64, end: i64) -> Result<Option<TimestampOffset>, ResponseError> {
+fn offset(
+    partition: &Partition,
+    timestamp: i64,
+    end: i64,
+    tiered: &TieredReads,
+) -> Result<Option<TimestampOffset>, ResponseError> {
     let log = partition.log();
     let at = |offset, leader_epoch| TimestampOffset { offset, timestamp: UNKNOWN, leader_epoch };
+    let first_at = |offset| {
+        // The first record of an empty log will have the current epoch, unless it comes from a source.
+        let none = if offset == log.log_end_offset() && !partition.is_mirror() { partition.leader_epoch() } else { -1 };
+        Ok(Some(at(offset, log.epoch_at(offset).unwrap_or(none))))
+    };
     let found = match timestamp {
         // A mirror's next records have the source's epochs. Clients stop committing if those are below the epoch given here.
         LATEST if partition.is_mirror() => return Ok(Some(at(end, log.epoch_at(end - 1).unwrap_or(-1)))),
         LATEST => return Ok(Some(at(end, partition.leader_epoch()))),
-        EARLIEST | EARLIEST_LOCAL => {
-            let start = log.log_start_offset();
-            // The first record of an empty log will have the current epoch, unless it comes from a source.
-            let none =
-                if start == log.log_end_offset() && !partition.is_mirror() { partition.leader_epoch() } else { -1 };
-            return Ok(Some(at(start, log.epoch_at(start).unwrap_or(none))));
+        EARLIEST => return first_at(log.log_start_offset()),
+        EARLIEST_LOCAL => return first_at(log.local_start_offset()),
+        LATEST_TIERED => {
+            return Ok(Some(tiered.head(partition).map_or(at(UNKNOWN, -1), |head| at(head.end - 1, head.last_epoch))));
         }
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(Some(at(UNKNOWN, -1))),
+        EARLIEST_PENDING_UPLOAD if partition.with_config(|config| config.remote.enabled) => {
+            return first_at(tiered.head(partition).map_or(0, |head| head.end).max(log.log_start_offset()));
+        }
+        EARLIEST_PENDING_UPLOAD => return Ok(Some(at(UNKNOWN, -1))),
         MAX_TIMESTAMP => log.max_timestamp(),
         timestamp => log.offset_for_timestamp(timestamp),
     };

@@ -7,6 +7,7 @@ use jackdaw_broker_core::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{AbortHandle, JoinHandle};
 
+use super::tiered_reads::TieredReads;
 use super::{FetchWaiter, Flusher, Reader};
 
 /// Of each directory's threads, consumers cannot take this many: they must not delay replication.
@@ -52,16 +53,18 @@ fn spawn(permit: Option<OwnedSemaphorePermit>, work: impl FnOnce() + Send + 'sta
     })
 }
 
-/// The permits of all log directories.
+/// The permits of all log directories, and the reader of the object store.
 pub(crate) struct ColdReads {
     dirs: Vec<(Arc<Flusher>, Permits)>,
     /// For work that names no directory.
     other: Permits,
+    pub(crate) tiered: Arc<TieredReads>,
 }
 
 impl ColdReads {
-    pub(crate) fn new(dirs: &[Arc<Flusher>]) -> ColdReads {
-        ColdReads { dirs: dirs.iter().map(|dir| (dir.clone(), Permits::new())).collect(), other: Permits::new() }
+    pub(crate) fn new(dirs: &[Arc<Flusher>], tiered: Arc<TieredReads>) -> ColdReads {
+        let dirs = dirs.iter().map(|dir| (dir.clone(), Permits::new())).collect();
+        ColdReads { dirs, other: Permits::new(), tiered }
     }
 
     pub(crate) fn permits(&self, dir: Option<&Arc<Flusher>>) -> Permits {

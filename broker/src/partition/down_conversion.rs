@@ -27,9 +27,11 @@ pub(crate) struct Format {
 
 /// Replaces the batches of `round` with message sets of about `max_bytes` in total, which go to the partitions from the
 /// visit `first` on. Returns whether a partition turned out to have no record for the client: its fetch offset in `set`
-/// is then advanced, so that another round can wait for new records.
+/// is then advanced, so that another round can wait for new records, or download the next tiered ones: then the round
+/// [leaves records](super::fetch_wait::Progress::leaves_records).
 pub(crate) fn convert(set: &mut FetchSet, round: &mut Round, format: Format, max_bytes: usize, first: usize) -> bool {
     let (mut bytes, mut decompressed, mut has_messages, mut has_skipped) = (0, 0, false, false);
+    round.progress.leaves_records = false;
     let (before, after) = round.visits.split_at_mut(first);
     for visit in after.iter_mut().chain(before) {
         let Ok(read) = &mut visit.result else { continue };
@@ -48,7 +50,9 @@ pub(crate) fn convert(set: &mut FetchSet, round: &mut Round, format: Format, max
         }
         decompressed += converter.decompressed_bytes();
         if let Some(fetch_offset) = converter.resume_offset() {
-            has_skipped |= fetch_offset > wanted.params.fetch_offset;
+            let has_advanced = fetch_offset > wanted.params.fetch_offset;
+            has_skipped |= has_advanced;
+            round.progress.leaves_records |= has_advanced && read.is_remote && fetch_offset < read.bound;
             set.partitions.put(&wanted.topic, wanted.partition, Params { fetch_offset, ..wanted.params });
             continue;
         }
@@ -68,7 +72,7 @@ pub(crate) fn convert(set: &mut FetchSet, round: &mut Round, format: Format, max
 }
 
 /// Converts `batches`. An old client advances only by the offsets of messages, so this reads on past control batches and
-/// batches that compaction has emptied, until it finds a record or reaches the bound of `read`.
+/// batches that compaction has emptied, until it finds a record, or reaches the bound of `read` or a tiered record.
 fn fill(
     converter: &mut DownConverter,
     mut batches: Bytes,

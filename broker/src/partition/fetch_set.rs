@@ -4,7 +4,7 @@
 //! A partition is *idle* when the client has everything that it may read, and was sent the current offsets. It is not
 //! visited again until the client changes its parameters, the partition notifies its [`Watch`], or a metadata change
 //! revokes its authorization or removes it.
-//! Everything else stays pending: records, errors, redirects, cold and throttled partitions.
+//! Everything else stays pending: records, errors, redirects, cold, remote and throttled partitions.
 
 use std::any::Any;
 use std::sync::{Arc, Weak};
@@ -17,6 +17,7 @@ use super::cold_reads::{ColdReads, Load};
 use super::fetch_wait::Progress;
 use super::leader::SessionActivity;
 use super::read::{Cache, Limit, Offsets, PartitionRead, ReadFailure, ReadFor};
+use super::tiered_reads::download::{self, Download, Polled};
 use super::traffic::Flow;
 use super::{FetchWaiter, Partition, Reader, Watch};
 
@@ -75,6 +76,7 @@ pub(crate) struct Member {
     failure: Option<Box<ReadFailure>>,
     link: Option<SessionLink>,
     load: Option<Box<Load>>,
+    download: Option<Box<Download>>,
     /// As last sent. The table has the other offsets.
     last_stable_offset: i64,
 }
@@ -247,8 +249,8 @@ impl FetchSet {
         self.waiter.wait_for(bounds.min_bytes);
         let pending = self.pending();
         let mut round = Round { visits: Vec::with_capacity(pending.len()), progress: Progress::default() };
-        // A round loads about one response's worth of records.
-        let mut loadable = bounds.max_bytes.max(1);
+        // A round loads about one response's worth of records, and downloads as much.
+        let (mut loadable, mut downloadable) = (bounds.max_bytes.max(1), bounds.max_bytes.max(1));
         for slot in pending {
             self.reads += 1;
             let reported = if self.lacks_history { i64::MAX } else { self.partitions.entry(slot).high_watermark() };
@@ -264,7 +266,7 @@ impl FetchSet {
                 (None, None) => Err(ReadFailure::Deleted),
                 (None, Some(partition)) => partition.read(client, &wanted.params, limit).map(|read| (partition, read)),
             };
-            let (partition, read) = match result {
+            let (partition, mut read) = match result {
                 Ok(read) => read,
                 Err(failure) => {
                     progress.is_urgent = true;
@@ -272,6 +274,24 @@ impl FetchSet {
                     continue;
                 }
             };
+            if read.is_remote {
+                let max_bytes = usize::try_from(wanted.params.max_bytes).unwrap_or(0).min(bounds.max_bytes);
+                let wanted = download::Wanted { offset, max_bytes, limit, may_start: downloadable > 0 };
+                let waiter = self.waiter.clone();
+                match cold_reads.tiered.poll(&partition, wanted, &mut read, &mut member.download, move || waiter.wake())
+                {
+                    Polled::Ready => {}
+                    // Not urgent: clients repeat a failed fetch at once, so the error waits for other records or the deadline.
+                    Polled::Failed { .. } => {
+                        round.visits.push(Visit { slot, result: Err(ReadFailure::NotLocal), is_idle: false });
+                        continue;
+                    }
+                    polled => {
+                        progress.awaits_disk |= polled == Polled::Imminent;
+                        downloadable = downloadable.saturating_sub(download::BLOCK_BYTES);
+                    }
+                }
+            }
             progress.bytes += read.records.len();
             progress.is_urgent |= read.is_redirect();
             let mut is_idle = offset >= read.bound && !read.is_redirect();
@@ -335,7 +355,7 @@ impl FetchSet {
                 partition.traffic().add(bytes_out, read.map_or(0, |read| read.records.len() as u64));
             }
             if summary.has_records {
-                member.load = None;
+                (member.load, member.download) = (None, None);
                 if is_incremental {
                     self.partitions.move_to_back(visit.slot);
                 }

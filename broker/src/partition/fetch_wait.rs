@@ -19,8 +19,8 @@ pub(crate) struct Progress {
     /// An error or a redirect, or no partition to wait for.
     pub(super) is_urgent: bool,
     /// A consumer gets less than it may read, because of a limit, the end of a segment or the disk. Appends would not help.
-    pub(super) leaves_records: bool,
-    /// A consumer's records are being loaded. A follower does not wait longer for that: it would report its leader as silent.
+    pub(crate) leaves_records: bool,
+    /// A consumer's records are being loaded or downloaded. A follower does not wait longer for that: it would report its leader as silent.
     pub(super) awaits_disk: bool,
     /// How long to wait for records before a follower gets only the high watermark. Set if the one that it knows is below
     /// the end of some log, so it has advanced or soon will.

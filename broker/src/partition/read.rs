@@ -91,6 +91,8 @@ pub(crate) struct PartitionRead {
     pub(crate) compaction: Compaction,
     /// Records were left out because they are not in the page cache: see [`Partition::load_records`].
     pub(crate) is_cold: bool,
+    /// Records were left out because only the object store has them: see `tiered_reads`.
+    pub(crate) is_remote: bool,
 }
 
 impl PartitionRead {
@@ -121,7 +123,7 @@ pub(crate) enum ReadFailure {
     OutOfRange {
         log_start_offset: Option<i64>,
     },
-    /// The offset is only in tiered storage.
+    /// The records are only in tiered storage, and could not be read from there.
     NotLocal,
     /// The consumer is ahead of this follower (KIP-392), of this former leader, or of this mirror.
     AheadOfReplica {
@@ -173,6 +175,7 @@ impl Partition {
             preferred_replica: None,
             compaction: Compaction::default(),
             is_cold: false,
+            is_remote: false,
         };
         match client {
             ReadFor::Consumer(consumer) => self.read_for_consumer(&log, consumer, params, limit, &mut read),
@@ -198,18 +201,37 @@ impl Partition {
         if read.is_redirect() {
             return Ok(());
         }
-        read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
+        let result = read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
             ReadError::OutOfRange { offset, end, .. } if offset > end && (self.is_mirror() || !self.knows_end()) => {
                 ReadFailure::AheadOfReplica { is_leader: self.is_leader() }
             }
             ReadError::OutOfRange { .. } => ReadFailure::OutOfRange { log_start_offset: None },
             ReadError::NotLocal { .. } => ReadFailure::NotLocal,
             ReadError::Storage(error) => ReadFailure::Records(error),
-        })?;
-        if consumer.read_committed {
-            read.aborted = Some(aborted(log, &read.records, offset)?);
+        });
+        let result = match result {
+            Ok(()) if consumer.read_committed => {
+                aborted(log, &read.records, offset).map(|txns| read.aborted = Some(txns))
+            }
+            result => result,
+        };
+        if let Err(ReadFailure::NotLocal) = result {
+            (read.records, read.aborted) = (Bytes::new(), consumer.read_committed.then(Vec::new));
+            (read.is_cold, read.is_remote) = (false, offset < read.bound);
+            return Ok(());
         }
-        Ok(())
+        result
+    }
+
+    /// Gives a remote read the local records from `offset` on, after a gap that compaction once left at the tiered end.
+    pub(super) fn read_after_gap(&self, offset: i64, limit: Limit, read: &mut PartitionRead) -> Option<()> {
+        let log = self.log();
+        let records = log.read(offset, limit.max_bytes, limit.at_least_one, read.bound).ok()?.bytes;
+        if let Some(txns) = &mut read.aborted {
+            *txns = aborted(&log, &records, offset).ok()?;
+        }
+        read.records = records;
+        Some(())
     }
 
     fn read_for_follower(
@@ -356,9 +378,10 @@ fn aborted(log: &Log, records: &[u8], from: i64) -> Result<Vec<AbortedTxn>, Read
     {
         aborted = log.aborted_transactions(from, end).map_err(ReadFailure::TransactionIndex)?;
     }
-    if from < log.log_start_offset() {
+    if from < log.local_start_offset() {
         // Retention may have deleted the transaction index since the records were read.
-        return Err(ReadFailure::OutOfRange { log_start_offset: None });
+        let is_tiered = from >= log.log_start_offset();
+        return Err(if is_tiered { ReadFailure::NotLocal } else { ReadFailure::OutOfRange { log_start_offset: None } });
     }
     Ok(aborted)
 }

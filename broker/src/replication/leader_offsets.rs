@@ -16,6 +16,7 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::partition::Partition;
+use crate::partition::tiered_reads::TieredReads;
 use crate::peer::Peer;
 
 /// The first version with tagged fields.
@@ -42,13 +43,19 @@ pub(crate) fn led_here(broker: &Broker, (id, index): (Uuid, i32)) -> Option<Arc<
 }
 
 /// The timestamp of the first record from `offset` on, [`NO_RECORD`], or a negative value if it is unknown. Waits for the
-/// disk.
+/// disk, and not for the object store: see [`remote_record_time`].
 pub(crate) fn record_time(partition: &Partition, offset: i64) -> i64 {
     let log = partition.log();
     match log.first_record_from(offset) {
+        _ if partition.is_remote(offset) => UNKNOWN_TIME,
         Ok(found) => found.filter(|it| it.offset < log.high_watermark()).map_or(NO_RECORD, |it| it.timestamp),
         Err(_) => UNKNOWN_TIME,
     }
+}
+
+/// [`record_time`] for an offset that is only in the object store.
+pub(crate) async fn remote_record_time(tiered: &TieredReads, partition: &Partition, offset: i64) -> i64 {
+    tiered.record_time(partition, offset).await.unwrap_or(UNKNOWN_TIME)
 }
 
 /// Sends requests to the leaders. The partitions of a leader that does not respond are missing from the results.

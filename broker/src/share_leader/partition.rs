@@ -19,6 +19,7 @@ use tokio::sync::{Notify, oneshot};
 use super::turns::{Inbox, PartitionId, Turns};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::read::{Cache, ConsumerRead, Limit, PartitionRead, ReadFailure, ReadFor};
+use crate::partition::tiered_reads::download::{self, Download, Polled};
 use crate::partition::{Partition, Reader};
 
 /// The least that a read covers. Above it, a read covers twice the expected size of the wanted records.
@@ -149,6 +150,7 @@ struct Active {
     is_loading_records: bool,
     /// The offset at which records were loaded into the page cache.
     loaded_offset: Option<i64>,
+    download: Option<Box<Download>>,
     /// The next offset and the log's bound, if a member could not take these records. They are not offered to the next one.
     stalled: Option<(i64, i64)>,
     record_bytes: usize,
@@ -363,7 +365,7 @@ impl LedPartition {
         }
         let expected = usize::try_from(wanted.demand.max_records).unwrap_or(0).saturating_mul(2 * active.record_bytes);
         let max_bytes = expected.max(MIN_READ_BYTES).min(wanted.max_bytes);
-        let read = match self.read(active, offset, max_bytes, wanted.at_least_one) {
+        let mut read = match self.read(active, offset, max_bytes, wanted.at_least_one) {
             Ok(read) => read,
             // The log start offset has just moved.
             Err(ReadFailure::OutOfRange { .. }) if offset < active.partition.log().log_start_offset() => {
@@ -374,6 +376,16 @@ impl LedPartition {
         if read.is_cold {
             self.load_records(active, offset, max_bytes.max(MIN_LOAD_BYTES), bound, wanted.cold_reads);
             return (Visit::Queued, true);
+        }
+        if read.is_remote {
+            match self.download(active, offset, max_bytes, wanted, &mut read) {
+                Polled::Ready => {}
+                // Only once for each download: members repeat a failed fetch at once.
+                Polled::Failed { is_new: true } => {
+                    return (Visit::Failed(ShareError::Read(ReadFailure::NotLocal)), false);
+                }
+                _ => return stall(active, Visit::Queued),
+            }
         }
         let log_batches = batches(&read).map(|(header, _)| log_batch(&header, &read));
         let plan = active.state.plan(log_batches, &wanted.demand, &active.limits);
@@ -390,7 +402,7 @@ impl LedPartition {
             }
         }
         active.state.acquire(&plan, owner, wanted.now_ms, &active.limits);
-        (active.loaded_offset, active.stalled) = (None, None);
+        (active.loaded_offset, active.download, active.stalled) = (None, None, None);
         let due_ms = if active.state.needs_write() { 0 } else { wanted.now_ms + active.limits.lock_duration_ms };
         self.schedule(active, due_ms);
         (if offsets > 0 { Visit::Acquired(records, plan.acquired) } else { Visit::Skipped }, false)
@@ -424,6 +436,26 @@ impl LedPartition {
             permits.run(Reader::Consumer, move || partition.load_records(offset, bytes, bound, read_committed)).await;
             led.change(|active| (active.is_loading_records, active.loaded_offset) = (false, Some(offset)));
         });
+    }
+
+    /// Gives `read` its tiered records, or downloads them and then offers them.
+    fn download(
+        self: &Arc<Self>,
+        active: &mut Active,
+        offset: i64,
+        max_bytes: usize,
+        wanted: &Wanted<'_>,
+        read: &mut PartitionRead,
+    ) -> Polled {
+        let limit = Limit { max_bytes, at_least_one: wanted.at_least_one, cache: Cache::Unknown };
+        let (tiered, led) = (&wanted.cold_reads.tiered, Arc::downgrade(self));
+        let offer = move || {
+            if let Some(led) = led.upgrade() {
+                led.change(|active| active.stalled = None);
+            }
+        };
+        let wanted = download::Wanted { offset, max_bytes, limit, may_start: true };
+        tiered.poll(&active.partition, wanted, read, &mut active.download, offer)
     }
 
     pub(super) fn pass_turn(&self, owner: Owner) {
@@ -475,6 +507,7 @@ impl LedPartition {
                 verified_last: false,
                 is_loading_records: false,
                 loaded_offset: None,
+                download: None,
                 stalled: None,
                 record_bytes: INITIAL_RECORD_BYTES,
                 wakes_at_ms: 0,

@@ -13,6 +13,7 @@ use jackdaw_broker_core::share::state::{StateError, StateWrite};
 use tokio::time::sleep;
 
 use crate::broker::Broker;
+use crate::partition::tiered_reads::Lookup;
 use crate::partition::{FetchWaiter, Partition, Reader};
 use crate::share_leader::partition::{Call, LedPartition, Settings, ShareError};
 use crate::{share_leader, share_state};
@@ -102,6 +103,8 @@ impl Task {
                 let found = partition.on_disk_thread(|| partition.log().offset_for_timestamp(timestamp)).await;
                 let found =
                     found.map_err(|error| StateError::Invalid(format!("cannot find the start offset: {error}")))?;
+                let found = self.broker.cold_reads.tiered.extend(partition, Lookup::Time(timestamp), found).await;
+                let found = found.map_err(|error| StateError::NotAvailable(error.to_string()))?;
                 Ok(found.map_or(latest, |found| found.offset.min(latest)))
             }
         }

@@ -1,3 +1,4 @@
 //! Tiered storage: the older records of a topic are stored in a bucket.
 
+mod reads;
 mod support;

@@ -117,7 +117,7 @@ async fn converter(fetch: &Fetch) -> Option<SemaphorePermit<'static>> {
     }
 }
 
-/// The response; `None` if the round had no record that the client can see, and the request may still wait.
+/// The response; `None` if the round had no record that the client can see, and the request may still wait or has more to read.
 fn convert(fetch: &Fetch, mut round: Round, deadline: Duration) -> Option<Response> {
     let (clock, version) = (&fetch.broker.clock, fetch.version);
     let started = clock.monotonic();
@@ -131,7 +131,7 @@ fn convert(fetch: &Fetch, mut round: Round, deadline: Duration) -> Option<Respon
     if fetch.quota.is_some() {
         fetch.connection.worked.add(now.saturating_sub(started));
     }
-    if has_skipped && round.progress.bytes == 0 && now < deadline {
+    if has_skipped && round.progress.bytes == 0 && (now < deadline || round.progress.leaves_records) {
         return None;
     }
     let mut response = encode(fetch, round);

@@ -23,7 +23,9 @@ use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::coordinator::summaries::{GroupSummaries, GroupSummary};
 use crate::metrics::scrape::{Labels, MAX_SERIES};
-use crate::replication::leader_offsets::{ByPartition, Leaders, MAX_RECORD_TIMES, NO_RECORD, led_here, record_time};
+use crate::replication::leader_offsets::{
+    ByPartition, Leaders, MAX_RECORD_TIMES, NO_RECORD, led_here, record_time, remote_record_time,
+};
 use crate::share_state::lag::{lag as share_lag, summaries};
 
 /// How long each step waits for other brokers or for a disk. What is missing then is unknown.
@@ -220,9 +222,13 @@ impl LagReader {
     }
 
     async fn record_times(&self, lookups: ByPartition<Vec<i64>>) -> Vec<(Position, i64)> {
-        let (mut local, mut remote) = (Vec::new(), ByPartition::new());
-        for (key, offsets) in lookups {
+        let (mut local, mut tiered, mut remote) = (Vec::new(), Vec::new(), ByPartition::new());
+        for (key, mut offsets) in lookups {
             if let Some(partition) = led_here(&self.broker, key) {
+                for offset in offsets.extract_if(.., |offset| partition.is_remote(*offset)) {
+                    let (reads, partition) = (&self.broker.cold_reads.tiered, partition.clone());
+                    tiered.push(async move { ((key, offset), remote_record_time(reads, &partition, offset).await) });
+                }
                 local.push((key, partition, offsets));
             } else {
                 remote.insert(key, offsets);
@@ -242,8 +248,8 @@ impl LagReader {
         let local = async { timeout(STEP_TIMEOUT, reading?).await.ok()?.ok() };
         let leaders =
             Leaders { broker: &self.broker, connection: Channel::broker_for_record_times, timeout: STEP_TIMEOUT };
-        let (local, responses) = tokio::join!(local, leaders.record_times(&remote));
-        let mut found = local.unwrap_or_default();
+        let (local, mut found, responses) = tokio::join!(local, join_all(tiered), leaders.record_times(&remote));
+        found.extend(local.unwrap_or_default());
         for (key, times) in responses {
             found.extend(remote.get(&key).into_iter().flatten().map(|offset| (key, *offset)).zip(times));
         }

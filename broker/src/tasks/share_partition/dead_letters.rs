@@ -15,7 +15,7 @@ use jackdaw_broker_core::share::partition::{Cause, Undeliverable};
 use jackdaw_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::{CreateTopicsRequest, ProduceRequest, ResponseError, StrBytes, TopicName};
-use jackdaw_protocol::records::{self, Batch, BatchBuilder, Codec, HEADER_LEN};
+use jackdaw_protocol::records::{self, Batch, BatchBuilder, Codec, HEADER_LEN, Header};
 use jackdaw_storage::{Origin, ReadError, TxnCheck};
 
 use crate::broker::Broker;
@@ -76,14 +76,23 @@ async fn write(
         return Ok(due.to_vec());
     };
     let topic = destination(broker, &name).await?;
+    let copies = settings.config.dead_letter_copy_record;
+    let mut downloaded = Bytes::new();
+    if let Some(range) = due.first().filter(|range| copies && source.is_remote(range.first)) {
+        let offset = range.first.max(source.log().log_start_offset());
+        let records = broker.cold_reads.tiered.read(source, offset, BATCH_BYTES).await;
+        downloaded = records.map_err(|error| format!("cannot read offset {offset}: {error}"))?.bytes;
+    }
     let letters = Letters {
         group,
         source,
-        copies: settings.config.dead_letter_copy_record,
+        downloaded,
+        copies,
         max_bytes: topic.config.max_message_bytes,
         now_ms: broker.clock.now_ms(),
     };
     let (batch, written) = source.on_disk_thread(|| letters.build(due)).await?;
+    drop(letters);
     let partitions = i32::try_from(topic.image.partitions.len()).unwrap_or(i32::MAX);
     let index = source.index() % partitions.max(1);
     let within = Duration::from_millis(broker.config().request_timeout_ms);
@@ -199,6 +208,8 @@ async fn produce(
 struct Letters<'a> {
     group: &'a str,
     source: &'a Partition,
+    /// The batches from the first due record on, if only the object store has that.
+    downloaded: Bytes,
     /// Whether they have the key and value of their record.
     copies: bool,
     /// `max.message.bytes` of the dead-letter topic.
@@ -222,8 +233,16 @@ impl Letters<'_> {
                 Cause::DeliveryLimit => "Offset delivery count exceeded the threshold.",
             };
             for offset in range.first..=range.last {
+                let finish = |batch: BatchBuilder, mut written: Vec<Undeliverable>| {
+                    written.extend((offset > range.first).then_some(Undeliverable { last: offset - 1, ..*range }));
+                    Ok((batch.build(), written))
+                };
                 if self.copies && offset >= read_end {
-                    (contents, read_end) = self.read(offset)?;
+                    (contents, read_end) = match self.read(offset) {
+                        // The next batch of dead letters begins here, after a download if that is needed.
+                        Err(_) if !batch.is_empty() => return finish(batch, written),
+                        read => read?,
+                    };
                 }
                 let offset_text = offset.to_string();
                 let headers = [
@@ -245,8 +264,7 @@ impl Letters<'_> {
                     size += copied;
                 }
                 if !batch.is_empty() && batch.size() + size > self.max_bytes.min(BATCH_BYTES) {
-                    written.extend((offset > range.first).then_some(Undeliverable { last: offset - 1, ..*range }));
-                    return Ok((batch.build(), written));
+                    return finish(batch, written);
                 }
                 let headers = headers.map(|(name, value)| (name, Some(value.as_bytes())));
                 batch.push(self.now_ms, key.as_deref(), value.as_deref(), &headers);
@@ -262,7 +280,9 @@ impl Letters<'_> {
         let bytes = match self.source.log().read(offset, 1, true, i64::MAX) {
             Ok(slice) if !slice.bytes.is_empty() => slice.bytes,
             Ok(_) | Err(ReadError::OutOfRange { .. }) => return Ok((BTreeMap::new(), offset + 1)),
-            Err(error) => return Err(format!("cannot read offset {offset}: {error}")),
+            Err(error) => {
+                self.downloaded_batch(offset).ok_or_else(|| format!("cannot read offset {offset}: {error}"))?
+            }
         };
         let batch = Batch::from_log(bytes).map_err(|error| format!("cannot read offset {offset}: {error}"))?;
         let (mut contents, end) = (BTreeMap::new(), batch.header().last_offset() + 1);
@@ -284,6 +304,19 @@ impl Letters<'_> {
             contents.insert(decoded.offset(&record), (share(record.key), share(record.value)));
         }
         Ok((contents, end))
+    }
+
+    /// The downloaded batch that holds `offset`, or follows it.
+    fn downloaded_batch(&self, offset: i64) -> Option<Bytes> {
+        let mut rest = &self.downloaded[..];
+        loop {
+            let header = Header::parse(rest).ok()?;
+            let (batch, after) = rest.split_at_checked(header.size_in_bytes())?;
+            if header.last_offset() >= offset {
+                return Some(self.downloaded.slice_ref(batch));
+            }
+            rest = after;
+        }
     }
 
     fn warn_not_copied(&self, offset: i64, reason: &dyn std::fmt::Display) {

@@ -131,7 +131,9 @@ fn is_setting(name: &str) -> bool {
     };
     let is_of_listener = name.starts_with("listener.name.");
     let is_of_provider = name.strip_prefix("config.providers.").is_some_and(|rest| rest.ends_with(".class"));
-    is_known(name) || is_of_provider || is_of_listener && name.match_indices('.').any(|(at, _)| is_known(&name[at + 1..]))
+    is_known(name)
+        || is_of_provider
+        || is_of_listener && name.match_indices('.').any(|(at, _)| is_known(&name[at + 1..]))
 }
 
 #[test]

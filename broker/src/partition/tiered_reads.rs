@@ -1,0 +1,171 @@
+//! Reads the records that only the object store has: those from the log start offset to the local start offset.
+//!
+//! The functions here wait for the store. Fetches, which must not, use [`download`].
+
+pub(crate) mod download;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_storage::TimestampOffset;
+use jackdaw_tiered::{Error, PartitionId, Records, Remote, View};
+use parking_lot::Mutex;
+use tokio::time::{sleep, timeout};
+
+use super::Partition;
+use super::throttle::Throttle;
+
+/// A replica gets a new head just before the image that has it is published. A read in between checks this often, and
+/// this many times.
+const HEAD_PAUSE: Duration = Duration::from_millis(20);
+const HEAD_CHECKS: u32 = 100;
+/// The least time between two warnings about failed reads.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A search among the records.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Lookup {
+    /// The first record whose timestamp is not below this one.
+    Time(i64),
+    /// The first record with the largest timestamp.
+    MaxTimestamp,
+    /// The first offset of the last segment that was not written after this time.
+    WrittenBy(i64),
+}
+
+/// The reader of all tiered partitions of a broker.
+pub(crate) struct TieredReads {
+    /// `None` without `remote.log.storage.url`.
+    remote: Option<Remote>,
+    image: Box<dyn Fn() -> Arc<Image> + Send + Sync>,
+    config: Arc<ArcSwap<Config>>,
+    clock: Arc<Clock>,
+    /// `remote.log.manager.fetch.max.bytes.per.second`.
+    quota: Throttle,
+    /// The earliest time of the next warning.
+    warns_from: Mutex<Duration>,
+}
+
+impl Partition {
+    /// Whether some records are only in the object store.
+    pub(crate) fn has_remote_records(&self) -> bool {
+        self.is_remote(i64::MIN)
+    }
+
+    /// Whether the first record from `offset` on is only in the object store.
+    pub(crate) fn is_remote(&self, offset: i64) -> bool {
+        let log = self.log();
+        // In this order, because both offsets rise together in a log without tiering.
+        let local_start = log.local_start_offset();
+        offset.max(log.log_start_offset()) < local_start
+    }
+}
+
+impl TieredReads {
+    pub(crate) fn new(
+        remote: Option<Remote>,
+        image: impl Fn() -> Arc<Image> + Send + Sync + 'static,
+        config: Arc<ArcSwap<Config>>,
+        clock: Arc<Clock>,
+    ) -> Arc<TieredReads> {
+        let (image, quota, warns_from) = (Box::new(image), Throttle::default(), Mutex::default());
+        Arc::new(TieredReads { remote, image, config, clock, quota, warns_from })
+    }
+
+    /// The committed head of a partition, unless nothing is tiered.
+    pub(crate) fn head(&self, partition: &Partition) -> Option<Head> {
+        (self.image)().tiered.head(partition.topic_id(), partition.index()).filter(|head| !head.is_empty()).cloned()
+    }
+
+    /// Whole batches from the one that holds `offset` on, at least one.
+    pub(crate) async fn read(&self, partition: &Partition, offset: i64, max_bytes: usize) -> Result<Records, Error> {
+        let read = async { self.remote()?.read(self.view(partition).await?, offset, max_bytes, true).await };
+        read.await.inspect_err(|error| self.warn(partition, error))
+    }
+
+    /// Extends the result of a lookup in the local segments to both tiers. The local lookup must come first, so that a segment
+    /// that is deleted meanwhile is searched here.
+    pub(crate) async fn extend(
+        &self,
+        partition: &Partition,
+        lookup: Lookup,
+        local: Option<TimestampOffset>,
+    ) -> Result<Option<TimestampOffset>, Error> {
+        if !partition.has_remote_records() || (matches!(lookup, Lookup::WrittenBy(_)) && local.is_some()) {
+            return Ok(local);
+        }
+        let remote = self.look_up(partition, lookup).await.inspect_err(|error| self.warn(partition, error))?;
+        Ok(match (lookup, remote, local) {
+            (Lookup::MaxTimestamp, Some(remote), Some(local)) if local.timestamp > remote.timestamp => Some(local),
+            _ => remote.or(local),
+        })
+    }
+
+    async fn look_up(&self, partition: &Partition, lookup: Lookup) -> Result<Option<TimestampOffset>, Error> {
+        let (remote, view) = (self.remote()?, self.view(partition).await?);
+        match lookup {
+            Lookup::Time(timestamp) => remote.offset_for_timestamp(view, timestamp).await,
+            Lookup::MaxTimestamp => remote.max_timestamp(view).await,
+            Lookup::WrittenBy(time_ms) => {
+                let segments = remote.segments(view).await?;
+                Ok(segments.iter().rfind(|segment| segment.written_ms <= time_ms).map(|segment| TimestampOffset {
+                    offset: segment.base_offset.max(view.start_offset),
+                    timestamp: segment.written_ms,
+                    leader_epoch: -1,
+                }))
+            }
+        }
+    }
+
+    /// The timestamp of the first tiered record from `offset` on; `None` if the store does not return it within
+    /// `remote.fetch.max.wait.ms`.
+    pub(crate) async fn record_time(&self, partition: &Partition, offset: i64) -> Option<i64> {
+        let first = async { self.remote()?.first_record_from(self.view(partition).await?, offset).await };
+        Some(timeout(self.max_wait(), first).await.ok()?.ok()??.timestamp)
+    }
+
+    fn remote(&self) -> Result<&Remote, Error> {
+        self.remote.as_ref().ok_or_else(|| Error::Config("remote.log.storage.url is not set on this broker".to_owned()))
+    }
+
+    fn max_wait(&self) -> Duration {
+        Duration::from_millis(self.config.load().remote.fetch_max_wait_ms)
+    }
+
+    /// The tiered records, if this node's metadata has all of them up to the local start offset.
+    fn current_view(&self, partition: &Partition) -> Option<View> {
+        let log = partition.log();
+        let local_start = log.local_start_offset();
+        let head = self.head(partition).filter(|head| head.end >= local_start)?;
+        Some(View {
+            partition: PartitionId { topic_id: partition.topic_id(), partition: partition.index() },
+            manifest: head.manifest?.parse().ok()?,
+            start_offset: head.log_start.max(log.log_start_offset()),
+        })
+    }
+
+    async fn view(&self, partition: &Partition) -> Result<View, Error> {
+        for _ in 0..HEAD_CHECKS {
+            if let Some(view) = self.current_view(partition) {
+                return Ok(view);
+            }
+            sleep(HEAD_PAUSE).await;
+        }
+        let local_start = partition.log().local_start_offset();
+        Err(Error::Invalid(format!("this node's metadata lacks tiered records below offset {local_start}")))
+    }
+
+    fn warn(&self, partition: &Partition, error: &Error) {
+        let (now, mut warns_from) = (self.clock.monotonic(), self.warns_from.lock());
+        if now >= *warns_from {
+            *warns_from = now + WARNING_INTERVAL;
+            let (topic, partition) = (&**partition.topic(), partition.index());
+            tracing::warn!(topic, partition, %error, "cannot read from tiered storage: clients get a retriable error");
+        }
+    }
+}
