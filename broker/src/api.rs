@@ -24,7 +24,9 @@ use jackdaw_protocol::messages::{
     SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest, UnregisterControllerRequest,
     UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
-use jackdaw_protocol::messages::{AlterMirrorRequest, DescribeMirrorsRequest, ReportMirrorPartitionsRequest};
+use jackdaw_protocol::messages::{
+    AdvanceTieredHeadsRequest, AlterMirrorRequest, DescribeMirrorsRequest, ReportMirrorPartitionsRequest,
+};
 use jackdaw_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
     DescribeShareGroupOffsetsRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
@@ -53,6 +55,7 @@ pub use crate::compat::api::*;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 mod add_raft_voter;
+mod advance_tiered_heads;
 mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
@@ -350,6 +353,9 @@ pub static TABLE: &[Row] = &[
         (Describe, Group),
     ]),
     row::<ReportMirrorPartitionsRequest>("ReportMirrorPartitions")
+        .served_on(Scope::Controller)
+        .asks(&[(ClusterAction, Cluster)]),
+    row::<AdvanceTieredHeadsRequest>("AdvanceTieredHeads")
         .served_on(Scope::Controller)
         .asks(&[(ClusterAction, Cluster)]),
     QUORUM,

@@ -33,6 +33,7 @@ use crate::partition::cold_reads::ColdReads;
 use crate::partition::retained_sets::RetainedSets;
 use crate::partition::{Flusher, Reader};
 use crate::share_leader::ShareLeader;
+use crate::tiering::Tiering;
 use crate::topics::Topics;
 
 #[doc(hidden)]
@@ -98,6 +99,8 @@ pub struct Broker {
     pub(crate) metadata_cache: MetadataCache,
     pub(crate) mirror_status: MirrorStatuses,
     pub(crate) share_leader: ShareLeader,
+    /// None if `remote.log.storage.url` is not set.
+    pub(crate) tiering: Option<Arc<Tiering>>,
     pub(crate) ports: ArcSwap<Vec<(Arc<str>, u16)>>,
 }
 

@@ -4,7 +4,7 @@
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
-//! - `mirror_reports`: events of mirror partitions.
+//! - `mirror_reports`: events of mirror partitions. `tiered_heads`: uploads and log start offsets of tiered partitions.
 //! - `members`, `growth`, `features`: on the active controller, broker fencing, growth from one node, and feature levels.
 
 pub(crate) mod auto_create;
@@ -17,3 +17,4 @@ pub(crate) mod lifecycle;
 pub(crate) mod members;
 pub(crate) mod mirror_reports;
 pub(crate) mod producer_ids;
+pub(crate) mod tiered_heads;

@@ -8,7 +8,7 @@
 //!
 //! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata
 //! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], `clients`, [`cluster`],
-//!    [`coordinator`], [`metrics`], `share_leader`
+//!    [`coordinator`], [`metrics`], `share_leader`, [`tiering`]
 //! 3. [`broker`]: the state that all parts share
 //! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `share_state`, `mirror`, `tasks`, `http`;
 //!    [`errors`] has the wire codes
@@ -43,6 +43,7 @@ pub mod start;
 mod tasks;
 #[cfg(test)]
 mod testing;
+pub mod tiering;
 pub mod topics;
 mod transactions;
 

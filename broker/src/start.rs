@@ -49,8 +49,9 @@ use crate::server::startup_listener::{Early, serve_early};
 use crate::share_leader::ShareLeader;
 use crate::tasks::{
     credential_upkeep, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention, sketches,
-    state_change_log,
+    state_change_log, upload,
 };
+use crate::tiering::Tiering;
 use crate::topics::Topics;
 use crate::topics::log_dirs;
 use crate::topics::log_dirs::{DirsError, Opened};
@@ -86,6 +87,9 @@ pub enum StartError {
     /// It does not go with the controllers that its configuration names.
     #[error(transparent)]
     Misfit(#[from] Misfit),
+    /// The settings of the object store are unusable.
+    #[error("cannot use remote.log.storage.url: {0}")]
+    ObjectStore(#[from] jackdaw_tiered::Error),
     /// The system refuses a thread.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
@@ -219,6 +223,7 @@ impl Broker {
         opened: Opened,
     ) -> Result<(Arc<Broker>, Option<Store>), StartError> {
         let Opened { flushers, failed, has_kafkas, cluster_id } = opened;
+        let tiering = Tiering::open(&config, &cluster_id)?;
         let log_dirs: Vec<_> = flushers.iter().map(|flusher| flusher.dir().clone()).collect();
         let find = if config.process_roles.controller || has_kafkas { Place::find } else { Place::of_observer };
         let place = find(config.metadata_log_dir.as_deref(), &log_dirs, &failed)?;
@@ -268,6 +273,7 @@ impl Broker {
             ),
             cluster,
             cluster_id,
+            tiering,
             ports: ArcSwap::default(),
             clock,
             authentication,
@@ -380,6 +386,9 @@ impl Running {
             transactions.load();
         }));
         tasks.push(tokio::spawn(retention::run(broker.clone())));
+        if let Some(tiering) = &broker.tiering {
+            tasks.push(tokio::spawn(upload::run(broker.clone(), tiering.clone())));
+        }
         tasks.push(tokio::spawn(sketches::run(broker.clone())));
         tasks.push(tokio::spawn(hot_keys::run(broker.clone())));
         tasks.push(tokio::spawn(producer_expiry::run(broker.clone())));

@@ -2,6 +2,7 @@
 //!
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
+//! - `upload`: uploads to tiered storage.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
 //! - `share_partition`: loads and stores one share partition, and writes its dead letters.
 //! - `hot_keys`: reads the keys of sampled batches, for misuse detection.
@@ -20,3 +21,4 @@ pub(crate) mod retention;
 pub(crate) mod share_partition;
 pub(crate) mod sketches;
 pub(crate) mod state_change_log;
+pub(crate) mod upload;

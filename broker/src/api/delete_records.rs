@@ -3,10 +3,14 @@
 //! It is answered when every replica in sync has followed: the next leader has deleted the records too. Kafka waits for
 //! every replica whose broker lives, and in vain for one that has lost its disk. Here, a replica that is not in sync
 //! has to delete the records before it joins.
+//!
+//! The log start offset of a tiered partition is committed to its head first, so the request needs the controller, but not the
+//! object store.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use jackdaw_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, ResponseError};
@@ -14,6 +18,8 @@ use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
 use super::{Context, Handler, Reply};
+use crate::broker::Broker;
+use crate::control_plane::tiered_heads::{self, NotCommitted};
 use crate::partition::Partition;
 use crate::partition::View;
 
@@ -64,7 +70,7 @@ impl Handler for DeleteRecordsRequest {
         if pending.is_empty() {
             return Reply::Now(response);
         }
-        let deleting = tokio::spawn(delete_all(ctx.broker.topics.view().clone(), pending, response.clone(), within));
+        let deleting = tokio::spawn(delete_all(ctx.broker.clone(), pending, response.clone(), within));
         Reply::later(async move { deleting.await.unwrap_or(response) })
     }
 }
@@ -78,11 +84,12 @@ fn check_writable(ctx: &Context<'_>, topic: &str) -> Result<(), ResponseError> {
 
 /// Deletes the records on this broker, and then waits at most `within` for the ISR.
 async fn delete_all(
-    view: Arc<View>,
+    broker: Arc<Broker>,
     requested: Vec<Pending>,
     mut response: DeleteRecordsResponse,
     within: Duration,
 ) -> DeleteRecordsResponse {
+    let requested = commit_heads(&broker, requested, &mut response).await;
     let mut pending = Vec::with_capacity(requested.len());
     for one in requested {
         let deleted = one.partition.on_disk_thread(|| delete(&one.partition, one.start)).await;
@@ -95,7 +102,7 @@ async fn delete_all(
             Err(error) => result.error_code = error.code(),
         }
     }
-    if tokio::time::timeout(within, settle_all(&view, &mut pending, &mut response)).await.is_err() {
+    if tokio::time::timeout(within, settle_all(broker.topics.view(), &mut pending, &mut response)).await.is_err() {
         for pending in &pending {
             result_of(pending, &mut response).error_code = ResponseError::RequestTimedOut.code();
         }
@@ -103,8 +110,44 @@ async fn delete_all(
     response
 }
 
-/// Deletes the records below `offset` on this broker, and returns the new log start offset.
-fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
+/// Commits the log start offsets of the tiered partitions. Returns the partitions that have not failed.
+async fn commit_heads(
+    broker: &Arc<Broker>,
+    requested: Vec<Pending>,
+    response: &mut DeleteRecordsResponse,
+) -> Vec<Pending> {
+    let (mut passed, mut proposed, mut advances) = (Vec::with_capacity(requested.len()), Vec::new(), Vec::new());
+    for one in requested {
+        let (partition, leader_epoch) = (&one.partition, one.partition.leader_epoch());
+        if !partition.with_config(|config| config.remote.enabled) {
+            passed.push(one);
+        } else if let Err(error) = check(partition, one.start) {
+            result_of(&one, response).error_code = error.code();
+        } else {
+            let change = Change::LogStart { offset: one.start, generation: 0, bytes: None };
+            advances.push(Advance { topic: partition.topic_id(), partition: partition.index(), leader_epoch, change });
+            proposed.push(one);
+        }
+    }
+    for (one, result) in proposed.into_iter().zip(tiered_heads::propose(broker, &advances).await) {
+        let error = match result {
+            // Tiering may have been disabled meanwhile.
+            Ok(()) | Err(NotCommitted::Rejected(Rejection::NotTiered)) => {
+                passed.push(one);
+                continue;
+            }
+            Err(NotCommitted::Rejected(Rejection::UnknownPartition)) => ResponseError::UnknownTopicOrPartition,
+            Err(NotCommitted::Rejected(Rejection::Fenced)) => ResponseError::PolicyViolation,
+            Err(NotCommitted::Rejected(_)) => ResponseError::NotLeaderOrFollower,
+            Err(NotCommitted::Unknown(_)) => ResponseError::RequestTimedOut,
+        };
+        result_of(&one, response).error_code = error.code();
+    }
+    passed
+}
+
+/// Checks that the records below `offset` may be deleted here.
+fn check(partition: &Partition, offset: i64) -> Result<(), ResponseError> {
     partition.check_leader(-1).map_err(|error| errors::not_served(&error))?;
     if names::is_internal(partition.topic()) {
         return Err(ResponseError::InvalidTopicException);
@@ -113,10 +156,16 @@ fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
         // Only compaction may decide what of such a topic goes.
         return Err(ResponseError::PolicyViolation);
     }
-    let log = partition.log();
-    if !(0..=log.high_watermark()).contains(&offset) {
+    if !(0..=partition.log().high_watermark()).contains(&offset) {
         return Err(ResponseError::OffsetOutOfRange);
     }
+    Ok(())
+}
+
+/// Deletes the records below `offset` on this broker, and returns the new log start offset.
+fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
+    check(partition, offset)?;
+    let log = partition.log();
     let start = log.delete_records_before(offset).map_err(|error| errors::delete_records(&error).error)?;
     drop(log);
     // A reader below the new start must learn that it is out of range, and followers that they have to delete too.

@@ -7,11 +7,11 @@ use std::time::Duration;
 use bytes::BytesMut;
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
-    AddRaftVoterRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest, AlterConfigsRequest, AlterMirrorRequest,
-    AlterPartitionReassignmentsRequest, AlterPartitionRequest, AlterUserScramCredentialsRequest,
-    BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateAclsRequest, CreateDelegationTokenRequest,
-    CreatePartitionsRequest, CreateTopicsRequest, Decodable, DeleteAclsRequest, DeleteTopicsRequest,
-    DescribeQuorumRequest, ElectLeadersRequest, EnvelopeRequest, ExpireDelegationTokenRequest,
+    AddRaftVoterRequest, AdvanceTieredHeadsRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest,
+    AlterConfigsRequest, AlterMirrorRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
+    AlterUserScramCredentialsRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateAclsRequest,
+    CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, Decodable, DeleteAclsRequest,
+    DeleteTopicsRequest, DescribeQuorumRequest, ElectLeadersRequest, EnvelopeRequest, ExpireDelegationTokenRequest,
     IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, Message, RemoveRaftVoterRequest,
     RenewDelegationTokenRequest, ReportMirrorPartitionsRequest, Request, ResponseError, UnregisterBrokerRequest,
     UnregisterControllerRequest, UpdateFeaturesRequest,
@@ -63,6 +63,7 @@ macro_rules! top_level_error {
 
 top_level_error!(
     AddRaftVoterRequest,
+    AdvanceTieredHeadsRequest,
     AllocateProducerIdsRequest,
     AlterMirrorRequest,
     AlterPartitionReassignmentsRequest,

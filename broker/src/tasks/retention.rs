@@ -6,97 +6,100 @@
 //! `retention.hold.groups` hold segments back; all other groups are reported in a warning and in the metrics, before
 //! and after the deletion. All replicas delete the same records, so only the leader reports.
 //!
+//! - `round`: the warnings and metrics of one round.
+//! - `tiered`: retention over both tiers. Here, a tiered partition only loses local copies.
 //! - `remote_offsets`: committed offsets from other coordinators.
 //! - `share_offsets`: the start offsets of share groups, which count as their committed offsets.
 //! - `unread_loss`: the records that each group loses.
 
 mod remote_offsets;
+mod round;
 mod share_offsets;
+mod tiered;
 mod unread_loss;
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::limits;
-use jackdaw_storage::{Dropped, Hold, Outlook, Reason};
+use jackdaw_storage::{Dropped, Outlook, Reason};
+use parking_lot::Mutex;
 
 use crate::broker::Broker;
-use crate::coordinator::{CommittedOffset, CommittedOffsets};
-use crate::metrics::AtRisk;
+use crate::coordinator::CommittedOffset;
 use crate::partition::Partition;
-use unread_loss::{Loss, Warned, losses};
+use round::{Gauges, Round, committed_offsets, hold};
+use unread_loss::Warned;
+
+/// The gauges of the last local and the last tiered round.
+#[derive(Default)]
+struct Latest {
+    local: Gauges,
+    tiered: Gauges,
+}
+
+impl Latest {
+    fn publish(&self, broker: &Broker) {
+        let Latest { local, tiered } = self;
+        let at_risk = [&local.at_risk[..], &tiered.at_risk[..]].concat();
+        broker.metrics.retention_round(at_risk, [&local.held[..], &tiered.held[..]].concat());
+    }
+}
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut warned = Warned::default();
     let interval = Duration::from_millis(broker.config().log_retention_check_interval_ms);
     // The first round waits for groups to be loaded, and for clients to commit what they have read.
     tokio::time::sleep(interval.min(limits::FIRST_RETENTION_CHECK)).await;
+    let latest = Mutex::default();
+    tokio::join!(run_local(&broker, interval, &latest), run_tiered(&broker, interval, &latest));
+}
+
+async fn run_local(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Latest>) {
+    let mut warned = Warned::default();
     loop {
         let on_thread = broker.clone();
         let round = tokio::task::spawn_blocking(move || {
-            Round::new(&on_thread, &mut warned).run();
-            warned
+            let gauges = Round::new(&on_thread, &mut warned).run();
+            (gauges, warned)
         });
         // A panic in there has been reported by the panic hook; its warnings are given again.
-        warned = round.await.unwrap_or_default();
+        let gauges;
+        (gauges, warned) = round.await.unwrap_or_default();
+        if let Some(gauges) = gauges {
+            let mut latest = latest.lock();
+            latest.local = gauges;
+            latest.publish(broker);
+        }
         tokio::time::sleep(interval).await;
     }
 }
 
-/// One round over all partitions.
-struct Round<'a> {
-    broker: &'a Arc<Broker>,
-    warned: &'a mut Warned,
-    now_ms: i64,
-    /// Lines that may still be written.
-    lines_left: usize,
-    silent: usize,
-    at_risk: Vec<AtRisk>,
-    held: Vec<(Arc<str>, i32, u64)>,
+async fn run_tiered(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Latest>) {
+    let Some(tiering) = &broker.tiering else { return };
+    let (mut warned, mut idle) = (Warned::default(), tiered::Idle::default());
+    loop {
+        let mut round = Round::new(broker, &mut warned);
+        if tiered::run(&mut round, tiering, &mut idle).await {
+            let mut latest = latest.lock();
+            latest.tiered = round.finish();
+            latest.publish(broker);
+        }
+        tokio::time::sleep(interval).await;
+    }
 }
 
-impl<'a> Round<'a> {
-    fn new(broker: &'a Arc<Broker>, warned: &'a mut Warned) -> Round<'a> {
-        Round {
-            now_ms: broker.clock.now_ms(),
-            broker,
-            warned,
-            lines_left: limits::RETENTION_LINES,
-            silent: 0,
-            at_risk: Vec::new(),
-            held: Vec::new(),
-        }
-    }
-
-    fn run(mut self) {
+impl Round<'_> {
+    /// Enforces the retention of local segments. Returns none if the groups are not loaded yet. Blocks.
+    fn run(mut self) -> Option<Gauges> {
         let found = self.look();
-        if !found.is_empty() {
-            let topics: HashSet<Arc<str>> = found.iter().map(|(partition, _)| partition.topic().clone()).collect();
-            // Groups that are not loaded yet may hold something: the next round is soon enough.
-            let Some(mut committed) = self.broker.groups.committed(&topics) else { return };
-            // A group whose coordinator does not answer is held as one that has read nothing.
-            let partitions =
-                found.iter().map(|(partition, _)| (partition.topic().clone(), partition.index())).collect();
-            let runtime = tokio::runtime::Handle::current();
-            let Some(shared) = runtime.block_on(share_offsets::start_offsets(self.broker, &partitions)) else { return };
-            add(&mut committed, shared);
-            add(&mut committed, runtime.block_on(remote_offsets::committed(self.broker, &partitions)));
-            for (partition, outlook) in &found {
-                let key = (partition.topic().clone(), partition.index());
-                self.enforce(partition, *outlook, committed.get(&key).map_or(&[], Vec::as_slice));
-            }
+        let partitions: Vec<_> = found.iter().map(|(partition, _)| partition.clone()).collect();
+        let committed = tokio::runtime::Handle::current().block_on(committed_offsets(self.broker, &partitions))?;
+        for (partition, outlook) in &found {
+            let key = (partition.topic().clone(), partition.index());
+            self.enforce(partition, *outlook, committed.get(&key).map_or(&[], Vec::as_slice));
         }
-        if self.silent > 0 {
-            tracing::warn!(
-                more = self.silent,
-                "further unconsumed records lost to retention are reported only in the metrics"
-            );
-        }
-        self.warned.end_round();
-        self.broker.metrics.retention_round(self.at_risk, self.held);
+        Some(self.finish())
     }
 
     /// The partitions in which something is due or near. Does nothing for those in which nothing happened.
@@ -134,28 +137,14 @@ impl<'a> Round<'a> {
         match retained {
             Ok(retained) => {
                 self.dropped(partition, &retained.dropped, start_before, committed);
-                if retained.held_bytes > 0 {
-                    self.held.push((partition.topic().clone(), partition.index(), retained.held_bytes));
-                }
+                self.note_held(partition, retained.held_bytes);
             }
             // The directory told it once, when it went offline.
             Err(_) if log.is_deleted() || !self.is_online(partition) => return,
             Err(error) => self.failed(partition, &error),
         }
-        if !partition.is_leader() {
-            return;
-        }
-        for loss in losses(committed, log.log_start_offset(), outlook.near_until) {
-            self.at_risk.push(AtRisk {
-                group: loss.group.clone(),
-                topic: partition.topic().clone(),
-                partition: partition.index(),
-                records: loss.records,
-            });
-            let is_held = config.retention_hold_groups.iter().any(|held| **held == *loss.group);
-            if self.warned.is_news(partition.topic_id(), partition.index(), &loss) && self.may_speak() {
-                warn_ahead(partition, &loss, outlook, self.now_ms, is_held);
-            }
+        if partition.is_leader() {
+            self.warn_ahead(partition, outlook, log.log_start_offset(), committed);
         }
     }
 
@@ -185,73 +174,8 @@ impl<'a> Round<'a> {
         // The client that moved the log start had given up the records below it.
         let taken = dropped.iter().filter(|segment| segment.reason != Reason::LogStart);
         let Some(until) = taken.map(|segment| segment.end_offset).max() else { return };
-        if !partition.is_leader() {
-            return;
-        }
-        for loss in losses(committed, start_before, until) {
-            self.broker.metrics.records_lost(&loss.group, partition.topic(), partition.index(), loss.records);
-            if self.may_speak() {
-                let Loss { group, is_active, from, until, records } = &loss;
-                tracing::warn!(
-                    %group, active = is_active, topic = %partition.topic(), partition = partition.index(), records, from,
-                    until, "retention deleted records that the group had not consumed"
-                );
-            }
-        }
-    }
-
-    /// Counts a line; `false` when there have been enough.
-    fn may_speak(&mut self) -> bool {
-        let may = self.lines_left > 0;
-        if may {
-            self.lines_left -= 1;
-        } else {
-            self.silent += 1;
-        }
-        may
-    }
-}
-
-/// Adds what other brokers know of groups that this one does not know.
-fn add(committed: &mut CommittedOffsets, elsewhere: CommittedOffsets) {
-    for (place, others) in elsewhere {
-        let known = committed.entry(place).or_default();
-        for other in others {
-            if !known.iter().any(|own| own.group == other.group) {
-                known.push(other);
-            }
-        }
-    }
-}
-
-fn warn_ahead(partition: &Partition, loss: &Loss, outlook: Outlook, now_ms: i64, is_held: bool) {
-    let Loss { group, is_active, from, until, records } = loss;
-    let in_seconds = outlook.goes_at_ms.map(|at_ms| at_ms.saturating_sub(now_ms).max(0) / 1000);
-    let (topic, partition) = (partition.topic(), partition.index());
-    if is_held {
-        tracing::warn!(
-            %group, active = is_active, %topic, partition, records, from, until,
-            "the group has not consumed records that retention would delete soon; they are held for it within \
-             retention.hold.max.ms and retention.hold.max.bytes"
-        );
-    } else {
-        tracing::warn!(
-            %group, active = is_active, %topic, partition, records, from, until, in_seconds,
-            "retention will soon delete records that the group has not consumed; to keep them, raise retention.ms or \
-             retention.bytes, or name the group in the topic's retention.hold.groups"
-        );
-    }
-}
-
-/// What the topic's groups hold of a partition that begins at `log_start`.
-fn hold(config: &TopicConfig, committed: &[CommittedOffset], log_start: i64) -> Hold {
-    let offset_of = |group: &String| committed.iter().find(|own| *own.group == **group).map(|own| own.offset);
-    // A group that never committed has read nothing.
-    let keep_from = config.retention_hold_groups.iter().map(|group| offset_of(group).unwrap_or(log_start)).min();
-    match keep_from {
-        None => Hold::NONE,
-        Some(keep_from) => {
-            Hold { keep_from, max_ms: config.retention_hold_max_ms, max_bytes: config.retention_hold_max_bytes }
+        if partition.is_leader() {
+            self.report_lost(partition, start_before..until, committed);
         }
     }
 }

@@ -19,6 +19,7 @@ const LAYERS: &[&[&str]] = &[
         "net",
         "peer",
         "share_leader",
+        "tiering",
     ],
     &["broker"],
     &["control_plane", "errors", "http", "mirror", "replication", "share_state", "tasks", "transactions"],

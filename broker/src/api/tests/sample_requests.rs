@@ -58,6 +58,9 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
         return body(version, UnregisterControllerRequest::default().with_controller_id(77));
     }
     match key {
+        AdvanceTieredHeadsRequest::KEY => {
+            return body(version, AdvanceTieredHeadsRequest::default().with_broker_id(77));
+        }
         DescribeClientsRequest::KEY => return body(version, DescribeClientsRequest::default()),
         DescribeNodeRequest::KEY => return body(version, DescribeNodeRequest::default()),
         AlterMirrorRequest::KEY => {

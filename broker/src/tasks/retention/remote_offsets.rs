@@ -56,7 +56,7 @@ pub(super) async fn committed(broker: &Broker, partitions: &Partitions) -> Commi
     });
     let mut found = CommittedOffsets::new();
     for committed in join_all(asked).await {
-        super::add(&mut found, committed);
+        add(&mut found, committed);
     }
     found
 }
@@ -136,6 +136,18 @@ fn note(found: &mut CommittedOffsets, fetched: &OffsetFetchResponseGroup, is_act
             }
             let committed = CommittedOffset { group: group.clone(), offset: partition.committed_offset, is_active };
             found.entry(key).or_default().push(committed);
+        }
+    }
+}
+
+/// Adds what other brokers know of groups that this one does not know.
+pub(super) fn add(committed: &mut CommittedOffsets, elsewhere: CommittedOffsets) {
+    for (place, others) in elsewhere {
+        let known = committed.entry(place).or_default();
+        for other in others {
+            if !known.iter().any(|own| own.group == other.group) {
+                known.push(other);
+            }
         }
     }
 }

@@ -59,7 +59,7 @@ async fn retention_knows_what_groups_have_read_that_another_broker_coordinates()
     // This broker's own knowledge is newer.
     let own = CommittedOffset { group: "billing".into(), offset: 9, is_active: true };
     let mut known = CommittedOffsets::from([(("orders".into(), 2), vec![own.clone()])]);
-    super::super::add(&mut known, found);
+    add(&mut known, found);
     let known = &known[&("orders".into(), 2)];
     assert_eq!((known.len(), known.contains(&own)), (2, true));
 }

@@ -1,0 +1,80 @@
+//! Uploads the rolled segments of the tiered partitions that this broker leads.
+//!
+//! Every `remote.log.manager.task.interval.ms`, `storage` names the logs with something to upload; idle ones cost nothing.
+//! Each of those partitions gets a task (`partition`) that runs until it has caught up. Their commits share requests to the
+//! controller.
+
+mod partition;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::controller::tiered::Advance;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::task::JoinSet;
+use uuid::Uuid;
+
+use crate::broker::Broker;
+use crate::control_plane::tiered_heads::{self, MAX_PARTITIONS, NotCommitted};
+use crate::partition::throttle::Throttle;
+use crate::tiering::Tiering;
+use partition::{PartitionUploader, Shared};
+
+/// Runs until its task is dropped.
+pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
+    let (commits, proposed) = mpsc::channel(MAX_PARTITIONS);
+    let interval = Duration::from_millis(broker.config().remote.task_interval_ms);
+    let (slots, quota, log) = (Semaphore::new(0), Throttle::default(), LogThrottle::new());
+    let shared = Arc::new(Shared { broker: broker.clone(), tiering, slots, quota, commits, log });
+    let mut tasks = JoinSet::new();
+    tasks.spawn(commit_all(broker.clone(), proposed));
+    let mut slots = 0;
+    loop {
+        let wanted = broker.config().remote.copier_threads.min(Semaphore::MAX_PERMITS);
+        shared.slots.add_permits(wanted.saturating_sub(slots));
+        // Slots in use are withdrawn in a later round.
+        slots = slots.max(wanted) - shared.slots.forget_permits(slots.saturating_sub(wanted));
+
+        let scanned = broker.clone();
+        // A panic has been reported by the panic hook.
+        let pending = tokio::task::spawn_blocking(move || scan(&scanned)).await.unwrap_or_default();
+        for (topic, index, lag_bytes) in pending {
+            if shared.tiering.progress.add(topic, index, lag_bytes, broker.clock.now_ms()) {
+                tasks.spawn(PartitionUploader::new(shared.clone(), topic, index).run());
+            }
+        }
+        broker.pause(interval).await;
+        while tasks.try_join_next().is_some() {}
+    }
+}
+
+/// The led partitions that have something to upload, each with its bytes that are not tiered. Blocks.
+fn scan(broker: &Broker) -> Vec<(Uuid, i32, u64)> {
+    let (registry, now_ms) = (broker.topics.registry(), broker.clock.now_ms());
+    let dirs = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| dir.is_online());
+    let pending = dirs.flat_map(|dir| dir.upload_candidates(now_ms)).filter_map(|log| {
+        let partition = registry.topic(log.topic())?.partition(log.partition()).ok()?;
+        if !partition.is_leader() || !partition.with_config(|config| config.remote.uploads()) {
+            return None;
+        }
+        let lag_bytes = log.untiered_bytes(log.tiering()?.tiered_end).unwrap_or_else(|_| log.size_bytes());
+        Some((partition.topic_id(), partition.index(), lag_bytes))
+    });
+    pending.collect()
+}
+
+/// Sends the commits that have queued up during one request in the next.
+async fn commit_all(
+    broker: Arc<Broker>,
+    mut proposed: mpsc::Receiver<(Advance, oneshot::Sender<Result<(), NotCommitted>>)>,
+) {
+    let mut queued = Vec::new();
+    while proposed.recv_many(&mut queued, MAX_PARTITIONS).await > 0 {
+        let (advances, waiters): (Vec<_>, Vec<_>) = queued.drain(..).unzip();
+        for (waiter, result) in waiters.into_iter().zip(tiered_heads::propose(&broker, &advances).await) {
+            // Only a task that was aborted has stopped waiting.
+            let _ = waiter.send(result);
+        }
+    }
+}

@@ -1,0 +1,290 @@
+//! Uploads one partition until it has caught up: segments, then a manifest, then the commit of the head.
+//!
+//! Each step begins at the committed head, so nothing has to be remembered after a failure or a change of leader. The objects
+//! of a step that is not committed are never reused; the sweeper deletes them.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload};
+use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_storage::ReadError;
+use jackdaw_tiered::{EndState, NewSegment, ObjectId, PartitionId, SegmentRef};
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use uuid::Uuid;
+
+use crate::broker::Broker;
+use crate::control_plane::tiered_heads::NotCommitted;
+use crate::partition::Partition;
+use crate::partition::throttle::Throttle;
+use crate::tiering::Tiering;
+
+/// A step takes no further segment at either limit, so that partitions take turns and a failure wastes little.
+const STEP_OBJECTS: usize = 32;
+const STEP_BYTES: u64 = 64 << 20;
+/// The pause after a failure doubles from this up to `remote.log.manager.task.interval.ms`.
+const FIRST_BACKOFF: Duration = Duration::from_millis(200);
+const QUOTA_POLL: Duration = Duration::from_millis(50);
+
+/// What the uploaders of all partitions share.
+pub(super) struct Shared {
+    pub(super) broker: Arc<Broker>,
+    pub(super) tiering: Arc<Tiering>,
+    /// One for each partition that is uploading.
+    pub(super) slots: Semaphore,
+    pub(super) quota: Throttle,
+    pub(super) commits: mpsc::Sender<(Advance, oneshot::Sender<Result<(), NotCommitted>>)>,
+    pub(super) log: LogThrottle,
+}
+
+/// Why a step failed.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(
+        "the active controller has not claimed the object store yet: check that every controller has \
+         remote.log.storage.url and can write to it"
+    )]
+    Unclaimed,
+    #[error("another cluster owns the object store, so this one no longer uploads")]
+    Fenced,
+    #[error("the manifest id '{0}' in the metadata is not of this release's format")]
+    ManifestId(Arc<str>),
+    #[error("cannot read the local log: {0}")]
+    Log(#[from] ReadError),
+    #[error(transparent)]
+    Store(#[from] jackdaw_tiered::Error),
+    #[error(transparent)]
+    Commit(#[from] NotCommitted),
+}
+
+/// What a step builds on.
+struct Base {
+    partition: Arc<Partition>,
+    leader_epoch: i32,
+    owner: u32,
+    head: Head,
+}
+
+impl Base {
+    fn new_id(&self) -> ObjectId {
+        ObjectId::new(self.owner, self.leader_epoch, self.head.generation + 1)
+    }
+}
+
+/// The task of one partition. The partition has an entry in `Progress` for as long as this exists.
+pub(super) struct PartitionUploader {
+    shared: Arc<Shared>,
+    id: PartitionId,
+}
+
+impl Drop for PartitionUploader {
+    fn drop(&mut self) {
+        self.shared.tiering.progress.remove(self.id.topic_id, self.id.partition);
+    }
+}
+
+impl PartitionUploader {
+    pub(super) fn new(shared: Arc<Shared>, topic_id: Uuid, partition: i32) -> PartitionUploader {
+        PartitionUploader { shared, id: PartitionId { topic_id, partition } }
+    }
+
+    /// Returns when nothing is left to upload, or this broker is no longer the one to upload it.
+    pub(super) async fn run(self) {
+        let mut failures = 0;
+        while let Some(partition) = self.led() {
+            match self.step(partition).await {
+                Ok(false) => return,
+                Ok(true) => {
+                    failures = 0;
+                    self.set_error(None);
+                }
+                Err(failure) => {
+                    self.report(&failure);
+                    self.back_off(&mut failures).await;
+                }
+            }
+        }
+    }
+
+    fn led(&self) -> Option<Arc<Partition>> {
+        let partition = self.shared.broker.topics.partition_by_id(self.id.topic_id, self.id.partition)?;
+        (partition.is_leader() && partition.with_config(|config| config.remote.uploads())).then_some(partition)
+    }
+
+    /// Advances the head once. Returns false if there was nothing to upload.
+    async fn step(&self, partition: Arc<Partition>) -> Result<bool, Failure> {
+        let slot = self.shared.slots.acquire().await;
+        while !self.has_quota() {
+            tokio::time::sleep(QUOTA_POLL).await;
+        }
+        // The epoch is read first: the controller rejects the step if the log may have changed hands since.
+        let leader_epoch = partition.leader_epoch();
+        if self.led().is_none() {
+            return Ok(false);
+        }
+        let base = self.base(partition, leader_epoch)?;
+        let log_start = base.partition.log().log_start_offset();
+        if !base.head.is_empty() && log_start > base.head.end {
+            // The next records to upload were deleted, and with them all that are tiered.
+            drop(slot);
+            let change = Change::LogStart { offset: log_start, generation: base.head.generation, bytes: None };
+            return self.commit(&base, change).await.map(|()| true);
+        }
+        let from = if base.head.is_empty() { log_start.max(base.head.log_start) } else { base.head.end };
+        let added = self.upload_segments(&base, from).await?;
+        let Some(last) = added.last() else { return Ok(false) };
+        let manifest = self.publish(&base, &added).await?;
+        drop(slot);
+        let bytes: u64 = added.iter().map(|segment| segment.bytes).sum();
+        let upload = Upload {
+            generation: manifest.generation,
+            first_offset: from,
+            end: last.end_offset,
+            last_epoch: last.last_epoch,
+            bytes: base.head.bytes + bytes,
+            manifest: manifest.to_string().into(),
+            uploaded_ms: self.shared.broker.clock.now_ms(),
+        };
+        self.commit(&base, Change::Upload(upload)).await?;
+        let tiering = &self.shared.tiering;
+        tiering.uploaded_bytes.fetch_add(bytes, Relaxed);
+        tiering.uploaded_objects.fetch_add(added.len() as u64, Relaxed);
+        tiering
+            .progress
+            .update(self.id.topic_id, self.id.partition, |it| it.lag_bytes = it.lag_bytes.saturating_sub(bytes));
+        let more = base.partition.log().uploadable_end() > last.end_offset;
+        if !more {
+            self.set_error(None);
+        }
+        Ok(more)
+    }
+
+    fn base(&self, partition: Arc<Partition>, leader_epoch: i32) -> Result<Base, Failure> {
+        let image = self.shared.broker.topics.image();
+        let owner = image.tiered.owner;
+        if owner.fenced {
+            return Err(Failure::Fenced);
+        }
+        // The sweeper takes an uncommitted object of an earlier owner number for garbage.
+        if owner.token.is_nil() {
+            return Err(Failure::Unclaimed);
+        }
+        let head = image.tiered.head(self.id.topic_id, self.id.partition).cloned().unwrap_or_default();
+        Ok(Base { partition, leader_epoch, owner: owner.number, head })
+    }
+
+    fn has_quota(&self) -> bool {
+        let broker = &self.shared.broker;
+        let rate = broker.config().remote.copy_max_bytes_per_second;
+        rate.is_none_or(|rate| self.shared.quota.is_open(rate as f64, broker.clock.monotonic()))
+    }
+
+    /// Uploads consecutive segments. Those before a failure are kept; the next step begins with the one that failed.
+    async fn upload_segments(&self, base: &Base, mut from: i64) -> Result<Vec<SegmentRef>, Failure> {
+        let (mut added, mut bytes) = (Vec::new(), 0);
+        loop {
+            match self.upload_segment(base, from, added.is_empty()).await {
+                Ok(Some(segment)) => {
+                    (from, bytes) = (segment.end_offset, bytes + segment.bytes);
+                    added.push(segment);
+                }
+                Err(failure) if added.is_empty() => return Err(failure),
+                Err(failure) => {
+                    self.report(&failure);
+                    return Ok(added);
+                }
+                Ok(None) => return Ok(added),
+            }
+            if added.len() >= STEP_OBJECTS || bytes >= STEP_BYTES || !self.has_quota() {
+                return Ok(added);
+            }
+        }
+    }
+
+    async fn upload_segment(&self, base: &Base, from: i64, is_oldest: bool) -> Result<Option<SegmentRef>, Failure> {
+        let partition = &base.partition;
+        let Some(mut upload) = partition.on_disk_thread(|| partition.log().next_upload(from)).await? else {
+            return Ok(None);
+        };
+        if is_oldest {
+            self.shared.tiering.progress.update(self.id.topic_id, self.id.partition, |progress| {
+                progress.pending_since_ms = progress.pending_since_ms.max(upload.written_ms);
+            });
+        }
+        // As in Kafka, a whole segment is charged at once.
+        if self.shared.broker.config().remote.copy_max_bytes_per_second.is_some() {
+            self.shared.quota.spend(upload.size as usize);
+        }
+        let segment = NewSegment {
+            base_offset: from,
+            end_offset: upload.end.offset,
+            bytes: upload.size,
+            written_ms: upload.written_ms,
+            aborted: std::mem::take(&mut upload.aborted),
+            state: EndState {
+                epochs: upload.end.epochs.clone(),
+                producers: std::mem::take(&mut upload.end.producers).into(),
+            },
+        };
+        Ok(Some(self.shared.tiering.remote.upload(self.id, base.new_id(), segment, upload).await?))
+    }
+
+    /// Writes the manifest that lists `added` after the head's objects, and returns its id.
+    async fn publish(&self, base: &Base, added: &[SegmentRef]) -> Result<ObjectId, Failure> {
+        let parse = |id: &Arc<str>| id.parse::<ObjectId>().map_err(|_| Failure::ManifestId(id.clone()));
+        let previous = base.head.manifest.as_ref().map(parse).transpose()?;
+        let id = base.new_id();
+        // Only the committed log start offset may drop objects from the manifest.
+        self.shared.tiering.remote.publish(self.id, previous, id, base.head.log_start, added).await?;
+        Ok(id)
+    }
+
+    /// Repeats the proposal while its outcome is unknown, so that a controller outage causes no further uploads.
+    async fn commit(&self, base: &Base, change: Change) -> Result<(), Failure> {
+        let advance =
+            Advance { topic: self.id.topic_id, partition: self.id.partition, leader_epoch: base.leader_epoch, change };
+        let mut failures = 0;
+        loop {
+            let (waiter, result) = oneshot::channel();
+            // If the send fails, it drops the waiter.
+            let _ = self.shared.commits.send((advance.clone(), waiter)).await;
+            match result.await.unwrap_or_else(|_| Err(NotCommitted::Unknown("the broker is stopping".to_owned()))) {
+                Err(error @ NotCommitted::Unknown(_)) if self.led().is_some() => self.report(&error.into()),
+                result => return Ok(result?),
+            }
+            self.back_off(&mut failures).await;
+        }
+    }
+
+    async fn back_off(&self, failures: &mut u32) {
+        let longest = Duration::from_millis(self.shared.broker.config().remote.task_interval_ms);
+        tokio::time::sleep((FIRST_BACKOFF * (1 << (*failures).min(10))).min(longest)).await;
+        *failures = failures.saturating_add(1);
+    }
+
+    fn report(&self, failure: &Failure) {
+        let Shared { broker, tiering, log, .. } = &*self.shared;
+        let counter =
+            if matches!(failure, Failure::Commit(_)) { &tiering.commit_errors } else { &tiering.upload_errors };
+        counter.fetch_add(1, Relaxed);
+        self.set_error(Some(failure.to_string()));
+        // A change of leader, DeleteRecords and the deletion of a topic all overtake uploads in normal operation.
+        let is_overtaken =
+            matches!(failure, Failure::Commit(NotCommitted::Rejected(why)) if *why != Rejection::Malformed);
+        if !is_overtaken
+            && let Some(partition) = self.led()
+            && log.is_due(broker.clock.coarse_ms())
+        {
+            tracing::warn!(
+                topic = %partition.topic(), partition = partition.index(), error = %failure,
+                "cannot upload to tiered storage; the segments stay on the local disk until a retry succeeds"
+            );
+        }
+    }
+
+    fn set_error(&self, error: Option<String>) {
+        self.shared.tiering.progress.update(self.id.topic_id, self.id.partition, |progress| progress.error = error);
+    }
+}

@@ -1,0 +1,70 @@
+//! The broker's handle on tiered storage. It exists only if `remote.log.storage.url` is set.
+//!
+//! - `progress`: the uploads that are pending on this broker.
+//!
+//! `tasks::upload` uploads segments, and `tasks::retention` expires them.
+
+pub(crate) mod progress;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_tiered::{Error, PartitionId, Remote, Store, StoreConfig, View};
+use uuid::Uuid;
+
+use progress::Progress;
+
+/// The object store with its cache, and what this broker has done with it.
+pub(crate) struct Tiering {
+    /// Its keys are relative to the cluster's directory.
+    pub(crate) remote: Remote,
+    pub(crate) progress: Progress,
+    /// The bytes of the batches in committed uploads.
+    pub(crate) uploaded_bytes: AtomicU64,
+    /// The segment objects in committed uploads.
+    pub(crate) uploaded_objects: AtomicU64,
+    /// The attempts that failed before their commit.
+    pub(crate) upload_errors: AtomicU64,
+    /// The commits that were rejected, or got no response.
+    pub(crate) commit_errors: AtomicU64,
+    /// The bytes that total retention has deleted.
+    pub(crate) expired_bytes: AtomicU64,
+}
+
+impl Tiering {
+    /// Sends no request, so a store that is down does not delay startup.
+    pub(crate) fn open(config: &Config, cluster_id: &str) -> Result<Option<Arc<Tiering>>, Error> {
+        let Some(store) = store_config(config) else { return Ok(None) };
+        Ok(Some(Arc::new(Tiering {
+            remote: Remote::new(Store::open(&store)?.within(cluster_id), config.remote.cache_bytes),
+            progress: Progress::default(),
+            uploaded_bytes: AtomicU64::default(),
+            uploaded_objects: AtomicU64::default(),
+            upload_errors: AtomicU64::default(),
+            commit_errors: AtomicU64::default(),
+            expired_bytes: AtomicU64::default(),
+        })))
+    }
+}
+
+/// The object store that a configuration names; none if tiered storage is off.
+pub fn store_config(config: &Config) -> Option<StoreConfig> {
+    let settings = &config.remote;
+    Some(StoreConfig {
+        url: settings.url.clone()?,
+        endpoint: settings.endpoint.clone(),
+        region: settings.region.clone(),
+        access_key: settings.access_key_id.clone(),
+        secret_key: config.remote_secret_access_key().map(str::to_owned),
+        timeout: Duration::from_millis(settings.request_timeout_ms),
+    })
+}
+
+/// What a head refers to in the store; none if it is empty, or its manifest id is not of this release's format.
+pub fn view(topic_id: Uuid, partition: i32, head: &Head) -> Option<View> {
+    let manifest = head.manifest.as_deref()?.parse().ok()?;
+    Some(View { partition: PartitionId { topic_id, partition }, manifest, start_offset: head.log_start })
+}
