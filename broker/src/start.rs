@@ -388,6 +388,7 @@ impl Running {
         tasks.push(tokio::spawn(retention::run(broker.clone())));
         if let Some(tiering) = &broker.tiering {
             tasks.push(tokio::spawn(upload::run(broker.clone(), tiering.clone())));
+            tasks.push(tokio::spawn(crate::tasks::bucket::run(broker.clone(), tiering.clone())));
         }
         tasks.push(tokio::spawn(sketches::run(broker.clone())));
         tasks.push(tokio::spawn(hot_keys::run(broker.clone())));

@@ -3,6 +3,7 @@
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
 //! - `upload`: uploads to tiered storage.
+//! - `bucket`: checkpoints in the bucket of tiered storage, and the sweeper.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
 //! - `share_partition`: loads and stores one share partition, and writes its dead letters.
 //! - `hot_keys`: reads the keys of sampled batches, for misuse detection.
@@ -10,6 +11,7 @@
 //! - `state_change_log`: log lines for controller elections and fencing.
 //! - `credential_upkeep`, `key_refresh`: SCRAM users, delegation tokens and OAUTHBEARER keys.
 
+pub(crate) mod bucket;
 pub(crate) mod cleaner;
 pub(crate) mod credential_upkeep;
 pub(crate) mod hot_keys;

@@ -1,9 +1,11 @@
 //! The broker's handle on tiered storage. It exists only if `remote.log.storage.url` is set.
 //!
 //! - `progress`: the uploads that are pending on this broker.
+//! - `checkpoints`: the state of `tasks::bucket`, which uploads checkpoints and deletes unused objects.
 //!
 //! `tasks::upload` uploads segments, and `tasks::retention` expires them.
 
+pub(crate) mod checkpoints;
 pub(crate) mod progress;
 
 use std::sync::Arc;
@@ -15,6 +17,7 @@ use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_tiered::{Error, PartitionId, Remote, Store, StoreConfig, View};
 use uuid::Uuid;
 
+use checkpoints::CheckpointStatus;
 use progress::Progress;
 
 /// The object store with its cache, and what this broker has done with it.
@@ -22,6 +25,7 @@ pub(crate) struct Tiering {
     /// Its keys are relative to the cluster's directory.
     pub(crate) remote: Remote,
     pub(crate) progress: Progress,
+    pub(crate) checkpoints: CheckpointStatus,
     /// The bytes of the batches in committed uploads.
     pub(crate) uploaded_bytes: AtomicU64,
     /// The segment objects in committed uploads.
@@ -41,6 +45,7 @@ impl Tiering {
         Ok(Some(Arc::new(Tiering {
             remote: Remote::new(Store::open(&store)?.within(cluster_id), config.remote.cache_bytes),
             progress: Progress::default(),
+            checkpoints: CheckpointStatus::default(),
             uploaded_bytes: AtomicU64::default(),
             uploaded_objects: AtomicU64::default(),
             upload_errors: AtomicU64::default(),

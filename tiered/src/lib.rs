@@ -6,6 +6,7 @@
 //! - `store`: [`Store`], a bucket or a directory, with deadlines, retries, counters and a runtime of its own.
 //! - `cache`: the blocks of records and the decoded metadata in memory; shared downloads.
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
+//! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
 //! - [`mock`]: an S3 server in memory with scripted faults, for tests and chaos runs.
 //!
 //! # Invariants
@@ -20,11 +21,14 @@
 #![warn(missing_docs)]
 
 mod cache;
+pub mod checkpoint;
 mod error;
 mod layout;
 pub mod mock;
+pub mod owner;
 mod remote;
 mod store;
+pub mod sweep;
 
 pub use cache::CacheStats;
 pub use error::{Error, Result};

@@ -8,6 +8,7 @@ pub(crate) mod moves;
 pub(crate) mod plan;
 mod quorum;
 mod recover;
+pub(crate) mod restore;
 pub(crate) mod state;
 mod status;
 pub(crate) mod topic;
@@ -47,6 +48,7 @@ enum ClusterCommand {
     /// Remove a voter from the metadata quorum
     RemoveVoter(quorum::RemoveVoterArgs),
     Recover(recover::RecoverArgs),
+    Restore(restore::RestoreArgs),
     /// Reassign partitions to balance the replicas across the brokers
     Rebalance(RebalanceArgs),
     /// Unregister a broker that has been removed permanently
@@ -99,6 +101,9 @@ pub(crate) async fn run(args: ClusterArgs) -> Result<(), CliError> {
         let result = recover::run(recover, &mut report).await;
         return report.end(result);
     }
+    if let ClusterCommand::Restore(restore) = &args.command {
+        return restore::run(restore, args.output).await;
+    }
     if let ClusterCommand::Health(health) = &args.command {
         return health::run(health, &args.connect, args.output).await;
     }
@@ -108,7 +113,10 @@ pub(crate) async fn run(args: ClusterArgs) -> Result<(), CliError> {
     }
     let mut report = Report::new(args.output);
     let result = match &args.command {
-        ClusterCommand::Status | ClusterCommand::Health(_) | ClusterCommand::Recover(_) => Ok(()),
+        ClusterCommand::Status
+        | ClusterCommand::Health(_)
+        | ClusterCommand::Recover(_)
+        | ClusterCommand::Restore(_) => Ok(()),
         ClusterCommand::AddVoter(args) => quorum::add_voter(&client, args, &mut report).await,
         ClusterCommand::RemoveVoter(args) => quorum::remove_voter(&client, args, &mut report).await,
         ClusterCommand::Rebalance(args) if args.cancel => cancel(&client, &args.moving, None, &mut report).await,

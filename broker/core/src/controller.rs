@@ -12,6 +12,7 @@
 //! - `features`: feature levels rise only when all nodes support them.
 //! - `mirrors`: topics that are copied from another cluster, and their states.
 //! - `recovery`: what changes when a new quorum is formed from one surviving controller.
+//! - `restore`: the metadata of a cluster that is restored from its bucket.
 
 pub mod disks;
 pub mod features;
@@ -23,6 +24,7 @@ pub mod mirrors;
 pub mod reassign;
 pub mod recovery;
 pub mod registration;
+pub mod restore;
 pub mod size_rule;
 pub mod tiered;
 

@@ -3,7 +3,7 @@
 //! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
 //! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those),
-//! `tiered` (what each partition has in the object store),
+//! `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
 //! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
 //! earlier releases cannot read), `growth` (limits on what clients can add), `footprint` (the sizes that those limits
@@ -12,6 +12,7 @@
 pub mod access;
 mod brokers;
 pub mod catalog;
+pub mod checkpoint;
 pub mod election;
 pub mod features;
 mod footprint;

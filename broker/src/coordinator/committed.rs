@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use jackdaw_broker_core::AsTopicPartition;
+use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::group::shard::{CopyHistory, FetchedOffset, MirroredOffset, NotCopied};
 use jackdaw_broker_core::group::{GroupError, GroupId};
 
@@ -60,6 +61,29 @@ impl Groups {
             return Outcome::Now(Err(error.into()));
         }
         self.step(group, |shard, step| shard.copy_offsets(group, offsets, history, step))
+    }
+
+    /// The committed offsets in one partition of `__consumer_offsets`, as records. `name` gets the leader epoch and the log
+    /// end offset that they are current for, and returns `None` if they are not needed. Also `None` unless the partition is
+    /// led here and loaded.
+    pub(crate) fn offset_records<T>(
+        &self,
+        index: i32,
+        name: impl FnOnce(i32, i64) -> Option<T>,
+    ) -> Option<(T, Vec<Record>)> {
+        let cell = self.shards.partition(index).ok()?;
+        let inner = cell.ready().ok()?;
+        let name = name(cell.led_in(), cell.partition.log().log_end_offset())?;
+        let mut records = Vec::new();
+        for (group, _, offsets) in inner.machine.offsets() {
+            records.extend(offsets.iter().map(|(topic, partition, value)| Record::Offset {
+                group: group.clone(),
+                topic: topic.clone(),
+                partition,
+                value: Some(value.clone()),
+            }));
+        }
+        Some((name, records))
     }
 
     /// What all groups have committed in these topics; `None` while some group is not loaded yet. Groups whose

@@ -159,6 +159,22 @@ fn add(metadata: &Metadata, node_id: i32, seed: &Seed, now_ms: i64) -> Result<()
     metadata.append(base, &records, now_ms)
 }
 
+/// Writes the first metadata of a directory, all of it or none. It is on the disk when this returns.
+///
+/// # Errors
+/// The records are inconsistent, or cannot be written.
+pub fn write_all(dir: &Arc<LogDir>, records: &[Record], now_ms: i64) -> Result<(), MetadataError> {
+    // The format record is the first of every cluster.
+    let (format, others): (Vec<Record>, Vec<Record>) =
+        records.iter().cloned().partition(super::store::is_format_record);
+    let records = [format, others].concat();
+    let mut catalog = Catalog::default();
+    for record in &records {
+        catalog.apply(record).map_err(|source| MetadataError::Apply { offset: -1, source })?;
+    }
+    Store::open(dir)?.append(&records, now_ms)
+}
+
 /// Settings that a topic brings from elsewhere: those that this broker takes, and the others with the reason. They are
 /// checked one by one and then together, against a broker with default settings.
 pub fn accepted_configs(

@@ -1,4 +1,6 @@
 //! Tiered storage: the older records of a topic are stored in a bucket.
 
 mod reads;
+mod restore;
 mod support;
+mod sweeper;

@@ -58,15 +58,17 @@ const RULES: &[Rule] = &[
         example: ("broker/src/api/fetch.rs", "use kafka_protocol::messages::FetchRequest;"),
     },
     Rule {
-        rule: "of the tools only serve starts a broker, and only import and recover write its metadata; the others speak to one over the wire",
+        rule: "of the tools only serve starts a broker, and only import, recover and restore write its metadata; the others speak to one over the wire",
         words: &["jackdaw_broker", "jackdaw_broker_core"],
         within: &["tools/src/"],
-        // The import and the recovery change metadata where no broker runs that could be asked to.
+        // The import, the recovery and the restore change metadata where no broker runs that could be asked to.
         except: &[
             "tools/src/serve.rs",
             "tools/src/log/import.rs",
             "tools/src/log/import/",
             "tools/src/cluster/recover.rs",
+            "tools/src/cluster/restore.rs",
+            "tools/src/cluster/restore/",
         ],
         tests_too: false,
         example: ("tools/src/topic.rs", "use jackdaw_broker::Broker;"),

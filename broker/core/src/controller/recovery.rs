@@ -5,9 +5,9 @@ use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 
 /// Added to every leader epoch. The logs may hold epochs from elections that the surviving metadata does not know, and two
 /// histories in one epoch would diverge unnoticed.
-const LEADER_EPOCH_MARGIN: i32 = 100_000;
+pub(super) const LEADER_EPOCH_MARGIN: i32 = 100_000;
 /// Producer ids that are skipped, because the lost quorum may have allocated them.
-const PRODUCER_ID_MARGIN: i64 = 1_000_000_000;
+pub(super) const PRODUCER_ID_MARGIN: i64 = 1_000_000_000;
 
 /// The records that take every partition offline, in a new leader epoch.
 ///

@@ -1,0 +1,44 @@
+use uuid::Uuid;
+
+use super::*;
+use crate::controller::testing::Cluster;
+use crate::group::records::OffsetValue;
+use crate::metadata::mirrors::Properties;
+use crate::metadata::record::Record;
+
+#[test]
+fn a_checkpoint_contains_no_password() {
+    let mut cluster = Cluster::of(1);
+    let secret = |name: &str| (name.to_owned(), "hunter2".to_owned());
+    let retention = ("log.retention.ms".to_owned(), "1234".to_owned());
+    let configs: Configs =
+        [secret("listener.name.ssl.ssl.key.password"), secret("plugin.token"), retention.clone()].into();
+    cluster.apply(&Record::BrokerConfigsChanged { broker: None, configs: configs.clone() });
+    cluster.apply(&Record::BrokerConfigsChanged { broker: Some(1), configs });
+    let mirror = Mirror { properties: Properties([secret("sasl.jaas.config")].into()), ..Mirror::default() };
+    cluster.apply(&Record::MirrorChanged { name: "standby".to_owned(), mirror: Some(mirror) });
+
+    let bytes = encode(cluster.image());
+    assert!(!String::from_utf8_lossy(&bytes).contains("hunter2"));
+    let image = snapshot::decode(&bytes).unwrap();
+    assert_eq!(image.cluster_configs.get(&retention.0), Some(&retention.1));
+    assert_eq!(image.cluster_configs.len(), 3);
+}
+
+#[test]
+fn offsets_are_read_back_and_a_truncated_copy_is_an_error() {
+    let value = OffsetValue {
+        offset: 42,
+        leader_epoch: 3,
+        metadata: "note".into(),
+        commit_timestamp_ms: 1000,
+        expire_timestamp_ms: None,
+        topic_id: Uuid::from_u128(7),
+    };
+    let record =
+        |partition| GroupRecord::Offset { group: "g".into(), topic: "t".into(), partition, value: Some(value.clone()) };
+    let records = [record(0), record(1)];
+    let bytes = encode_offsets(&records);
+    assert_eq!(decode_offsets(&bytes).unwrap(), records);
+    assert!(decode_offsets(&bytes[..bytes.len() - 1]).is_err());
+}

@@ -1,0 +1,106 @@
+//! Keeps the bucket of tiered storage ready for a restore. The active controller uploads checkpoints of the metadata and
+//! checks that the cluster still owns the bucket; `offsets` uploads group offsets, and `sweeper` deletes garbage.
+
+mod offsets;
+mod sweeper;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use jackdaw_broker_core::metadata::checkpoint;
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_tiered::checkpoint::CheckpointId;
+use jackdaw_tiered::owner;
+use tokio::task::spawn_blocking;
+use uuid::Uuid;
+
+use crate::broker::Broker;
+use crate::tiering::Tiering;
+
+/// How often a node checks whether it has become the active controller, and the longest pause before a retry.
+const POLL: Duration = Duration::from_secs(1);
+/// The same while the cluster has no token, because uploads wait for that.
+const UNCLAIMED_POLL: Duration = Duration::from_millis(50);
+
+/// Runs until its task is dropped.
+pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
+    tokio::join!(checkpoints(&broker, &tiering), offsets::run(&broker, &tiering), sweeper::run(&broker, &tiering));
+}
+
+fn checkpoint_interval(broker: &Broker) -> Duration {
+    Duration::from_millis(broker.config().remote.checkpoint_interval_ms)
+}
+
+/// Whether the cluster has claimed the bucket and has not lost it.
+fn may_write(owner: Owner) -> bool {
+    !owner.token.is_nil() && !owner.fenced
+}
+
+async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
+    let mut uploaded = None;
+    loop {
+        // The first record of a cluster has to be that of its first broker.
+        let is_active = broker.cluster.is_active_controller() && !broker.topics.image().brokers.is_empty();
+        let result = if is_active { upload_checkpoint(broker, tiering, &mut uploaded).await } else { Ok(()) };
+        if !is_active {
+            tiering.checkpoints.current_at_ms.store(0, Ordering::Relaxed);
+        }
+        let interval = checkpoint_interval(broker);
+        let pause = match (is_active, &result) {
+            (true, Ok(())) => interval,
+            (false, _) if broker.topics.image().tiered.owner.token.is_nil() => UNCLAIMED_POLL,
+            _ => interval.min(POLL),
+        };
+        tiering.checkpoints.record("upload a checkpoint", result);
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Checks the ownership, and uploads the metadata unless it is that of `uploaded`.
+async fn upload_checkpoint(
+    broker: &Arc<Broker>,
+    tiering: &Tiering,
+    uploaded: &mut Option<CheckpointId>,
+) -> Result<(), String> {
+    let store = tiering.remote.store();
+    // The token is committed before its object is created, so a crash in between cannot fence the cluster by its own object.
+    let claim = |owner: Owner| if owner.token.is_nil() { Owner { token: Uuid::new_v4(), ..owner } } else { owner };
+    let before = change_owner(broker, claim).await?;
+    let verdict = owner::check(store, before.number, before.token).await.map_err(|error| error.to_string())?;
+    let fenced = verdict.is_err();
+    change_owner(broker, move |owner| Owner { fenced, ..owner }).await?;
+    if let Err(reason) = verdict {
+        if !before.fenced {
+            tracing::error!(url = store.url(), %reason, "this cluster is fenced: it stops uploading and deleting objects");
+        }
+        return Err(reason.to_string());
+    }
+    let (now_ms, catalog) = (broker.clock.now_ms(), broker.topics.quorum().catalog());
+    let id = CheckpointId { owner: before.number, version: catalog.image().version };
+    if *uploaded != Some(id) {
+        let encoded = spawn_blocking(move || checkpoint::encode(catalog.image())).await;
+        id.put(store, &encoded.map_err(|error| error.to_string())?).await.map_err(|error| error.to_string())?;
+        *uploaded = Some(id);
+    }
+    tiering.checkpoints.current_at_ms.store(now_ms, Ordering::Relaxed);
+    Ok(())
+}
+
+/// Commits the owner that `change` returns, if it differs from the current one, and returns it.
+async fn change_owner(broker: &Arc<Broker>, change: impl Fn(Owner) -> Owner + Send + 'static) -> Result<Owner, String> {
+    let current = broker.topics.quorum().catalog().image().tiered.owner;
+    if change(current) == current {
+        return Ok(current);
+    }
+    let broker = broker.clone();
+    let commit = move || {
+        broker.topics.change(|catalog| {
+            let before = catalog.image().tiered.owner;
+            let owner = change(before);
+            (if owner == before { Vec::new() } else { vec![Record::TieredOwnerChanged { owner }] }, owner)
+        })
+    };
+    spawn_blocking(commit).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}

@@ -1,0 +1,51 @@
+//! Uploads the committed offsets of the groups that this broker coordinates: one object for each partition of
+//! `__consumer_offsets` that has changed.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use jackdaw_broker_core::metadata::checkpoint;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_tiered::Store;
+use jackdaw_tiered::checkpoint::OffsetsId;
+use tokio::task::spawn_blocking;
+
+use super::{checkpoint_interval, may_write};
+use crate::broker::Broker;
+use crate::tiering::Tiering;
+
+pub(super) async fn run(broker: &Arc<Broker>, tiering: &Tiering) {
+    let mut uploaded = HashMap::new();
+    loop {
+        tokio::time::sleep(checkpoint_interval(broker)).await;
+        let result = upload(broker, tiering.remote.store(), &mut uploaded).await;
+        tiering.checkpoints.record("upload group offsets", result);
+    }
+}
+
+/// `uploaded` has the last upload of each partition.
+async fn upload(broker: &Arc<Broker>, store: &Store, uploaded: &mut HashMap<i32, OffsetsId>) -> Result<(), String> {
+    let image = broker.topics.image();
+    let owner = image.tiered.owner;
+    let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| may_write(owner)) else { return Ok(()) };
+    let topic_id = topic.id;
+    for (partition, state) in (0..).zip(&topic.partitions) {
+        if state.leader != broker.node_id() {
+            continue;
+        }
+        let (groups, previous) = (broker.groups.clone(), uploaded.get(&partition).copied());
+        let copy = move || {
+            let name = |leader_epoch, end_offset| {
+                let id = OffsetsId { topic_id, partition, owner: owner.number, leader_epoch, end_offset };
+                (Some(id) != previous).then_some(id)
+            };
+            let (id, records) = groups.offset_records(partition, name)?;
+            Some((id, checkpoint::encode_offsets(&records)))
+        };
+        if let Some((id, offsets)) = spawn_blocking(copy).await.map_err(|error| error.to_string())? {
+            id.put(store, &offsets).await.map_err(|error| error.to_string())?;
+            uploaded.insert(partition, id);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,48 @@
+//! The state of the checkpoints and of the sweeper, for metrics and `doctor`.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+/// What the tasks in `tasks/bucket` report.
+#[derive(Debug, Default)]
+pub(crate) struct CheckpointStatus {
+    /// When the newest checkpoint last had all metadata, in milliseconds since the epoch. 0 if that is unknown, as on every
+    /// node but the active controller.
+    pub(crate) current_at_ms: AtomicI64,
+    /// The objects that this node has deleted.
+    pub(crate) swept_objects: AtomicU64,
+    /// The error of each job whose last attempt failed.
+    errors: Mutex<BTreeMap<&'static str, String>>,
+}
+
+impl CheckpointStatus {
+    /// How long ago the newest checkpoint last had all metadata, if that is known.
+    pub(crate) fn age_ms(&self, now_ms: i64) -> Option<i64> {
+        let current_at_ms = self.current_at_ms.load(Ordering::Relaxed);
+        (current_at_ms > 0).then(|| (now_ms - current_at_ms).max(0))
+    }
+
+    /// Why a job is failing, if one is.
+    pub(crate) fn error(&self) -> Option<String> {
+        self.errors.lock().first_key_value().map(|(job, error)| format!("cannot {job}: {error}"))
+    }
+
+    /// Stores the result of an attempt, and logs the first failure and the recovery. `job` follows "cannot" in messages.
+    pub(crate) fn record(&self, job: &'static str, result: Result<(), String>) {
+        let mut errors = self.errors.lock();
+        match result {
+            Ok(()) => {
+                if errors.remove(job).is_some() {
+                    tracing::info!("tiered storage can {job} again");
+                }
+            }
+            Err(error) => {
+                if errors.insert(job, error.clone()).is_none() {
+                    tracing::warn!(error, "tiered storage cannot {job}; retrying");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,109 @@
+use bytes::Bytes;
+
+use super::*;
+use crate::Kind;
+use crate::mock::MockS3;
+
+const PARTITION: PartitionId = PartitionId { topic_id: Uuid::from_u128(7), partition: 0 };
+const TOKEN: Uuid = Uuid::from_u128(1);
+/// The metadata that the tests scan with.
+const AS_OF: CheckpointId = CheckpointId { owner: 1, version: 10 };
+const LIVE: Committed = Committed::Partition { leader_epoch: 5, generation: 3, view: None };
+
+struct Bucket {
+    s3: MockS3,
+    remote: Remote,
+}
+
+impl Bucket {
+    fn new() -> Bucket {
+        let s3 = MockS3::start().unwrap();
+        let remote = Remote::new(Store::open(&s3.config()).unwrap(), 8 << 20);
+        Bucket { s3, remote }
+    }
+
+    fn segment(&self, owner: u32, leader_epoch: i32, generation: u64) -> String {
+        let key = PARTITION.key(Kind::Segment, ObjectId::new(owner, leader_epoch, generation));
+        self.s3.set_object(&key, Some(Bytes::from_static(b"records")));
+        key
+    }
+
+    async fn checkpoint(&self, version: u64) -> String {
+        let id = CheckpointId { version, ..AS_OF };
+        id.put(self.remote.store(), b"metadata").await.unwrap();
+        id.key()
+    }
+
+    async fn scan(&self, committed: Committed) -> Scan {
+        let inventory = Inventory::take(self.remote.store()).await.unwrap();
+        inventory.scan(&self.remote, AS_OF, None, |_| committed).await.unwrap()
+    }
+
+    async fn sweep(&self, committed: Committed) -> Swept {
+        let (first, mut second) = (self.scan(committed).await, self.scan(committed).await);
+        first.sweep(self.remote.store(), TOKEN, &mut second).await.unwrap()
+    }
+
+    fn has(&self, key: &str) -> bool {
+        self.s3.object(key).is_some()
+    }
+}
+
+#[tokio::test]
+async fn the_upload_of_a_deposed_leader_is_deleted_and_one_in_flight_is_kept() {
+    let bucket = Bucket::new();
+    bucket.checkpoint(10).await;
+    // An earlier leader epoch, a generation that another commit has taken, and an earlier owner.
+    let garbage = [bucket.segment(1, 4, 4), bucket.segment(1, 5, 3), bucket.segment(0, 9, 9)];
+    let in_flight = [bucket.segment(1, 5, 4), bucket.segment(1, 6, 4)];
+    assert_eq!(bucket.sweep(LIVE).await, Swept::Deleted(3));
+    assert!(!garbage.iter().any(|key| bucket.has(key)));
+    assert!(in_flight.iter().all(|key| bucket.has(key)));
+}
+
+#[tokio::test]
+async fn objects_stay_until_a_checkpoint_without_them_is_in_the_bucket() {
+    let bucket = Bucket::new();
+    let (old, segment) = (bucket.checkpoint(9).await, bucket.segment(1, 5, 1));
+    assert_eq!(bucket.sweep(Committed::Deleted).await, Swept::NoCheckpoint);
+    assert!(bucket.has(&old) && bucket.has(&segment));
+
+    let new = bucket.checkpoint(10).await;
+    assert_eq!(bucket.sweep(Committed::Deleted).await, Swept::Deleted(2));
+    assert!(bucket.has(&new) && !bucket.has(&old) && !bucket.has(&segment));
+}
+
+#[tokio::test]
+async fn a_fenced_owner_deletes_nothing() {
+    let bucket = Bucket::new();
+    bucket.checkpoint(10).await;
+    let segment = bucket.segment(1, 5, 1);
+    owner::take_over(bucket.remote.store(), 1, Uuid::from_u128(2)).await.unwrap();
+    assert_eq!(bucket.sweep(Committed::Deleted).await, Swept::Fenced(Fenced::Restored(2)));
+    assert!(bucket.has(&segment));
+}
+
+#[tokio::test]
+async fn a_partition_whose_manifest_is_missing_keeps_all_objects() {
+    let bucket = Bucket::new();
+    bucket.checkpoint(10).await;
+    let segment = bucket.segment(1, 5, 1);
+    let view = Some(View { partition: PARTITION, manifest: ObjectId::new(1, 5, 3), start_offset: 0 });
+    let committed = Committed::Partition { leader_epoch: 5, generation: 3, view };
+    assert!(matches!(bucket.scan(committed).await.unreadable, Some(Error::NotFound { .. })));
+    assert_eq!(bucket.sweep(committed).await, Swept::Deleted(0));
+    assert!(bucket.has(&segment));
+}
+
+#[tokio::test]
+async fn foreign_objects_and_those_of_an_unknown_partition_are_kept() {
+    let bucket = Bucket::new();
+    bucket.checkpoint(10).await;
+    bucket.segment(1, 0, 1);
+    assert_eq!(bucket.sweep(Committed::Unknown).await, Swept::Deleted(0));
+
+    let foreign = format!("{}/0/notes.txt", topic_dir(PARTITION.topic_id));
+    bucket.s3.set_object(&foreign, Some(Bytes::from_static(b"notes")));
+    assert_eq!(bucket.sweep(Committed::Deleted).await, Swept::Deleted(1));
+    assert!(bucket.has(&foreign));
+}

@@ -1,0 +1,138 @@
+//! What a restore contains, as a table and as JSON.
+
+use std::collections::BTreeMap;
+
+use jackdaw_broker_core::controller::restore::Restore;
+use jackdaw_broker_core::group::records::Record;
+use jackdaw_broker_core::metadata::image::TopicImage;
+use jackdaw_broker_core::metadata::tiered;
+use serde::Serialize;
+
+use super::Contents;
+use crate::cluster::id_list;
+use crate::output::{self, CliError};
+
+/// The table lists this many topics; `--json` lists all.
+const LISTED: usize = 50;
+
+#[derive(Serialize)]
+pub(super) struct Summary {
+    cluster_id: String,
+    /// The owner number of the restored cluster; in a dry run, that of the cluster that wrote the checkpoint.
+    owner: u32,
+    checkpoint: String,
+    metadata_version: u64,
+    checkpoint_time_ms: i64,
+    /// What `--checkpoint` can select, oldest first.
+    checkpoints: Vec<Available>,
+    brokers: Vec<i32>,
+    topics: Vec<Topic>,
+    groups: Vec<Group>,
+    acls: usize,
+    users: usize,
+    notes: Vec<String>,
+    result: &'static str,
+}
+
+#[derive(Serialize)]
+struct Available {
+    checkpoint: String,
+    time_ms: i64,
+}
+
+#[derive(Serialize)]
+struct Topic {
+    topic: String,
+    tiered: bool,
+    partitions: Vec<Partition>,
+}
+
+#[derive(Serialize)]
+struct Partition {
+    partition: i32,
+    log_start_offset: i64,
+    end_offset: i64,
+}
+
+#[derive(Serialize)]
+struct Group {
+    group: String,
+    offsets: Vec<Offset>,
+}
+
+#[derive(Serialize)]
+struct Offset {
+    topic: String,
+    partition: i32,
+    offset: i64,
+}
+
+impl Topic {
+    fn new(restore: &Restore<'_>, topic: &TopicImage) -> Topic {
+        let partition = |partition| {
+            let (log_start_offset, end_offset) = restore.offsets(topic, partition);
+            Partition { partition, log_start_offset, end_offset }
+        };
+        let partitions = (0..).take(topic.partitions.len()).map(partition).collect();
+        Topic { topic: topic.name.to_string(), tiered: tiered::is_enabled(&topic.configs), partitions }
+    }
+
+    fn row(&self) -> Vec<String> {
+        let offsets: i64 = self.partitions.iter().map(|it| it.end_offset - it.log_start_offset).sum();
+        let offsets = if self.tiered { offsets.to_string() } else { "none: not tiered".to_owned() };
+        vec![self.topic.clone(), self.partitions.len().to_string(), offsets]
+    }
+}
+
+impl Summary {
+    pub(super) fn new(cluster_id: &str, restore: &Restore<'_>, contents: &Contents) -> Summary {
+        let Contents { checkpoint, offsets } = contents;
+        let mut groups: BTreeMap<String, Vec<Offset>> = BTreeMap::new();
+        for record in offsets.values().flatten() {
+            if let Record::Offset { group, topic, partition, value: Some(value) } = record {
+                let offset = Offset { topic: topic.to_string(), partition: *partition, offset: value.offset };
+                groups.entry(group.to_string()).or_default().push(offset);
+            }
+        }
+        let available = checkpoint.available.iter();
+        Summary {
+            cluster_id: cluster_id.to_owned(),
+            owner: checkpoint.id.owner,
+            checkpoint: checkpoint.id.to_string(),
+            metadata_version: checkpoint.id.version,
+            checkpoint_time_ms: checkpoint.time_ms,
+            checkpoints: available
+                .map(|(id, time_ms)| Available { checkpoint: id.to_string(), time_ms: *time_ms })
+                .collect(),
+            brokers: restore.nodes().into_iter().collect(),
+            topics: restore.topics().map(|topic| Topic::new(restore, topic)).collect(),
+            groups: groups.into_iter().map(|(group, offsets)| Group { group, offsets }).collect(),
+            acls: checkpoint.image.access.acls.len(),
+            users: checkpoint.image.access.scram.len(),
+            notes: restore.omissions(),
+            result: "would restore",
+        }
+    }
+
+    /// The summary of the completed restore, which has created this owner number.
+    pub(super) fn restored(self, owner: u32) -> Summary {
+        Summary { owner, result: "restored", ..self }
+    }
+
+    pub(super) fn show(&self) -> Result<(), CliError> {
+        let time = jiff::Timestamp::from_millisecond(self.checkpoint_time_ms).unwrap_or_default();
+        output::line(&output::visible(&format!("cluster     {}", self.cluster_id)))?;
+        output::line(&format!("checkpoint  {}, uploaded at {time:.0}", self.checkpoint))?;
+        output::line(&format!("brokers     {}", id_list(&self.brokers)))?;
+        output::line(&format!("groups      {}", self.groups.len()))?;
+        output::line(&format!("ACLs        {}", self.acls))?;
+        output::line(&format!("users       {}", self.users))?;
+        output::line("")?;
+        let rows: Vec<Vec<String>> = self.topics.iter().take(LISTED).map(Topic::row).collect();
+        output::table(&["TOPIC", "PARTITIONS", "OFFSETS"], &rows)?;
+        if self.topics.len() > LISTED {
+            output::line(&format!("and {} more topics; --json lists all", self.topics.len() - LISTED))?;
+        }
+        self.notes.iter().try_for_each(|note| output::line(&output::visible(&format!("note: {note}"))))
+    }
+}

@@ -1,0 +1,89 @@
+//! Writes the data directory of a restore: the logs of `__consumer_offsets`, and then the metadata in one batch.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use jackdaw_broker::topics::seed;
+use jackdaw_broker_core::controller::restore::Restore;
+use jackdaw_broker_core::group::records::Record;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
+use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+
+use super::source::GroupOffsets;
+use crate::output::CliError;
+
+/// A batch of offsets ends at this size, well below the default `message.max.bytes`.
+const BATCH_BYTES: usize = 256 << 10;
+
+type WriteError = Box<dyn std::error::Error>;
+
+/// Fails unless the directory is missing or empty.
+pub(super) fn check_empty(path: &Path) -> Result<(), CliError> {
+    let unreadable = || CliError::io(format!("cannot read {}", path.display()));
+    let entries = match std::fs::read_dir(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries.map_err(unreadable())?,
+    };
+    for entry in entries {
+        if entry.map_err(unreadable())?.file_name() != "lost+found" {
+            return Err(CliError::Failed(format!("{} is not empty: pass a new or empty directory", path.display())));
+        }
+    }
+    Ok(())
+}
+
+/// Creates the directory. This precedes the takeover, so that a wrong path fences no cluster.
+pub(super) fn create(path: &Path) -> Result<(), CliError> {
+    std::fs::create_dir_all(path).map_err(CliError::io(format!("cannot create {}", path.display())))?;
+    let writable = rustix::fs::access(path, rustix::fs::Access::WRITE_OK).map_err(io::Error::from);
+    writable.map_err(CliError::io(format!("cannot write to {}", path.display())))?;
+    check_empty(path)
+}
+
+/// Writes the restored state to the disk.
+pub(super) fn write(
+    path: &Path,
+    cluster_id: &str,
+    restore: &Restore<'_>,
+    owner: Owner,
+    offsets: &GroupOffsets,
+    now_ms: i64,
+) -> Result<(), CliError> {
+    let write = || -> Result<(), WriteError> {
+        let mut options = LogDirOptions::new(restore.node);
+        options.cluster_id = Some(cluster_id.to_owned());
+        let dir = Arc::new(LogDir::open(path, options, &|_| LogConfig::default(), &|_| {})?);
+        if let Some(topic) = restore.image.topic(CONSUMER_OFFSETS) {
+            for (partition, records) in offsets.iter().filter(|(_, records)| !records.is_empty()) {
+                let log = dir.create(CONSUMER_OFFSETS, topic.id, *partition, LogConfig::default())?;
+                write_offsets(&log, records, now_ms)?;
+            }
+        }
+        seed::write_all(&dir, &restore.records(owner), now_ms)?;
+        Ok(dir.close()?)
+    };
+    write().map_err(|error| {
+        CliError::Failed(format!("cannot write {}: {error}. Empty the directory, and restore again", path.display()))
+    })
+}
+
+fn write_offsets(log: &Log, records: &[Record], now_ms: i64) -> Result<(), WriteError> {
+    let mut records = records.iter().peekable();
+    while records.peek().is_some() {
+        let mut builder = BatchBuilder::new(Codec::None);
+        while let Some(record) = records.next_if(|_| builder.size() < BATCH_BYTES) {
+            builder.push(now_ms, Some(&record.key()), record.value().as_deref(), &[]);
+        }
+        let batch = Batch::check(builder.build())?;
+        let mut results = Vec::new();
+        log.append(&[Append { batch: &batch, leader_epoch: 0, origin: Origin::Coordinator }], now_ms, &mut results);
+        for result in results {
+            result?;
+        }
+    }
+    log.set_high_watermark(log.flush()?);
+    Ok(())
+}
