@@ -2,10 +2,11 @@
 //!
 //! - `dump`, `verify`: read only; they lock nothing and may look at the directory of a running broker.
 //! - `import`, `export`: offline; both refuse a directory that a broker has locked.
-//! - `quorum` reads what the metadata quorum wrote.
+//! - `quorum` reads what the metadata quorum wrote, and `bucket` checks the objects of tiered storage.
 //! - `files` reads, `copy` copies, `schema` decodes the records of internal topics; `source` is a log directory of Kafka,
 //!   `image` its metadata, `plan` what an import makes of both.
 
+pub(crate) mod bucket;
 mod copy;
 mod dump;
 mod export;

@@ -1,9 +1,10 @@
-//! `jackdaw log verify`: whether a data directory is sound.
+//! `jackdaw log verify`: whether a data directory, or the bucket of tiered storage, is intact.
 
 mod directory;
 mod indexes;
 mod partition;
 mod quorum;
+mod remote;
 mod report;
 mod transactions;
 
@@ -12,6 +13,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use super::bucket::Depth;
 use super::{CANNOT, DAMAGED, Format, SOUND};
 use crate::output;
 use report::{Report, print};
@@ -28,13 +30,17 @@ use report::{Report, print};
 /// after an unclean shutdown, which recovery truncates; a missing index or snapshot, which is rebuilt at startup; and
 /// files that belong to no log. A gap between segments that were never compacted is corruption.
 ///
-/// Exit codes: 0 intact; 1 corruption was found; 2 the directory could not be checked.
+/// With --remote, checks every object that the newest checkpoint in the bucket of tiered storage refers to, and shows
+/// the remote size of each topic. If directories are given too, also shows its local size and the offsets that are not
+/// uploaded yet. This downloads all tiered records, unless --no-records is given.
+///
+/// Exit codes: 0 intact; 1 corruption was found; 2 the directory or bucket could not be checked.
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
     /// Data directories (log.dirs), or single partition directories
-    #[arg(required = true, value_name = "DIR")]
+    #[arg(required_unless_present = "remote", value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// Check only the batches; do not decompress and count their records
+    /// Check only the batches; do not decompress and count their records. With --remote, check only the footers
     #[arg(long)]
     no_records: bool,
     /// Number of partitions to check concurrently [default: one per core]
@@ -43,12 +49,21 @@ pub(crate) struct VerifyArgs {
     /// Output format
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
+    #[command(flatten)]
+    bucket: remote::RemoteArgs,
+}
+
+/// Reports a failure to print, unless the reader has seen enough.
+fn has_failed(printed: std::io::Result<()>) -> bool {
+    let error = printed.err().filter(|error| error.kind() != std::io::ErrorKind::BrokenPipe);
+    error.inspect(|error| output::complain(&format!("standard output: {error}"))).is_some()
 }
 
 /// Runs the command.
 pub(super) fn run(args: &VerifyArgs) -> ExitCode {
     let threads = args.threads.or_else(|| std::thread::available_parallelism().ok()).map_or(1, usize::from);
     let (mut unread, mut damages) = (0, 0);
+    let mut local = remote::LocalLogs::default();
     for dir in &args.dirs {
         let mut report = Report::default();
         if let Err(error) = directory::verify(dir, !args.no_records, threads, &mut report) {
@@ -58,13 +73,22 @@ pub(super) fn run(args: &VerifyArgs) -> ExitCode {
         }
         unread += report.unread();
         damages += report.damages();
-        match print(dir, &report, args.format) {
-            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => {}
-            Err(error) => {
-                output::complain(&format!("standard output: {error}"));
-                return ExitCode::from(CANNOT);
+        local.add(&report);
+        if has_failed(print(dir, &report, args.format)) {
+            return ExitCode::from(CANNOT);
+        }
+    }
+    if let Some(url) = &args.bucket.remote {
+        match remote::audit(url, &args.bucket, if args.no_records { Depth::Footers } else { Depth::Records }) {
+            Ok(audit) if has_failed(remote::print(url, &audit, &local, args.format)) => return ExitCode::from(CANNOT),
+            Ok(audit) => {
+                let found = remote::count(&audit.partitions);
+                (damages, unread) = (damages + found.0, unread + found.1);
             }
-            Ok(()) => {}
+            Err(error) => {
+                output::complain(&error);
+                unread += 1;
+            }
         }
     }
     ExitCode::from(match (unread, damages) {

@@ -176,18 +176,22 @@ fn print_table(dir: &Path, report: &Report) -> io::Result<()> {
         let snapshot = quorum.snapshot.map_or("none".to_owned(), |at| format!("up to {}", place(at)));
         output::write_line(&format!("metadata: {last}; snapshot: {snapshot}; {}", bytes(quorum.bytes)))?;
     }
-    let verdict = match (report.damages(), report.unread()) {
-        (0, 0) => "intact".to_owned(),
-        (0, unread) => format!("{unread} file(s) could not be read; the rest is intact"),
-        (1, _) => "corrupt: 1 error found".to_owned(),
-        (damages, _) => format!("corrupt: {damages} errors found"),
-    };
+    let verdict = verdict(report.damages(), report.unread());
     let stop = if report.is_clean || report.is_in_use {
         ""
     } else {
         ", not shut down cleanly: the next startup runs recovery"
     };
     output::write_line(&format!("{}: {verdict}{stop}", dir.display()))
+}
+
+pub(super) fn verdict(damages: usize, unread: usize) -> String {
+    match (damages, unread) {
+        (0, 0) => "intact".to_owned(),
+        (0, unread) => format!("{unread} file(s) could not be read; the rest is intact"),
+        (1, _) => "corrupt: 1 error found".to_owned(),
+        (damages, _) => format!("corrupt: {damages} errors found"),
+    }
 }
 
 /// A line for each topic, and one for all.
