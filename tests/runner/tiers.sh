@@ -50,7 +50,7 @@ Not run in this tier:
   tests/run extended   lints, the other clients and their suites, clusters, security, disks, the comparison with Apache Kafka,
                        the commands in the manual, memory and instruction counts, packages, short chaos runs
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
-                       chaos with 1,000 partitions, trial runs of the benchmarks, the other build profiles,
+                       chaos with 1,000 partitions and with tiering, trial runs of the benchmarks, the other build profiles,
                        the remaining old clients, Java 4.4, failover of all group types, Storm, the first MirrorMaker,
                        a migration from Kafka 2.8, the Java and Go test suites under `jackdaw dev`
 TEXT
@@ -116,4 +116,4 @@ soak_compute_lane() {
 }
 soak_cluster_lane() { within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; on_release benchmarks; }
 soak_exactly_once_lane() { succeeded test-sim; scenarios exactly-once; } # its clients' deadline needs free cores
-soak_chaos_lane() { on_release large_chaos; on_release seeded_chaos; } # the large run ends before exactly-once begins
+soak_chaos_lane() { on_release large_chaos; on_release seeded_chaos; on_release tiered_chaos; } # the large run ends before exactly-once begins

@@ -21,6 +21,8 @@ pub(crate) struct ChaosArgs {
 enum ChaosCommand {
     Run(Box<run::RunArgs>),
     Check(check::CheckArgs),
+    #[command(hide = true)]
+    Relay(run::RelayArgs),
 }
 
 /// Runs a `chaos` command.
@@ -28,5 +30,6 @@ pub(crate) fn run(args: ChaosArgs) -> ExitCode {
     match args.command {
         ChaosCommand::Run(args) => run::run(&args),
         ChaosCommand::Check(args) => check::run(&args),
+        ChaosCommand::Relay(args) => run::relay(&args),
     }
 }

@@ -30,6 +30,7 @@ mod report;
 mod serve;
 mod shell;
 mod stop;
+mod store_settings;
 mod timestamp;
 mod top;
 mod topic;

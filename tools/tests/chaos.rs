@@ -125,6 +125,15 @@ fn what_this_machine_lacks_for_a_fault_is_said() {
 }
 
 #[test]
+fn faults_of_the_store_are_scheduled_only_in_a_tiered_run() {
+    let schedule = |more: &[&str]| text(&plan(&[&["--seed", "7", "--loopback"], more].concat()).stdout).to_owned();
+    assert!(!schedule(&[]).contains("store-"));
+    assert!(schedule(&["--faults", "store-down"]).contains("skipped store-down because --tiered was not given"));
+    let tiered = schedule(&["--tiered"]);
+    assert!(tiered.contains(" --tiered\n") && tiered.contains("store-lost-responses"), "{tiered}");
+}
+
+#[test]
 fn with_strict_nothing_is_run_where_a_kind_of_fault_cannot_be() {
     let mut command = Command::new(jackdaw_test_support::broker::binary());
     let output =

@@ -25,6 +25,7 @@ use thiserror::Error;
 
 use crate::client::ClientError;
 use crate::output::{self, OutputArgs};
+pub(super) use environment::store::{RelayArgs, relay};
 use environment::{namespaces, setup};
 use faults::schedule::Kind;
 use random_config::{Drawn, Fixed};

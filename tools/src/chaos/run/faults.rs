@@ -4,6 +4,7 @@
 //! - `victim` selects the target nodes; `effect_check` verifies the effect; `cluster_changes` has the requests that faults send.
 //! - `multi_step` has the helpers of the longer faults: `min_isr`, `reassignment`, `recreated_topic`, `replacement`,
 //!   `resource_exhaustion`, `snapshot_install`, `throttled_reassignment` and `unmounted`.
+//! - `object_store` has the faults of the store.
 //! - `final_phase` follows the last fault.
 
 pub(super) mod cluster_changes;
@@ -12,6 +13,7 @@ pub(super) mod final_phase;
 pub(super) mod min_isr;
 pub(super) mod multi_step;
 pub(super) mod nemesis;
+pub(super) mod object_store;
 pub(super) mod reassignment;
 pub(super) mod recreated_topic;
 pub(super) mod replacement;

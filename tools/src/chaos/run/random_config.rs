@@ -116,6 +116,9 @@ pub(super) struct Fixed {
     /// Number of members in the built-in share group; 0 disables the group
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=16))]
     share_members: Option<u32>,
+    /// Tier the topics to a mock object store, inject its faults too, and check the bucket; the seed never selects this
+    #[arg(long, conflicts_with = "kafka")]
+    tiered: bool,
 }
 
 fn node_count(text: &str) -> Result<usize, String> {
@@ -146,6 +149,7 @@ pub(super) struct Drawn {
     pub(super) assignor: Assignor,
     pub(super) consumer_members: u32,
     pub(super) share_members: u32,
+    pub(super) tiered: bool,
 }
 
 impl Fixed {
@@ -171,6 +175,7 @@ impl Fixed {
             assignor: fixed_or(self.assignor, pick(Assignor::value_variants(), &mut random)),
             consumer_members: fixed_or(self.consumer_members, random.random_range(2..=4)),
             share_members: fixed_or(self.share_members, random.random_range(2..=4)),
+            tiered: self.tiered,
         }
     }
 }
@@ -193,9 +198,10 @@ impl Drawn {
             "--nodes {nodes} --partitions {partitions} --min-isr {min_isr} --codec {} --record-size {record_size} --keys {keys} \
              --in-flight {in_flight} --members {members} --segment-size {segment_size} --session {session} \
              --transactional {transactional} --copiers {copiers} --retention {retention} --weak-acks {weak_acks} \
-             --assignor {} --consumer-members {consumer_members} --share-members {share_members}",
+             --assignor {} --consumer-members {consumer_members} --share-members {share_members}{}",
             codec.name(),
-            assignor.name()
+            assignor.name(),
+            if self.tiered { " --tiered" } else { "" }
         )
     }
 
@@ -219,7 +225,18 @@ impl Drawn {
     /// Settings of the topic that follow from it.
     pub(super) fn topic_settings(&self) -> Vec<(String, String)> {
         let settings = [("min.insync.replicas", self.min_isr), ("segment.bytes", self.segment_size)];
-        settings.map(|(key, value)| (key.to_owned(), value.to_string())).to_vec()
+        let settings = settings.map(|(key, value)| (key.to_owned(), value.to_string()));
+        [settings.to_vec(), self.tiering_settings()].concat()
+    }
+
+    /// In a tiered run, the settings with which a topic uploads every two seconds and keeps only a short local tail.
+    pub(super) fn tiering_settings(&self) -> Vec<(String, String)> {
+        let settings = [
+            ("remote.storage.enable", "true"),
+            ("remote.upload.max.age.ms", "2000"),
+            ("local.retention.bytes", "8192"),
+        ];
+        settings.into_iter().filter(|_| self.tiered).map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }
 
     /// Of batches at this rate a second, for so many seconds, the share that may hold one of the largest size.

@@ -1,7 +1,9 @@
 //! The result of a run.
 //!
-//! `replicas` compares the replicas' logs, `timeline` and `plot` show availability, `loss` marks data loss, and `verdict` combines them.
+//! `replicas` compares the replicas' logs, `bucket` checks the object store, `timeline` and `plot` show availability,
+//! `loss` marks data loss, and `verdict` combines them.
 
+pub(super) mod bucket;
 pub(super) mod loss;
 pub(super) mod plot;
 pub(super) mod replicas;

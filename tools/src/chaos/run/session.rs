@@ -16,6 +16,7 @@ use super::faults::final_phase;
 use super::faults::nemesis::Nemesis;
 use super::faults::schedule::{Kind, Schedule};
 use super::faults::sequence::Course;
+use super::report::bucket;
 use super::report::verdict::{self, Ended};
 use super::workloads::broker_assigned;
 use super::workloads::clients::Workload;
@@ -23,7 +24,7 @@ use super::workloads::group_settings::BrokerAssigned;
 use super::workloads::history::Recorder;
 use super::workloads::load::{Key, Load, key_name};
 use super::workloads::transactional_producer::TRANSACTION;
-use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, share_group};
+use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, replayer, share_group};
 use super::{RunArgs, RunError};
 use crate::client::READ_COMMITTED;
 use crate::output;
@@ -73,6 +74,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     let keys = keys_of((TOPIC, args.drawn.partitions));
     let admin = Admin::new(&bootstrap);
     let mut nemesis = Nemesis::new(made.plan, made.nodes, made.links, admin, keys.clone(), seed);
+    nemesis.store = made.store;
     bar.set_message("starting");
     nemesis.start_all()?;
     let groups = prepare(args, &mut nemesis, &mut left_out).await?;
@@ -97,6 +99,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     let mut workload = Workload::start(&load, &recorder, python.as_deref())?;
     let latest = compacted_topic::start(&mut nemesis.admin, &load.bootstrap, seed).await?;
     let places = offset_checks::start(&mut nemesis.admin, &load).await?;
+    let replayer = args.drawn.tiered.then(|| replayer::start(&load));
     tokio::time::sleep(WARM_UP).await;
     let schedule = Schedule::new(seed, &kinds, args.drawn.nodes, args.overlap);
     let faults = Course::new(&mut nemesis, &recorder, &bar).run(schedule, args.duration).await?;
@@ -105,15 +108,37 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     nemesis.heal()?;
     workload.stop_producers(LAST_OPERATIONS).await;
     let (latest, places) = (latest.stop().await, places.stop().await);
+    let replayed = match replayer {
+        Some(replayer) => {
+            bucket::delete_topic(&mut nemesis.admin).await?;
+            replayer.stop().await.ok_or_else(|| RunError::Broken("the replayer failed".to_owned()))?
+        }
+        None => replayer::Replayed::default(),
+    };
     let is_spared = args.without.contains(&Kind::PowerCutAll);
     ended
         .faults
         .push(final_phase::lose_power(&mut nemesis, &recorder, is_spared, "after the last acknowledgement").await?);
     ended.complaints = compacted_topic::judge(&load.bootstrap, latest).await;
     offset_checks::judge(&load, places, &mut ended.complaints, &mut ended.left_out).await;
-    finish(&mut nemesis, &mut workload, &load, &recorder, &bar, is_spared, &mut ended).await?;
+    let read = finish(&mut nemesis, &mut workload, &load, &recorder, is_spared, &mut ended).await?;
+    ended.complaints.append(&mut replayed.judge(&read));
+    if let Some(config) = nemesis.store.as_ref().map(|store| store.s3.config()) {
+        bar.set_message("checking the bucket");
+        let ends = tiered_ends(&load, &ended);
+        ended.bucket = Some(bucket::check(&config, &ends, &mut ended.complaints).await);
+    }
+    bar.set_message("stopping nodes and comparing replicas");
+    stop_nodes(&mut nemesis, &mut ended)?;
     bar.finish_and_clear();
     verdict::judge(args, seed, &out, &nemesis, &recorder, ended)
+}
+
+/// The high watermarks of the partitions that a tiered run tiers.
+fn tiered_ends(load: &Load, ended: &Ended) -> Vec<(String, i64)> {
+    let side = [offset_checks::RECENT, offset_checks::MIXED].map(|topic| key_name(topic, 0));
+    let is_tiered = |name: &String| side.contains(name) || load.all_keys().any(|key| key.name == *name);
+    ended.ends.iter().filter(|(name, ..)| is_tiered(name)).map(|(name, end, _)| (name.clone(), *end)).collect()
 }
 
 fn keys_of((topic, partitions): (&str, i32)) -> Vec<Key> {
@@ -151,6 +176,9 @@ async fn prepare(
     configs.extend(given.map(|(key, value)| (key.to_owned(), value.to_owned())));
     let configs: Vec<(String, String)> = configs.into_iter().collect();
     nemesis.admin.create(TOPIC, args.drawn.partitions, 3, &configs, Duration::from_secs(60)).await?;
+    if args.drawn.tiered {
+        bucket::create_topic(&mut nemesis.admin, &drawn).await?;
+    }
     // The first question about a group makes the internal topic; the same is so with transactional ids.
     nemesis.admin.coordinator("librdkafka", Duration::from_secs(60)).await?;
     if args.drawn.transactional > 0 {
@@ -195,16 +223,15 @@ pub(super) async fn settle(
     }
 }
 
-/// Ends the load, reads everything, and stops the nodes.
+/// Ends the load, and returns the final read of all records.
 async fn finish(
     nemesis: &mut Nemesis,
     workload: &mut Workload,
     load: &Load,
     recorder: &Recorder,
-    bar: &ProgressBar,
     is_spared: bool,
     ended: &mut Ended,
-) -> Result<(), RunError> {
+) -> Result<consumer::Read, RunError> {
     ended.complaints.append(&mut nemesis.each_is_of_use().await);
     ended.complaints.append(&mut final_phase::transactions_end(nemesis, &load.sources).await?);
     let ends = final_phase::ends(nemesis, load).await?;
@@ -244,7 +271,10 @@ async fn finish(
         ended.complaints.append(&mut copier::judge(load, &read));
     }
     recorder.finish()?;
-    bar.set_message("stopping nodes and comparing replicas");
+    Ok(read)
+}
+
+fn stop_nodes(nemesis: &mut Nemesis, ended: &mut Ended) -> Result<(), RunError> {
     // All at once: the last of them has no quorum to leave.
     for node in &mut nemesis.nodes {
         node.look("the final phase", false);

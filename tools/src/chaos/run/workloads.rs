@@ -6,6 +6,7 @@
 //!   with `group_settings`.
 //! - Transactional clients: `transactional_writer` and `copier`, both built on `transactional_producer`.
 //! - `side_topics` are checked without the history: `compacted_topic` and `offset_checks`.
+//! - `replayer` rereads the tiered topics.
 
 pub(super) mod broker_assigned;
 pub(super) mod client;
@@ -22,6 +23,7 @@ pub(super) mod observer;
 pub(super) mod offset_checks;
 pub(super) mod producer;
 pub(super) mod rdkafka;
+pub(super) mod replayer;
 pub(super) mod share_group;
 pub(super) mod side_topics;
 pub(super) mod transactional_producer;

@@ -7,6 +7,7 @@ use super::links::Links;
 use super::namespaces;
 use super::node::{Node, Plan, Target};
 use super::proxy::{self, Pids};
+use super::store::ObjectStore;
 use super::volume::{self, Volume};
 use crate::chaos::run::faults::schedule::{Kind, Need, Schedule};
 use crate::chaos::run::workloads::group_settings;
@@ -50,6 +51,7 @@ pub(crate) struct Means {
     pub(crate) volumes: bool,
     pub(crate) faketime: Option<PathBuf>,
     dynamic_quorum: bool,
+    store: bool,
     /// What cannot, and why.
     lacking: Vec<(Need, String)>,
 }
@@ -84,7 +86,11 @@ impl Means {
         if !dynamic_quorum {
             lacking.push((Need::DynamicQuorum, "Kafka's voters are static with controller.quorum.voters".to_owned()));
         }
-        Means { namespaces: network.is_ok(), volumes: volumes.is_ok(), faketime, dynamic_quorum, lacking }
+        let store = args.drawn.tiered;
+        if !store {
+            lacking.push((Need::Store, "--tiered was not given".to_owned()));
+        }
+        Means { namespaces: network.is_ok(), volumes: volumes.is_ok(), faketime, dynamic_quorum, store, lacking }
     }
 
     fn has(&self, need: Need) -> bool {
@@ -94,6 +100,7 @@ impl Means {
             Need::Volumes => self.volumes,
             Need::Clock => self.faketime.is_some(),
             Need::DynamicQuorum => self.dynamic_quorum,
+            Need::Store => self.store,
         }
     }
 
@@ -101,7 +108,9 @@ impl Means {
     pub(crate) fn kinds(&self, args: &RunArgs) -> (Vec<Kind>, Vec<String>) {
         let wanted = if args.faults.is_empty() { Kind::all() } else { &args.faults };
         // Where one replica may acknowledge alone, its disk may be all there is.
-        let is_spared = |kind: Kind| args.faults.is_empty() && args.drawn.min_isr < 2 && kind.takes_a_disk();
+        let is_unfit =
+            |kind: Kind| args.drawn.min_isr < 2 && kind.takes_a_disk() || kind.is_of_the_store() && !self.store;
+        let is_spared = |kind: Kind| args.faults.is_empty() && is_unfit(kind);
         let wanted = wanted.iter().copied().filter(|kind| !args.without.contains(kind) && !is_spared(*kind));
         let (possible, not): (Vec<Kind>, Vec<Kind>) = wanted.partition(|kind| self.has(kind.need()));
         let sentence = |kind: Kind| {
@@ -153,6 +162,7 @@ pub(crate) struct Made {
     pub(crate) plan: Plan,
     pub(crate) nodes: Vec<Node>,
     pub(crate) links: Links,
+    pub(crate) store: Option<ObjectStore>,
 }
 
 /// Makes what the nodes run on, in `out`.
@@ -166,7 +176,7 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
             Target::Jackdaw(own)
         }
     };
-    let plan = Plan {
+    let mut plan = Plan {
         target,
         nodes: args.drawn.nodes,
         settings: [args.drawn.broker_settings(), group_settings::broker_settings(), args.settings.clone()].concat(),
@@ -176,12 +186,15 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
         pids: Pids::default(),
     };
     let links = Links::new(args.drawn.nodes);
-    let namespaces = if means.namespaces {
+    let namespaces: Vec<_> = if means.namespaces {
         namespaces::build(args.drawn.nodes, seed, &links)?.into_iter().map(Some).collect()
     } else {
         start_proxies(&plan, &links)?;
-        (0..args.drawn.nodes).map(|_| None).collect::<Vec<_>>()
+        (0..args.drawn.nodes).map(|_| None).collect()
     };
+    let store = means.store.then(|| ObjectStore::start(namespaces.iter().flatten())).transpose()?;
+    // The user's settings come last, and override these.
+    plan.settings = store.iter().flat_map(ObjectStore::broker_settings).chain(plan.settings).collect();
     let disks = out.join("disks");
     if means.volumes {
         volume::mount_images(&disks, args.drawn.nodes as u64 * (args.disk + SECOND_MIB + SPARE_MIB))?;
@@ -197,7 +210,7 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
         }
         nodes.push(Node::new(&plan, id, namespace, volumes));
     }
-    Ok(Made { plan, nodes, links })
+    Ok(Made { plan, nodes, links, store })
 }
 
 fn start_proxies(plan: &Plan, links: &Links) -> Result<(), RunError> {

@@ -21,6 +21,7 @@ pub(crate) struct Before {
     pub(crate) topics: Topics,
     controller: i32,
     touched: u64,
+    store_requests: u64,
 }
 
 /// What has changed for some nodes.
@@ -45,6 +46,7 @@ impl Nemesis {
             }
         }
         before.touched = self.links.touched();
+        before.store_requests = self.affected_store_requests();
         before
     }
 
@@ -59,6 +61,11 @@ impl Nemesis {
             Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets => {
                 let said = format!("{packets} packets affected");
                 return Some(if packets > 0 { Ok(said) } else { Err(said) });
+            }
+            _ if kind.is_of_the_store() => {
+                let requests = self.affected_store_requests() - before.store_requests;
+                let note = format!("{requests} requests affected");
+                return Some(if requests > 0 { Ok(note) } else { Err(note) });
             }
             Kind::ClockJump => return Some(self.has_jumped().await),
             _ if done.bit.is_some() => return None,

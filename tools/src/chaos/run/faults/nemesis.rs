@@ -12,6 +12,7 @@ use crate::chaos::run::RunError;
 use crate::chaos::run::admin::{Admin, View};
 use crate::chaos::run::environment::links::Links;
 use crate::chaos::run::environment::node::{Node, Plan, SNAPSHOT_BYTES, Target};
+use crate::chaos::run::environment::store::ObjectStore;
 use crate::chaos::run::workloads::load::Key;
 
 /// How long it may take to learn who leads, before somebody is taken by chance.
@@ -25,6 +26,8 @@ pub(crate) struct Nemesis {
     pub(crate) plan: Plan,
     pub(crate) nodes: Vec<Node>,
     pub(crate) links: Links,
+    /// Only a tiered run has one.
+    pub(crate) store: Option<ObjectStore>,
     pub(crate) admin: Admin,
     pub(crate) keys: Vec<Key>,
     /// What the cluster refused to do, and should have done.
@@ -74,6 +77,7 @@ impl Nemesis {
             plan,
             nodes,
             links,
+            store: None,
             admin,
             keys,
             complaints,
@@ -119,6 +123,7 @@ impl Nemesis {
             Kind::Ring | Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets => Vec::new(),
             Kind::Reassign | Kind::Elections | Kind::RollingRestart => Vec::new(),
             Kind::MinIsr | Kind::ReplaceBroker | Kind::MoveThrottled | Kind::MakeAgain => Vec::new(),
+            kind if kind.is_of_the_store() => Vec::new(),
             _ => vec![node],
         };
         let cuts_power = matches!(fault.kind, Kind::PowerCut | Kind::PowerCutAll);
@@ -133,6 +138,12 @@ impl Nemesis {
                 self.disturb(fault.kind, node);
             }
             Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets => self.disturb(fault.kind, node),
+            Kind::StoreDown
+            | Kind::StoreSlow
+            | Kind::StoreThrottle
+            | Kind::StoreLostResponses
+            | Kind::StoreCorrupt
+            | Kind::StoreMissing => self.disturb_store(fault.kind),
             Kind::Pause => self.node(node).signal(Signal::STOP)?,
             Kind::ClockJump => self.jump()?,
             Kind::PowerCut | Kind::PowerCutAll => self.cut_power(&done.nodes)?,
@@ -230,6 +241,7 @@ impl Nemesis {
     /// Everything as it should be, whatever was done before: nodes run, links carry, disks have room.
     pub(crate) fn heal(&mut self) -> Result<(), RunError> {
         self.links.heal();
+        self.heal_store();
         for node in &mut self.nodes {
             node.signal(Signal::CONT)?;
             node.limit_files(None)?;
@@ -256,6 +268,12 @@ impl Nemesis {
             self.links.heal();
             if let Some((other, done)) = beside.filter(|(other, _)| other.kind.is_of_the_network()) {
                 self.disturb(other.kind, done.nodes.first().copied().unwrap_or(other.node));
+            }
+        }
+        if fault.kind.is_of_the_store() {
+            self.heal_store();
+            if let Some((other, _)) = beside {
+                self.disturb_store(other.kind);
             }
         }
         let is_busy = |id: usize| beside.is_some_and(|(_, done)| done.nodes.contains(&id));

@@ -86,6 +86,18 @@ pub(crate) enum Kind {
     MakeAgain,
     /// Restart a majority of the voters with empty directories, then restore their data
     EmptyMajority,
+    /// With --tiered: the object store fails every request
+    StoreDown,
+    /// With --tiered: the object store delays every request by up to 5 s
+    StoreSlow,
+    /// With --tiered: the object store throttles every request
+    StoreThrottle,
+    /// With --tiered: the object store applies requests, and loses their responses
+    StoreLostResponses,
+    /// With --tiered: the object store returns corrupt objects
+    StoreCorrupt,
+    /// With --tiered: the object store reports that objects are missing
+    StoreMissing,
 }
 
 /// What a kind needs to be possible.
@@ -100,6 +112,8 @@ pub(crate) enum Need {
     Clock,
     /// Voters that can change.
     DynamicQuorum,
+    /// An object store.
+    Store,
 }
 
 impl Kind {
@@ -118,6 +132,12 @@ impl Kind {
             Kind::PowerCut | Kind::PowerCutAll | Kind::FullDisk | Kind::SlowDisk | Kind::ReplaceDisk => Need::Volumes,
             Kind::ClockJump => Need::Clock,
             Kind::Membership | Kind::EmptyMajority => Need::DynamicQuorum,
+            Kind::StoreDown
+            | Kind::StoreSlow
+            | Kind::StoreThrottle
+            | Kind::StoreLostResponses
+            | Kind::StoreCorrupt
+            | Kind::StoreMissing => Need::Store,
             _ => Need::Nothing,
         }
     }
@@ -135,7 +155,12 @@ impl Kind {
         let silences = [Kind::Pause, Kind::Mute, Kind::Deafen, Kind::IsolateLeader, Kind::IsolateController];
         let others =
             [Kind::Loss, Kind::Delay, Kind::Resets, Kind::SlowDisk, Kind::PowerCut, Kind::Wipe, Kind::Elections];
-        kills.contains(&self) || silences.contains(&self) || others.contains(&self)
+        kills.contains(&self) || silences.contains(&self) || others.contains(&self) || self.is_of_the_store()
+    }
+
+    /// Whether it affects the object store.
+    pub(crate) fn is_of_the_store(self) -> bool {
+        self.need() == Need::Store
     }
 
     /// Whether it goes on by itself while the next one comes.

@@ -73,7 +73,10 @@ impl Comparison {
             log.retain(|entry| entry.base >= start);
         }
         for (node, log) in &logs {
-            let reaches = log.last().map_or(start, |entry| entry.last + 1);
+            // A log whose records are all tiered or deleted has only an empty segment.
+            let replica = replicas.iter().find(|replica| replica.node == *node).filter(|_| may_delete);
+            let base = || replica.and_then(|replica| first_base(&replica.data.join(name))).unwrap_or(0);
+            let reaches = log.last().map_or_else(|| start.max(base()), |entry| entry.last + 1);
             if reaches < end {
                 self.differences
                     .push(format!("{name} on node {node} ends at offset {reaches}, below the high watermark {end}"));
@@ -123,6 +126,12 @@ fn last_values(log: &[Entry]) -> Result<LastValues, String> {
         }
     }
     Ok(last)
+}
+
+/// The base offset of the first segment.
+fn first_base(dir: &Path) -> Option<i64> {
+    let names = fs::read_dir(dir).ok()?.flatten().map(|file| file.file_name());
+    names.filter_map(|name| name.to_str()?.strip_suffix(".log")?.parse().ok()).min()
 }
 
 /// All batches below `end`, in the order of the segments.

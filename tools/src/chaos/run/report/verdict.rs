@@ -8,6 +8,7 @@ use std::time::Duration;
 use jackdaw_checker::{Limits, Report, Weight};
 use serde::Serialize;
 
+use super::bucket::Contents;
 use super::replicas::{Comparison, Replica};
 use super::timeline::{Happened, Timeline};
 use super::{loss, plot};
@@ -33,6 +34,8 @@ pub(crate) struct Ended {
     pub(crate) kinds: Vec<Kind>,
     /// What this machine could not do.
     pub(crate) left_out: Vec<String>,
+    /// The bucket of a tiered run.
+    pub(crate) bucket: Option<Contents>,
 }
 
 /// Consumers come to all that was acknowledged within this time, in which no fault lasted: a group may have to miss a member first.
@@ -57,6 +60,8 @@ struct Verdict {
     /// What was wanted and did not come about: nothing is shown for it.
     not_exercised: Vec<String>,
     replicas: Comparison,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bucket: Option<Contents>,
     checker: Report,
 }
 
@@ -69,7 +74,7 @@ pub(crate) fn judge(
     recorder: &Recorder,
     ended: Ended,
 ) -> Result<bool, RunError> {
-    let Ended { faults, mut complaints, ends, kinds: wanted, left_out } = ended;
+    let Ended { faults, mut complaints, ends, kinds: wanted, left_out, bucket } = ended;
     let mut replicas = Comparison::default();
     for (name, end, nodes) in &ends {
         let data: Vec<_> = nodes
@@ -83,7 +88,8 @@ pub(crate) fn judge(
             replicas.compacted(name, *end, &compared);
         } else {
             // Topics of the cluster's own are compacted.
-            let may_delete = name.starts_with("__") || *name == key_name(offset_checks::RECENT, 0);
+            let is_tiered = bucket.as_ref().is_some_and(|bucket| bucket.partitions.contains(name));
+            let may_delete = is_tiered || name.starts_with("__") || *name == key_name(offset_checks::RECENT, 0);
             replicas.partition(name, *end, &compared, may_delete);
         }
         if replicas.differences.len() > before {
@@ -119,6 +125,7 @@ pub(crate) fn judge(
         complaints,
         not_exercised: not_exercised(&wanted, left_out, &timeline.faults),
         replicas,
+        bucket,
         checker,
     };
     let json = |value: serde_json::Result<String>| value.map_err(|error| RunError::Broken(error.to_string()));
@@ -221,6 +228,12 @@ fn print(verdict: &Verdict, timeline: &Timeline, out: &Path) -> Result<(), outpu
         "Compared {replicas} replicas of {partitions} partitions below their high watermarks ({bytes} bytes, excluding the first replica of each): {same}."
     ))?;
     verdict.replicas.differences.iter().try_for_each(|line| output::line(&format!("    {line}")))?;
+    if let Some(Contents { partitions, segments, bytes, orphans }) = &verdict.bucket {
+        let partitions = partitions.len();
+        output::line(&format!(
+            "Verified {segments} segments of {partitions} partitions in the bucket ({bytes} bytes): {orphans} orphans."
+        ))?;
+    }
     verdict.not_exercised.iter().try_for_each(|line| output::line(&format!("not exercised: {line}")))?;
     verdict.complaints.iter().try_for_each(|line| output::line(&format!("COMPLAINT: {line}")))?;
     if verdict.data_loss {

@@ -20,7 +20,7 @@ use crate::client::ClientError;
 
 /// The one from which the oldest records are deleted all the time.
 pub(crate) const RECENT: &str = "recent";
-const MIXED: &str = "mixed-acks";
+pub(crate) const MIXED: &str = "mixed-acks";
 /// Bytes of each record: enough for a node that is away for some seconds to miss what is deleted meanwhile, and few where all stay.
 const RECENT_PADDING: usize = 1_000;
 const MIXED_PADDING: usize = 60;
@@ -51,8 +51,9 @@ pub(crate) async fn start(admin: &mut Admin, load: &Load) -> Result<Places, Clie
     let retention = load.drawn.retention.to_string();
     let settings = [("cleanup.policy", "delete"), ("segment.ms", SEGMENT_MS), ("retention.bytes", retention.as_str())];
     let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned()));
-    admin.create(RECENT, 1, 3, &settings, PATIENCE).await?;
-    admin.create(MIXED, 1, 3, &[], PATIENCE).await?;
+    let tiering = load.drawn.tiering_settings();
+    admin.create(RECENT, 1, 3, &[&settings[..], &tiering[..]].concat(), PATIENCE).await?;
+    admin.create(MIXED, 1, 3, &tiering, PATIENCE).await?;
     let side = |topic, padding, weak_acks| {
         let (client, random) = (ChaosClient::new(&load.bootstrap, load.seed), StdRng::seed_from_u64(load.seed));
         Side::start(|stop| write(client, random, topic, padding, weak_acks, stop))
