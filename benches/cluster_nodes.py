@@ -108,7 +108,7 @@ class Cluster:
         self.wait("three brokers", lambda: len(self.brokers()) == 3)
         return self
 
-    def start_node(self, node):
+    def start_node(self, node: int) -> None:
         self.processes[node] = self.nodes.start(node)
 
     def signal(self, node, how):

@@ -28,6 +28,7 @@ mod reporter;
 mod sendfile;
 mod share;
 mod start;
+mod store;
 mod timeline;
 mod wire;
 
@@ -62,6 +63,9 @@ enum BenchCommand {
     /// Measure the limits of this machine with minimal servers and disk loops, as a baseline for a broker.
     #[command(hide = true)]
     Limit(limit::LimitArgs),
+    /// Serve a mock S3 bucket from memory on 127.0.0.1, for benchmarks of tiered storage.
+    #[command(hide = true)]
+    Store(store::StoreArgs),
 }
 
 /// Runs one benchmark to its end and prints its report.
@@ -73,8 +77,11 @@ pub(crate) fn run(args: &BenchArgs) -> Result<(), BenchError> {
         BenchCommand::Share(args) => share::run(args, html),
         BenchCommand::Latency(args) => latency::run(args, html),
         BenchCommand::Connect(args) => connect::run(args, html),
-        BenchCommand::Start(_) | BenchCommand::Limit(_) if html.is_some() => Err(BenchError::NoTimeline),
+        BenchCommand::Start(_) | BenchCommand::Limit(_) | BenchCommand::Store(_) if html.is_some() => {
+            Err(BenchError::NoTimeline)
+        }
         BenchCommand::Start(args) => start::run(args),
         BenchCommand::Limit(args) => limit::run(args),
+        BenchCommand::Store(args) => store::run(args),
     }
 }
