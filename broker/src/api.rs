@@ -5,6 +5,7 @@
 
 use jackdaw_broker_core::metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
+use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddRaftVoterRequest, AllocateProducerIdsRequest,
     AlterClientQuotasRequest, AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
@@ -93,6 +94,7 @@ mod describe_node;
 mod describe_producers;
 mod describe_quorum;
 mod describe_share_group_offsets;
+mod describe_tiering;
 mod describe_topic_partitions;
 mod describe_transactions;
 mod describe_user_scram_credentials;
@@ -358,6 +360,9 @@ pub static TABLE: &[Row] = &[
     row::<AdvanceTieredHeadsRequest>("AdvanceTieredHeads")
         .served_on(Scope::Controller)
         .asks(&[(ClusterAction, Cluster)]),
+    row::<DescribeTieringRequest>("DescribeTiering")
+        .served_on(Scope::Everywhere)
+        .asks(&[(Describe, Cluster), (Describe, Topic)]),
     QUORUM,
 ];
 

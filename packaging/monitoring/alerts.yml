@@ -188,6 +188,58 @@ groups:
           summary: "Mirror {{ $labels.mirror }} leaves out topics or group offsets"
           description: A failover would find them missing or outdated.
 
+      - alert: JackdawTieredUploadsFailing
+        expr: max by (job, topic) (jackdaw_tiered_upload_failing) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Uploads of {{ $labels.topic }} to the object store fail"
+          description: Segments that are not uploaded are never deleted, so the disks fill up.
+
+      - alert: JackdawTieredUploadsLagging
+        expr: max by (job, topic) (jackdaw_tiered_upload_lag_seconds) > 900
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Uploads of {{ $labels.topic }} are {{ $value | humanizeDuration }} behind"
+          description: A restore from the bucket would lack the records that are not uploaded.
+
+      - alert: JackdawTieredStoreErrors
+        expr: increase(jackdaw_tiered_store_errors_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests of {{ $labels.instance }} to the object store fail"
+          description: Consumers of tiered records wait, and uploads are delayed.
+
+      - alert: JackdawTieredObjectCorrupt
+        expr: increase(jackdaw_tiered_store_corrupt_reads_total[15m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has downloaded a corrupt object"
+          description: Consumers cannot read past it while its checksum is wrong.
+
+      - alert: JackdawTieredCheckpointFailing
+        expr: max by (job) (jackdaw_tiered_checkpoint_failing) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The controller cannot write checkpoints to the object store
+          description: A restore from the bucket would lack everything since the last checkpoint.
+
+      - alert: JackdawTieredFenced
+        expr: max by (job) (jackdaw_tiered_fenced) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: Another cluster owns the object store
+          description: This cluster uploads nothing, so its disks fill up.
+
       - alert: JackdawCertificateExpiresSoon
         expr: jackdaw_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:

@@ -18,6 +18,7 @@
 //! | `clients::list(&client)` | `Clients`: connections with their rates, and the brokers' misuse findings |
 //! | `mirrors::describe(&client, names)` | `Mirrors`: states, problems and lag; `mirrors::change::send` changes one |
 //! | `mirrors::verify::topic(&source, &client, &request)` | a `Verified` for each partition: the first difference from the source |
+//! | `tiering::describe(&client, &topic)` | `Tiering`: local and remote sizes, and upload lag |
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
 //! | `records::read(&client, topic, &scan)`, `records::produce(&client, topic, &record)` | a `Page` of records; the new offset |
@@ -38,6 +39,7 @@ pub(crate) mod records;
 pub(crate) mod settings;
 pub(crate) mod status;
 pub(crate) mod survey;
+pub(crate) mod tiering;
 pub(crate) mod topics;
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! `jackdaw topic`: create, list, describe, alter, trim and delete topics.
 
 mod describe;
+mod tiers;
 mod trim;
 
 use clap::{Args, Subcommand};

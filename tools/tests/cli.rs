@@ -11,6 +11,7 @@ mod mirror;
 mod record_tools;
 mod share_groups;
 mod shell;
+mod tiered;
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};

@@ -136,6 +136,25 @@ fn a_long_list_of_topics_is_searched_and_paged() {
 }
 
 #[test]
+fn a_tiered_topic_shows_its_remote_size_and_upload_lag() {
+    let bucket = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", bucket.path().display());
+    let options = jackdaw_test_support::Options::new().set("remote.log.storage.url", url);
+    let broker = options.set("remote.log.manager.task.interval.ms", "20").start();
+    run(&broker, &["topic", "create", "plain"], "");
+    let tiered = ["-c", "remote.storage.enable=true", "-c", "remote.upload.max.age.ms=100"];
+    run(&broker, &[&["topic", "create", "events", "-p", "1"], &tiered[..]].concat(), "");
+    run(&broker, &["produce", "events"], "a\n");
+    let console = Console::start(&broker, &[]);
+    let value = |label: &str| between(&console.page("/topics/events"), &format!("{label}</dt><dd>"), "<").concat();
+    broker.wait_for("the upload", || value("Not uploaded") == "0 B");
+    assert_eq!(value("Remote size"), value("Local size"));
+    assert!(value("Remote size") != "0 B" && value("Upload lag").ends_with('s'));
+    assert_eq!(between(&console.page("/topics"), ">Tiered: ", "<").len(), 1);
+    assert!(!console.page("/topics/plain").contains("Remote size"));
+}
+
+#[test]
 fn a_mirror_is_listed_with_its_topics_and_what_it_skips() {
     let (source, broker) = (Broker::start(), Broker::start());
     assert!(Console::start(&broker, &[]).page("/mirrors").contains("No mirrors"));

@@ -6,6 +6,7 @@
 //! - `partitions`, `controller`, `quorum`: the metadata and the local replicas. Each value is reported by one node, so
 //!   that sums over all nodes are right.
 //! - `lag` reads the groups and their lag, and `groups` renders them. `mirrors`: the state and lag of mirrors.
+//! - `tiering`: the sizes and upload lag of tiered partitions, and the requests to the object store.
 //! - `disks`: log directories and corruption. `node`: the cleaner, quotas, connections and certificates. `process`: CPU,
 //!   memory and descriptors.
 
@@ -21,6 +22,7 @@ pub(crate) mod process;
 mod quorum;
 mod rates;
 pub(crate) mod sampler;
+mod tiering;
 
 use std::sync::Arc;
 
@@ -57,6 +59,7 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     partitions::collect(&mut scrape, broker, &hosted);
     groups::collect(&mut scrape, broker, &hosted.image, readings.lag.as_deref());
     mirrors::collect(&mut scrape, broker, &hosted);
+    tiering::collect(&mut scrape, broker, &hosted);
     disks::collect(&mut scrape, broker, &readings.dirs);
     node::collect(&mut scrape, broker);
     broker.metrics.register_retention(scrape.registry());

@@ -93,6 +93,7 @@ fn inflated_counts_in_every_api_at_every_version_cost_one_connection_each() {
     let own = [(AlterMirrorRequest::KEY, 0, 0), (DescribeMirrorsRequest::KEY, 0, 0)];
     assert!(send_bombs::<AlterMirrorRequest>(&broker, &own) > 0);
     assert!(send_bombs::<DescribeMirrorsRequest>(&broker, &own) > 0);
+    assert!(send_bombs::<DescribeTieringRequest>(&broker, &[(DescribeTieringRequest::KEY, 0, 0)]) > 0);
     serves(&mut broker);
     let peak = memory_kib(&broker, "VmHWM");
     assert!(peak < 300 << 10, "the broker grew to {peak} KiB");

@@ -8,6 +8,7 @@ mod mirrors;
 mod misuse;
 mod replication;
 mod storage;
+mod tiering;
 
 use crate::client::{Client, ClientError};
 use facts::{Facts, Source};
@@ -29,6 +30,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("versions", machines::versions, &[Source::Stats]),
     ("client misuse", misuse::findings, &[Source::Clients]),
     ("mirrors", mirrors::findings, &[Source::Mirrors]),
+    ("tiered storage", tiering::findings, &[Source::Tiering]),
 ];
 
 /// Gathers the facts and runs all checks.

@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::disks::{self, Disks};
 use super::offsets::{self, Topics};
 use super::survey::{Survey, Unknown};
+use super::tiering::{self, TieredPartition, TieredSummary, Tiering};
 use crate::client::{Client, ClientError, EARLIEST, LATEST, Offsets, Partition, Topic};
 
 /// All topics that the principal may describe, by name.
@@ -26,8 +27,11 @@ pub(crate) struct TopicSummary {
     pub(crate) under_replicated: usize,
     /// The offsets between log start and log end. A compacted or transactional topic has fewer records.
     pub(crate) records: Option<i64>,
-    /// The size of one replica of each partition.
+    /// The local size of one replica of each partition.
     pub(crate) bytes: Option<u64>,
+    /// Only for a tiered topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tiered: Option<TieredSummary>,
 }
 
 /// A topic and its partitions.
@@ -50,13 +54,16 @@ pub(crate) struct PartitionState {
     pub(crate) end_offset: Option<i64>,
     /// The size of the largest replica that was reported.
     pub(crate) bytes: Option<u64>,
+    /// Only for a partition of a tiered topic whose leader responded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tiered: Option<TieredPartition>,
 }
 
 /// All topics, including the internal ones.
 pub(crate) async fn list(client: &Client) -> Result<TopicList, ClientError> {
     let (survey, topics, brokers) = (Survey::new(client), client.topics().await?, client.nodes().await?);
     let logs = Logs::describe(&survey, &topics, &brokers, None).await;
-    let topics = topics.values().map(|topic| summary(topic, &logs.partitions(topic))).collect();
+    let topics = topics.values().map(|topic| logs.summary(topic, &logs.partitions(topic))).collect();
     Ok(TopicList { topics, unknown: survey.take_unknown() })
 }
 
@@ -65,8 +72,9 @@ pub(crate) async fn describe(client: &Client, name: &str) -> Result<TopicDetail,
     let (survey, topic, mut brokers) = (Survey::new(client), client.topic(name).await?, client.nodes().await?);
     brokers.retain(|node| topic.partitions.values().any(|partition| partition.replicas.contains(node)));
     let topics = Topics::from([(topic.name.clone(), topic.clone())]);
-    let partitions = Logs::describe(&survey, &topics, &brokers, Some(&topic)).await.partitions(&topic);
-    Ok(TopicDetail { summary: summary(&topic, &partitions), partitions, unknown: survey.take_unknown() })
+    let logs = Logs::describe(&survey, &topics, &brokers, Some(&topic)).await;
+    let partitions = logs.partitions(&topic);
+    Ok(TopicDetail { summary: logs.summary(&topic, &partitions), partitions, unknown: survey.take_unknown() })
 }
 
 /// The offsets and sizes of logs.
@@ -74,15 +82,26 @@ struct Logs {
     starts: Offsets,
     ends: Offsets,
     disks: Disks,
+    tiering: Tiering,
 }
 
 impl Logs {
     async fn describe(survey: &Survey<'_>, topics: &Topics, brokers: &[i32], only: Option<&Topic>) -> Logs {
         let lookups = offsets::everywhere(topics, &[EARLIEST, LATEST]);
-        let (listed, disks) =
-            tokio::join!(offsets::list(survey, topics, &lookups), disks::describe(survey, brokers, only));
+        let (listed, disks, tiering) = tokio::join!(
+            offsets::list(survey, topics, &lookups),
+            disks::describe(survey, brokers, only),
+            tiering::gather(survey, brokers, only.map(|topic| topic.name.as_str()))
+        );
+        // Without a tiered topic, nothing is missing.
+        tiering.unknown.iter().filter(|_| !tiering.topics.is_empty()).for_each(|unknown| survey.note(unknown.clone()));
         survey.failed_many("the offsets of some partitions", &listed.errors);
-        Logs { starts: listed.offsets(EARLIEST), ends: listed.offsets(LATEST), disks }
+        Logs { starts: listed.offsets(EARLIEST), ends: listed.offsets(LATEST), disks, tiering }
+    }
+
+    fn summary(&self, topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
+        let tiered = self.tiering.topics.get(&topic.name).map(|tiered| tiered.summary(partitions.len()));
+        TopicSummary { tiered, ..summary(topic, partitions) }
     }
 
     fn partitions(&self, topic: &Topic) -> Vec<PartitionState> {
@@ -97,6 +116,7 @@ impl Logs {
                 start_offset: self.starts.get(&key).copied(),
                 end_offset: self.ends.get(&key).copied(),
                 bytes: partition.replicas.iter().filter_map(size).max(),
+                tiered: self.tiering.topics.get(&topic.name).and_then(|it| it.partitions.get(&index).cloned()),
             }
         };
         topic.partitions.iter().map(state).collect()
@@ -115,6 +135,7 @@ fn summary(topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
         under_replicated: partitions.iter().filter(|it| it.in_sync.len() < it.replicas.len()).count(),
         records: partitions.iter().try_fold(0_i64, |sum, it| Some(sum.saturating_add(records(it)?))),
         bytes: partitions.iter().try_fold(0_u64, |sum, it| Some(sum.saturating_add(it.bytes?))),
+        tiered: None,
     }
 }
 

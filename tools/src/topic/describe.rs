@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{SOURCE_TOPIC, id_list};
+use super::{SOURCE_TOPIC, id_list, tiers};
 use crate::admin::liveness;
 use crate::admin::mirrors::{self, Membership};
+use crate::admin::tiering::{self, TieredPartition, TieredSummary, TieredTopic};
 use crate::admin::topics::id_text;
 use crate::client::{Client, ClientError, EARLIEST, LATEST, Partition, READ_UNCOMMITTED, Topic, code_name};
 use crate::log_facts::{self, LogDescription};
@@ -20,6 +21,8 @@ struct DescribedTopic {
     internal: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     mirror: Option<Membership>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tiered: Option<TieredSummary>,
     configs: BTreeMap<String, Option<String>>,
     partitions: Vec<DescribedPartition>,
 }
@@ -34,6 +37,8 @@ struct DescribedPartition {
     end_offset: Option<i64>,
     #[serde(flatten)]
     log: LogDescription,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tiered: Option<TieredPartition>,
     error: Option<String>,
 }
 
@@ -103,6 +108,12 @@ async fn describe_one(
     topic.partitions.retain(|_, partition| partition.leader >= 0 && !silent.contains_key(&partition.leader));
     let (starts, ends) = offsets(client, &topic).await;
     let mut logs = log_facts::describe(client, &topic).await;
+    let mut tiered: Option<TieredTopic> = None;
+    if configs.get("remote.storage.enable").and_then(Option::as_deref).is_some_and(|it| it.eq_ignore_ascii_case("true"))
+    {
+        // What Apache Kafka, a silent leader or a missing permission leaves unknown is shown as such.
+        tiered = Some(tiering::describe(client, &topic).await.topics.remove(&topic.name).unwrap_or_default());
+    }
     let partition = |(&index, found): (&i32, &Partition)| DescribedPartition {
         partition: index,
         leader: found.leader,
@@ -111,6 +122,7 @@ async fn describe_one(
         start_offset: starts.get(&index).copied(),
         end_offset: ends.get(&index).copied(),
         log: logs.remove(&index).unwrap_or_default(),
+        tiered: tiered.as_ref().and_then(|it| it.partitions.get(&index).cloned()),
         error: (found.error_code != 0).then(|| code_name(found.error_code)),
     };
     let partitions = all.iter().map(partition).collect();
@@ -119,6 +131,7 @@ async fn describe_one(
         id: id_text(topic.id),
         internal: topic.internal,
         mirror: None,
+        tiered: tiered.map(|it| it.summary(all.len())),
         configs,
         partitions,
     })
@@ -150,6 +163,7 @@ fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
     let configs: Vec<String> =
         topic.configs.iter().map(|(key, value)| format!("{key}={}", value.as_deref().unwrap_or("null"))).collect();
     output::field("configs  ", if configs.is_empty() { "all default".to_owned() } else { configs.join(" ") })?;
+    topic.tiered.iter().try_for_each(tiers::print_summary)?;
     if let Some(verdict) = LogDescription::sum(topic.partitions.iter().map(|partition| &partition.log)).verdict() {
         let unknown = topic.partitions.iter().filter(|partition| partition.log.seen_records.is_none()).count();
         let note =
@@ -186,7 +200,13 @@ fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
     output::table(
         &["PARTITION", "LEADER", "REPLICAS", "IN-SYNC", "START-OFFSET", "END-OFFSET", "SIZE", "CLEANABLE", "KEYS"],
         &rows,
-    )
+    )?;
+    let tiered: Vec<_> = topic.partitions.iter().filter_map(|it| Some((it.partition, it.tiered.as_ref()?))).collect();
+    if tiered.is_empty() {
+        return Ok(());
+    }
+    output::line("")?;
+    tiers::print_partitions(&tiered)
 }
 
 /// The estimate of distinct keys, and of how much of the log it knows where that is not all.

@@ -76,6 +76,7 @@ error_codes! {
     DescribeProducersResponse { topics { partitions { error_code } } }
     DescribeQuorumResponse { error_code, topics { partitions { error_code } } }
     DescribeShareGroupOffsetsResponse { groups { topics { partitions { error_code } }, error_code } }
+    DescribeTieringResponse { error_code }
     DescribeTopicPartitionsResponse { topics { error_code, partitions { error_code } } }
     DescribeTransactionsResponse { transaction_states { error_code } }
     DescribeUserScramCredentialsResponse { error_code, results { error_code } }

@@ -63,6 +63,7 @@ throttled! {
         DeleteAclsResponse, DeleteGroupsResponse, DeleteRecordsResponse, DeleteShareGroupOffsetsResponse,
         DeleteTopicsResponse, DescribeAclsResponse, DescribeClientQuotasResponse, DescribeClusterResponse,
         DescribeClientsResponse, DescribeNodeResponse,
+        DescribeTieringResponse,
         AlterMirrorResponse, DescribeMirrorsResponse, ReportMirrorPartitionsResponse,
         DescribeConfigsResponse, DescribeDelegationTokenResponse, DescribeGroupsResponse,
         DescribeLogDirsResponse, DescribeProducersResponse, DescribeShareGroupOffsetsResponse,

@@ -63,6 +63,9 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
         }
         DescribeClientsRequest::KEY => return body(version, DescribeClientsRequest::default()),
         DescribeNodeRequest::KEY => return body(version, DescribeNodeRequest::default()),
+        DescribeTieringRequest::KEY => {
+            return body(version, DescribeTieringRequest::default().with_topics(vec![thing.topic()]));
+        }
         AlterMirrorRequest::KEY => {
             let request = AlterMirrorRequest::default().with_action(StrBytes::from_static_str("failover"));
             return body(version, request.with_name(thing.text()).with_topics(vec![thing.topic()]));

@@ -139,12 +139,47 @@ fn each_fault_of_a_mirror_fires_its_alert_and_a_healthy_mirror_none() {
         }
     }
     let firing = r#"count by (alertname, mirror) (ALERTS{alertstate="firing", alertname=~"JackdawMirror.*"})"#;
+    assert_rules_yield(&series, firing, &expected);
+}
+
+#[test]
+fn each_fault_of_tiered_storage_fires_its_alert_and_a_brief_one_none() {
+    // Each series belongs to a job of its own.
+    let cases = [
+        ("JackdawTieredUploadsFailing", "upload_failing", "1+0x15"),
+        ("JackdawTieredUploadsLagging", "upload_lag_seconds", "900+60x15"),
+        ("JackdawTieredStoreErrors", "store_errors_total", "0+3x15"),
+        ("JackdawTieredObjectCorrupt", "store_corrupt_reads_total", "0+0x13 1 1"),
+        ("JackdawTieredCheckpointFailing", "checkpoint_failing", "1+0x15"),
+        ("JackdawTieredFenced", "fenced", "0+0x14 1"),
+        ("", "upload_failing", "0+0x13 1 1"),
+        ("", "upload_lag_seconds", "3000-200x15"),
+        ("", "store_errors_total", "0+0x12 5 5 5"),
+        ("", "store_corrupt_reads_total", "1+0x15"),
+        ("", "fenced", "0+0x15"),
+    ];
+    let (mut series, mut expected) = (Vec::new(), Vec::new());
+    for (job, (alert, metric, values)) in cases.into_iter().enumerate() {
+        series.push(
+            serde_json::json!({ "series": format!(r#"jackdaw_tiered_{metric}{{job="{job}"}}"#), "values": values }),
+        );
+        if !alert.is_empty() {
+            expected
+                .push(serde_json::json!({ "labels": format!(r#"{{alertname="{alert}",job="{job}"}}"#), "value": 1 }));
+        }
+    }
+    let firing = r#"count by (alertname, job) (ALERTS{alertstate="firing", alertname=~"JackdawTiered.*"})"#;
+    assert_rules_yield(&series, firing, &expected);
+}
+
+/// Evaluates the alert rules over series with a value for every minute, and checks the query's result after 15 minutes.
+fn assert_rules_yield(series: &[Value], query: &str, expected: &[Value]) {
     let test = serde_json::json!({
         "rule_files": [packaged("alerts.yml")],
         "tests": [{
             "interval": "1m",
             "input_series": series,
-            "promql_expr_test": [{ "expr": firing, "eval_time": "15m", "exp_samples": expected }],
+            "promql_expr_test": [{ "expr": query, "eval_time": "15m", "exp_samples": expected }],
         }],
     });
     let directory = TempDir::new().unwrap();

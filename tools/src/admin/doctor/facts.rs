@@ -12,6 +12,7 @@ use crate::admin::offsets::{self, Key, Lookups, Topics};
 use crate::admin::settings::{self, Values};
 use crate::admin::status::{self, MIN_ISR, Node, Status};
 use crate::admin::survey::{Cause, Survey, TIMEOUT, Unknown};
+use crate::admin::tiering::{self, Tiering};
 use crate::admin::{disks, groups, nodes};
 use crate::client::{Client, ClientError, EARLIEST, LATEST};
 use crate::{escape, human};
@@ -20,6 +21,24 @@ pub(super) const RETENTION_MS: &str = "retention.ms";
 pub(super) const RETENTION_BYTES: &str = "retention.bytes";
 pub(super) const SEGMENT_BYTES: &str = "segment.bytes";
 const CLEANUP_POLICY: &str = "cleanup.policy";
+const LOCAL_RETENTION_MS: &str = "local.retention.ms";
+const LOCAL_RETENTION_BYTES: &str = "local.retention.bytes";
+const TIERED: &str = "remote.storage.enable";
+const COPY_DISABLED: &str = "remote.log.copy.disable";
+/// The value of a local limit that stands for the total one.
+const AS_TOTAL: i64 = -2;
+/// The topic configs that the checks read.
+const CONFIGS: &[&str] = &[
+    MIN_ISR,
+    RETENTION_MS,
+    RETENTION_BYTES,
+    SEGMENT_BYTES,
+    CLEANUP_POLICY,
+    LOCAL_RETENTION_MS,
+    LOCAL_RETENTION_BYTES,
+    TIERED,
+    COPY_DISABLED,
+];
 
 /// The write rate of a log is the lower one of two periods, so that a single burst does not count: the last ten
 /// minutes, and the rest of the last hour.
@@ -39,6 +58,7 @@ pub(super) enum Source {
     Groups,
     Clients,
     Mirrors,
+    Tiering,
 }
 
 /// Everything that the checks know.
@@ -53,6 +73,7 @@ pub(super) struct Facts {
     pub(super) groups: Vec<GroupLag>,
     pub(super) misuse: Vec<Misused>,
     pub(super) mirrors: Vec<Mirror>,
+    pub(super) tiering: Tiering,
     pub(super) unknown: Vec<(Source, Unknown)>,
 }
 
@@ -62,21 +83,49 @@ impl Facts {
         self.configs.get(topic)?.number(key)
     }
 
+    fn is_set(&self, topic: &str, key: &str) -> bool {
+        self.configs.get(topic).and_then(|values| values.0.get(key)).is_some_and(|value| value == "true")
+    }
+
+    /// The setting that limits a topic's local logs as `total`, which is `retention.ms` or `retention.bytes`, limits all of
+    /// its records.
+    pub(super) fn local_key(&self, topic: &str, total: &'static str) -> &'static str {
+        match total {
+            RETENTION_MS if self.is_set(topic, TIERED) => LOCAL_RETENTION_MS,
+            RETENTION_BYTES if self.is_set(topic, TIERED) => LOCAL_RETENTION_BYTES,
+            _ => total,
+        }
+    }
+
+    /// The value of that setting.
+    pub(super) fn local_limit(&self, topic: &str, total: &'static str) -> Option<i64> {
+        let local = self.config(topic, self.local_key(topic, total));
+        local.filter(|limit| *limit != AS_TOTAL).or_else(|| self.config(topic, total))
+    }
+
     /// Whether retention deletes the topic's old segments.
     pub(super) fn has_retention(&self, topic: &str) -> bool {
         let policy = self.configs.get(topic).and_then(|values| values.0.get(CLEANUP_POLICY));
         policy.is_some_and(|policy| policy.contains("delete"))
     }
 
-    /// The size of the largest replica of a partition.
+    /// The size of the largest replica of a partition; of a tiered partition, the size of both tiers.
     pub(super) fn bytes(&self, topic: &str, partition: i32) -> Option<u64> {
+        if let Some(tiered) = self.tiering.topics.get(topic) {
+            return tiered.partitions.get(&partition)?.total_bytes();
+        }
         let disks = self.status.nodes.iter().flat_map(|node| node.disks.iter().flatten());
         disks.filter_map(|disk| disk.logs.get(topic)?.get(&partition).copied()).max()
     }
 
     /// Whether a command may limit the topic's size.
     pub(super) fn may_shrink(&self, topic: &str) -> bool {
-        self.has_retention(topic) && !self.is_mirrored(topic) && self.topics.get(topic).is_some_and(|it| !it.internal)
+        // Without uploads, a tiered topic can only shrink by losing its remote records too.
+        let has_local_limit = !(self.is_set(topic, TIERED) && self.is_set(topic, COPY_DISABLED));
+        has_local_limit
+            && self.has_retention(topic)
+            && !self.is_mirrored(topic)
+            && self.topics.get(topic).is_some_and(|it| !it.internal)
     }
 
     /// Whether the topic's retention is that of a mirror's source, so that it cannot be changed here.
@@ -125,10 +174,14 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     facts.add_unknown_of_status();
 
     let names: Vec<&str> = facts.topics.keys().map(String::as_str).collect();
-    facts.configs =
-        settings::of_topics(&survey, &names, &[MIN_ISR, RETENTION_MS, RETENTION_BYTES, SEGMENT_BYTES, CLEANUP_POLICY])
-            .await;
+    facts.configs = settings::of_topics(&survey, &names, CONFIGS).await;
     facts.add_unknown(Source::Configs, survey.take_unknown());
+
+    let is_active = |node: &&Node| node.broker == Some("active");
+    let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
+    facts.tiering = tiering::gather(&survey, &active, None).await;
+    let unknown = std::mem::take(&mut facts.tiering.unknown);
+    facts.add_unknown(Source::Tiering, unknown);
 
     facts.growth = growth(&survey, &facts).await;
     facts.add_unknown(Source::Growth, survey.take_unknown());
@@ -141,8 +194,6 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     join_all(facts.groups.iter_mut().map(|group| refresh_if_overtaken(client, group))).await;
     facts.add_unknown(Source::Groups, groups.unknown);
 
-    let is_active = |node: &&Node| node.broker == Some("active");
-    let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
     let clients = clients::misuse(&survey, &active).await;
     facts.misuse = clients.misuse;
     facts.add_unknown(Source::Clients, clients.unknown);

@@ -19,8 +19,10 @@ fn all_disks(facts: &Facts) -> impl Iterator<Item = (i32, &Disk)> {
     facts.status.nodes.iter().flat_map(|node| node.disks.iter().flatten().map(|disk| (node.id, disk)))
 }
 
-fn limit_size(topic: &str, bytes: u64) -> String {
-    format!("jackdaw topic alter --config {RETENTION_BYTES}={bytes} {}", escape::last_argument(topic))
+/// The command that limits a topic's local logs. A tiered topic keeps its remote records.
+fn limit_size(facts: &Facts, topic: &str, bytes: u64) -> String {
+    let key = facts.local_key(topic, RETENTION_BYTES);
+    format!("jackdaw topic alter --config {key}={bytes} {}", escape::last_argument(topic))
 }
 
 pub(super) fn disks(facts: &Facts) -> Vec<Finding> {
@@ -43,7 +45,7 @@ fn offline(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {
 /// A `retention.bytes` that frees space in logs of this size. Retention deletes a segment only if the later ones hold
 /// at least that much, so a log of one segment has none.
 fn smaller_limit(facts: &Facts, topic: &str, size: u64) -> Option<u64> {
-    let config = |key| u64::try_from(facts.config(topic, key)?).ok();
+    let config = |key| u64::try_from(facts.local_limit(topic, key)?).ok();
     let after_first_segment = size.checked_sub(config(SEGMENT_BYTES)?).filter(|_| facts.may_shrink(topic))?;
     Some(after_first_segment.min(size.min(config(RETENTION_BYTES).unwrap_or(size)) / 2))
 }
@@ -73,7 +75,7 @@ fn nearly_full(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {
                 "Enlarge the disk, or shrink {topic} ({}). The command deletes its oldest segments.",
                 HumanBytes(bytes)
             ))
-            .with_command(limit_size(topic, limit)),
+            .with_command(limit_size(facts, topic, limit)),
         _ => finding
             .with_fix("Enlarge the disk, or remove other files from it. On the broker's host, this lists the largest.")
             .with_command(format!(
@@ -97,7 +99,7 @@ struct Growth<'a> {
 fn growth<'a>(facts: &Facts, disk: &'a Disk) -> Vec<Growth<'a>> {
     let mut all = Vec::new();
     for (topic, logs) in &disk.logs {
-        let limit = |key| facts.config(topic, key).filter(|limit| *limit >= 0).map(|limit| limit as f64);
+        let limit = |key| facts.local_limit(topic, key).filter(|limit| *limit >= 0).map(|limit| limit as f64);
         let mut growth = Growth { topic, ..Growth::default() };
         for (&index, &size) in logs {
             let Some(&rate) = facts.growth.get(&(topic.clone(), index)) else { continue };
@@ -140,7 +142,7 @@ pub(super) fn retention(facts: &Facts) -> Vec<Finding> {
                 human::duration((usable as f64 / rate * 1000.0) as i64)
             ))
             .with_fix(format!("Enlarge the disk, or limit the size of {}, which grows the most.", largest.topic))
-            .with_command(limit_size(largest.topic, allowed as u64 / largest.logs));
+            .with_command(limit_size(facts, largest.topic, allowed as u64 / largest.logs));
         Some(finding)
     };
     all_disks(facts).filter_map(finding).collect()

@@ -14,6 +14,7 @@ use crate::admin::nodes::{Certificate, NodeStats};
 use crate::admin::settings::Values;
 use crate::admin::status::{Node, Status};
 use crate::admin::survey::{Cause, Unknown};
+use crate::admin::tiering::{TieredPartition, TieredTopic};
 use crate::client::{Partition, Topic};
 
 const GIB: u64 = 1 << 30;
@@ -86,6 +87,13 @@ fn mirror(facts: &mut Facts) -> &mut Mirror {
     &mut facts.mirrors[0]
 }
 
+/// Makes the topic a healthy tiered one, and returns its first partition.
+fn tiered(facts: &mut Facts) -> &mut TieredPartition {
+    set(facts, "remote.storage.enable", true);
+    let topic: &mut TieredTopic = facts.tiering.topics.entry(TOPIC.to_owned()).or_default();
+    topic.partitions.entry(0).or_default()
+}
+
 fn kinds(facts: &Facts) -> Vec<String> {
     examine(facts).findings.into_iter().map(|finding| finding.kind).collect()
 }
@@ -146,6 +154,22 @@ fn each_fault_has_one_finding_whose_command_parses() {
             let topic = &mut mirror(facts).topics[0];
             (topic.state, topic.cause) = ("stopped".to_owned(), Some("source_moved".to_owned()));
         }),
+        ("tiering-fenced", |facts| {
+            tiered(facts).upload_lag_seconds = Some(1000.0);
+            facts.tiering.fenced = true;
+        }),
+        ("tiering-without-store", |facts| {
+            tiered(facts);
+            facts.tiering.without_store = vec![1];
+        }),
+        ("tiering-uploads-lagging", |facts| tiered(facts).upload_lag_seconds = Some(1000.0)),
+        ("tiering-uploads-failing", |facts| {
+            let partition = tiered(facts);
+            (partition.upload_lag_seconds, partition.upload_error) = (Some(1000.0), Some("denied".to_owned()));
+            facts.tiering.checkpoint_error = Some("denied".to_owned());
+        }),
+        ("tiering-checkpoint-failing", |facts| facts.tiering.checkpoint_error = Some("denied".to_owned())),
+        ("tiering-store-failing", |facts| facts.tiering.store_errors = [(1, "denied".to_owned())].into()),
     ];
     for (kind, fault) in faults {
         let mut facts = healthy();
@@ -172,6 +196,19 @@ fn a_size_limit_keeps_a_fast_topic_within_its_disk() {
     let mut facts = healthy();
     facts.growth.values_mut().for_each(|rate| *rate = 1e6);
     set(&mut facts, "retention.bytes", 10 * GIB);
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn the_disk_of_a_tiered_topic_is_judged_and_limited_by_its_local_retention() {
+    let mut facts = healthy();
+    facts.status.nodes.truncate(1);
+    facts.growth.values_mut().for_each(|rate| *rate = 1e6);
+    tiered(&mut facts);
+    set(&mut facts, "local.retention.ms", -2);
+    let command = examine(&facts).findings.remove(0).command.unwrap();
+    assert!(command.contains(" local.retention.bytes="), "{command}");
+    set(&mut facts, "local.retention.ms", DAY / 24);
     assert!(kinds(&facts).is_empty());
 }
 

@@ -1,0 +1,78 @@
+//! DescribeTiering, 0: the state of tiered storage on this node, with the sizes and the upload lag of the partitions that it
+//! leads. The API is specific to Jackdaw.
+//!
+//! The response is built on a blocking thread. It sends no request to the object store.
+
+use std::collections::HashSet;
+
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_protocol::messages::describe_tiering_response::{DescribedTieredPartition, DescribedTieredTopic};
+use jackdaw_protocol::messages::{DescribeTieringRequest, DescribeTieringResponse, ResponseError, TopicName};
+use jackdaw_security::acl::{Operation, ResourceType};
+
+use super::shared::group::wire;
+use super::shared::response_budget::{ResponseLimit, TooLarge};
+use super::{Context, Handler, Reply};
+use crate::partition::Partition;
+use crate::tiering::Tiering;
+use crate::topics::Topic;
+
+impl Handler for DescribeTieringRequest {
+    fn handle(self, ctx: &Context<'_>) -> Reply<DescribeTieringResponse> {
+        let failed = |error: ResponseError| DescribeTieringResponse::default().with_error_code(error.code());
+        if let Err(denied) = ctx.check_cluster(Operation::Describe) {
+            return Reply::Now(failed(denied.error));
+        }
+        let response = ctx.offload(move |ctx| describe(ctx, &self.topics));
+        Reply::later(async move {
+            match response.await {
+                Some(response) => response.unwrap_or_else(|too_large| failed(too_large.error())),
+                None => failed(ResponseError::UnknownServerError),
+            }
+        })
+    }
+}
+
+fn describe(ctx: &Context<'_>, names: &[TopicName]) -> Result<DescribeTieringResponse, TooLarge> {
+    let Some(tiering) = ctx.broker.tiering.as_deref() else { return Ok(DescribeTieringResponse::default()) };
+    let (registry, now_ms) = (ctx.broker.topics.registry(), ctx.broker.clock.now_ms());
+    let (image, names) = (&registry.image, names.iter().map(|name| name.as_str()).collect::<HashSet<_>>());
+    let is_wanted = |topic: &Topic| {
+        let name: &str = topic.name();
+        topic.config.remote.enabled
+            && (names.is_empty() || names.contains(name))
+            && ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, name)
+    };
+    let topics = image.tiered.topics().filter_map(|id| registry.topic_by_id(id)).filter(|topic| is_wanted(topic));
+    let topics = topics.map(|topic| {
+        let led = topic.partitions().filter(|partition| partition.is_leader());
+        DescribedTieredTopic::default()
+            .with_name(TopicName(wire(topic.name())))
+            .with_is_copy_disabled(topic.config.remote.copy_disabled)
+            .with_partitions(led.map(|led| partition(tiering, image, led, now_ms)).collect())
+    });
+    let checkpoints = Some(&tiering.checkpoints).filter(|_| ctx.broker.cluster.is_active_controller());
+    Ok(DescribeTieringResponse::default()
+        .with_is_enabled(true)
+        .with_is_fenced(image.tiered.owner.fenced)
+        .with_store_error(tiering.remote.store().stats().last_error.as_deref().map(wire))
+        .with_checkpoint_age_ms(checkpoints.and_then(|status| status.age_ms(now_ms)).unwrap_or(-1))
+        .with_checkpoint_error(checkpoints.and_then(|status| status.error()).as_deref().map(wire))
+        .with_topics(ResponseLimit::new(ctx).collect(topics)?))
+}
+
+fn partition(tiering: &Tiering, image: &Image, partition: &Partition, now_ms: i64) -> DescribedTieredPartition {
+    let (id, index, log) = (partition.topic_id(), partition.index(), partition.log());
+    let head = image.tiered.head(id, index).filter(|head| !head.is_empty());
+    let progress = tiering.progress.partition(id, index);
+    let size = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
+    DescribedTieredPartition::default()
+        .with_index(index)
+        .with_local_start_offset(log.local_start_offset())
+        .with_tiered_end_offset(head.map_or(-1, |head| head.end))
+        .with_local_bytes(size(log.size_bytes()))
+        .with_remote_bytes(head.map_or(0, |head| size(head.bytes)))
+        .with_pending_bytes(log.untiered_bytes(head.map_or(0, |head| head.end)).map_or(-1, size))
+        .with_lag_ms(progress.as_ref().map_or(0, |progress| now_ms.saturating_sub(progress.pending_since_ms).max(0)))
+        .with_error(progress.and_then(|progress| progress.error).as_deref().map(wire))
+}
