@@ -156,6 +156,12 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
         "",
         r#"echo '{"time":1,"process":0,"type":"invoke","f":"poll","ops":[["poll"]]}' >history.jsonl"#,
     ),
+    (
+        "docs/tiered-storage.md",
+        "Two seconds later",
+        "until jackdaw topic describe events | grep -q '^tiered *0 B local'; do sleep 0.1; done; \
+         until jackdaw log verify --remote file://$PWD/bucket >verified; do sleep 0.1; done",
+    ),
     ("docs/mirroring.md", "", "two_clusters; shop 19092; jackdaw topic create customers -b 127.0.0.1:19092"),
     ("docs/mirroring.md", "## Check a mirror", "copied 9092"),
     ("docs/disaster-recovery.md", "", "two_clusters; shop 9092"),
