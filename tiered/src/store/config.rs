@@ -93,6 +93,7 @@ impl StoreConfig {
     }
 
     /// Builds the client. It sends no request.
+    #[expect(deprecated, reason = "ring lacks post-quantum algorithms, and the provider that has them needs cmake")]
     pub(super) fn client(&self, location: &Location) -> Result<Arc<dyn ObjectStore>> {
         // This fails only if a provider is installed already.
         let _ = rustls::crypto::ring::default_provider().install_default();

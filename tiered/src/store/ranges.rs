@@ -8,6 +8,7 @@ use bytes::{Buf, Bytes};
 use futures_util::StreamExt;
 use object_store::{GetOptions, GetResultPayload};
 
+use super::stats::describe;
 use super::{Request, Store};
 use crate::error::{Error, Result};
 
@@ -87,7 +88,7 @@ impl Store {
 
 /// Whether a range began after the end of the object. The client has no variant for this, for a server or for a file.
 fn is_beyond_the_end(error: &object_store::Error) -> bool {
-    let text = error.to_string();
+    let text = describe(error);
     text.contains("416 Range Not Satisfiable") || text.contains("Wanted range starting at")
 }
 

@@ -1,1 +1,135 @@
+use std::time::Duration;
 
+use bytes::Bytes;
+use futures_util::future::join_all;
+
+use super::{Store, StoreConfig};
+use crate::error::Error;
+use crate::mock::{Fault, MockS3, Op};
+
+fn mock() -> (MockS3, Store) {
+    let s3 = MockS3::start().unwrap();
+    let store = Store::open(&s3.config()).unwrap();
+    (s3, store)
+}
+
+async fn keys(store: &Store, dir: &str) -> Vec<String> {
+    store.list(dir).await.unwrap().into_iter().map(|object| object.key).collect()
+}
+
+async fn check_contract(store: &Store) {
+    assert_eq!(keys(store, "").await, [""; 0]);
+    assert_eq!(store.list_dirs("").await.unwrap(), [""; 0]);
+    for key in ["a/x/2", "a/1", "ab/3"] {
+        store.put(key, key.into()).await.unwrap();
+    }
+    assert_eq!(store.get("a/1").await.unwrap(), "a/1");
+    assert_eq!(store.get("a/9").await, Err(Error::NotFound { key: "a/9".to_owned() }));
+    assert_eq!(store.get_range("a/x/2", 5, 1..4).await.unwrap(), "/x/");
+    for (object_len, range) in [(6, 0..2), (20, 10..20)] {
+        let error = store.get_range("a/x/2", object_len, range).await.unwrap_err();
+        assert!(matches!(error, Error::Corrupt { .. }), "a truncated object is corrupt: {error}");
+    }
+    assert_eq!(keys(store, "a").await, ["a/1", "a/x/2"]);
+    assert_eq!(keys(&store.within("a"), "").await, ["1", "x/2"]);
+    assert_eq!(store.list_dirs("").await.unwrap(), ["a", "ab"]);
+    assert!(store.list("ab").await.unwrap().iter().all(|object| object.size == 4 && object.modified_ms > 1 << 40));
+
+    let racing = join_all(["1", "2", "3"].map(|body| store.create("owner", body.into()))).await;
+    assert_eq!(racing.iter().filter(|result| result.is_ok()).count(), 1, "{racing:?}");
+    assert!(racing.iter().all(|result| matches!(result, Ok(()) | Err(Error::AlreadyExists { .. }))), "{racing:?}");
+
+    store.delete("ab/3").await.unwrap();
+    store.delete("ab/3").await.unwrap();
+    assert_eq!(store.list_dirs("").await.unwrap(), ["a"]);
+    assert!(matches!(store.put("../outside", Bytes::new()).await, Err(Error::Invalid(_))));
+    assert_eq!((store.stats().errors, store.stats().deletes), (0, 2));
+}
+
+#[tokio::test]
+async fn a_directory_behaves_like_a_bucket() {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path().join("new store");
+    check_contract(&Store::open(&StoreConfig::new(format!("file://{}/", root.display()))).unwrap()).await;
+    assert!(root.join("a/x/2").is_file());
+    let (_s3, store) = mock();
+    check_contract(&store).await;
+}
+
+#[test]
+fn invalid_settings_are_rejected_without_showing_secrets() {
+    for url in ["s3://b", "s3://b/p/q/", "gs://b/p", "az://c/p", "file:///var/tiered"] {
+        assert_eq!(StoreConfig::new(url).validate(), Ok(()), "{url}");
+    }
+    let valid = || StoreConfig::new("s3://b/p");
+    let urls =
+        ["", "b/p", "ftp://b", "s3://", "s3://a b", "s3://b/../p", "s3://b/p//q", "file://relative/p", "file:///"];
+    let others = [
+        StoreConfig::new("s3://key:hunter2@b/p"),
+        StoreConfig::new("az://c/p?sig=hunter2"),
+        StoreConfig { secret_key: Some("hunter2".to_owned()), ..valid() },
+        StoreConfig { access_key: Some("key\n".to_owned()), secret_key: Some("hunter2".to_owned()), ..valid() },
+        StoreConfig { endpoint: Some("127.0.0.1:9000".to_owned()), ..valid() },
+        StoreConfig { endpoint: Some("http://key:hunter2@127.0.0.1".to_owned()), ..valid() },
+        StoreConfig { region: Some("us east".to_owned()), ..valid() },
+        StoreConfig { timeout: Duration::ZERO, ..valid() },
+    ];
+    for config in urls.map(StoreConfig::new).into_iter().chain(others) {
+        let error = config.validate().unwrap_err();
+        assert!(matches!(&error, Error::Config(message) if !message.contains("hunter2")), "{error}");
+    }
+    assert!(!format!("{:?}", StoreConfig { secret_key: Some("hunter2".to_owned()), ..valid() }).contains("hunter2"));
+}
+
+#[tokio::test]
+async fn brief_faults_are_retried() {
+    let (s3, store) = mock();
+    for fault in [Fault::Down, Fault::Throttle, Fault::LoseResponse] {
+        s3.inject_times(Op::Put, "", fault, 1);
+        s3.inject_times(Op::Get, "", fault, 1);
+        store.put("key", format!("{fault:?}").into()).await.unwrap();
+        assert_eq!(store.get("key").await.unwrap(), format!("{fault:?}"));
+    }
+    assert_eq!((s3.faults_applied(), store.stats().errors), (6, 0));
+}
+
+#[tokio::test]
+async fn a_conditional_write_whose_response_is_lost_succeeds() {
+    let (s3, store) = mock();
+    s3.inject_times(Op::Put, "", Fault::LoseResponse, 1);
+    store.create("owner", "mine".into()).await.unwrap();
+    assert!(matches!(store.create("owner", "other".into()).await, Err(Error::AlreadyExists { .. })));
+}
+
+#[tokio::test]
+async fn a_lasting_fault_is_reported_with_its_cause_until_a_request_succeeds() {
+    let (s3, store) = mock();
+    s3.inject(Op::Any, "", Fault::Throttle);
+    let (got, listed) = tokio::join!(store.get("key"), store.list(""));
+    assert!(matches!(got, Err(Error::Unavailable { .. })) && listed.is_err());
+    assert!(store.stats().last_error.unwrap().contains("SlowDown"));
+    s3.heal();
+    store.put("key", Bytes::new()).await.unwrap();
+    assert_eq!((store.stats().errors, store.stats().last_error), (2, None));
+}
+
+#[tokio::test]
+async fn a_missing_bucket_is_not_a_missing_object() {
+    let s3 = MockS3::start().unwrap();
+    let store = Store::open(&StoreConfig { url: "s3://other/prefix".to_owned(), ..s3.config() }).unwrap();
+    let errors = [store.get("key").await.err(), store.delete("key").await.err(), store.list("").await.err()];
+    for error in errors {
+        assert!(
+            matches!(&error, Some(Error::Unavailable { reason, .. }) if reason.contains("NoSuchBucket")),
+            "{error:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_listing_continues_over_pages() {
+    let (s3, store) = mock();
+    (0..1001).for_each(|n| s3.set_object(&format!("{n:04}/object"), Some(Bytes::new())));
+    assert_eq!(keys(&store, "").await, s3.keys());
+    assert_eq!((store.list_dirs("").await.unwrap().len(), s3.requests(Op::List)), (1001, 4));
+}
