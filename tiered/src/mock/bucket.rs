@@ -150,9 +150,10 @@ impl Bucket {
 
     fn get(&self, request: &S3Request) -> Response<Bytes> {
         let Some(object) = self.objects.get(&request.key) else { return error(StatusCode::NOT_FOUND, "NoSuchKey") };
-        let Some(range) = request.header("range") else {
-            return respond(StatusCode::OK, object.version, object.bytes.clone());
-        };
+        let modified = object.modified.strftime("%a, %d %b %Y %H:%M:%S GMT").to_string();
+        let mut response = respond(StatusCode::OK, object.version, object.bytes.clone());
+        response.headers_mut().insert("last-modified", modified.parse().expect("a date is valid in a header"));
+        let Some(range) = request.header("range") else { return response };
         let len = object.bytes.len();
         let bounds = range.strip_prefix("bytes=").and_then(|range| range.split_once('-'));
         let bounds = bounds.and_then(|(first, last)| Some((first.parse::<usize>().ok()?, last.parse::<usize>().ok()?)));
@@ -160,7 +161,8 @@ impl Bucket {
             return error(StatusCode::RANGE_NOT_SATISFIABLE, "InvalidRange");
         };
         let last = last.min(len - 1);
-        let mut response = respond(StatusCode::PARTIAL_CONTENT, object.version, object.bytes.slice(first..=last));
+        *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+        *response.body_mut() = object.bytes.slice(first..=last);
         let value = format!("bytes {first}-{last}/{len}").parse().expect("numbers are valid in a header");
         response.headers_mut().insert("content-range", value);
         response

@@ -145,7 +145,10 @@ impl StoreConfig {
     }
 
     fn azure(&self, container: &str) -> object_store::Result<Arc<dyn ObjectStore>> {
-        let mut builder = MicrosoftAzureBuilder::from_env().with_container_name(container).with_retry(self.retry());
+        // A token or a credential type in the environment would override the key in the settings.
+        let has_key = self.access_key.is_some() && self.secret_key.is_some();
+        let builder = if has_key { MicrosoftAzureBuilder::new() } else { MicrosoftAzureBuilder::from_env() };
+        let mut builder = builder.with_container_name(container).with_retry(self.retry());
         if let Some(endpoint) = &self.endpoint {
             builder = builder.with_endpoint(endpoint.clone());
         }

@@ -56,6 +56,21 @@ async fn a_directory_behaves_like_a_bucket() {
     check_contract(&store).await;
 }
 
+/// Simple uploads and downloads are alike at all providers, so the mock can serve them.
+#[tokio::test]
+async fn google_and_azure_use_the_configured_endpoint_and_keys() {
+    let s3 = MockS3::start().unwrap();
+    let google = r#"{"private_key": "", "private_key_id": "", "client_email": "", "disable_oauth": true}"#;
+    for (scheme, secret_key) in [("gs", google), ("az", "c2VjcmV0")] {
+        let (url, secret_key) = (format!("{scheme}://bucket/prefix"), Some(secret_key.to_owned()));
+        let store = Store::open(&StoreConfig { url, secret_key, ..s3.config() }).unwrap();
+        store.put(scheme, "value".into()).await.unwrap();
+        assert_eq!(s3.object(scheme).unwrap(), "value");
+        assert_eq!(store.get_range(scheme, 5, 1..3).await.unwrap(), "al");
+        assert!(matches!(store.get("missing").await, Err(Error::NotFound { .. })));
+    }
+}
+
 #[test]
 fn invalid_settings_are_rejected_without_showing_secrets() {
     for url in ["s3://b", "s3://b/p/q/", "gs://b/p", "az://c/p", "file:///var/tiered"] {
