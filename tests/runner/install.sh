@@ -65,6 +65,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     extended)
       for part in zookeeper kafka chaos secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka
       for name in $(names clients | except "${soak_clients[@]}"); do installers clients "$name"; done
+      echo tests/clients/seaweedfs
       installers examples "${extended_examples[@]}" ;;
     compiled) echo 'tests/clients/rust-rdkafka-0.39.0/workload install'; installers suites ;;
     soak)

@@ -2,5 +2,6 @@
 
 mod reads;
 mod restore;
+mod seaweedfs;
 mod support;
 mod sweeper;
