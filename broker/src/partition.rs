@@ -2,6 +2,7 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log.
+//! - `tiered`, `head_check` (pure): the head in tiered storage, and what a replica does if its log lacks tiered records.
 //! - `mirror`: a leader that appends the batches of another cluster.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `tiered_reads`: reads of the records that only the object store has.
@@ -32,6 +33,7 @@ mod fetcher_link;
 mod flush_scheduler;
 mod flusher;
 pub mod follower;
+pub mod head_check;
 mod lag_watch;
 pub mod leader;
 mod location;
@@ -42,14 +44,15 @@ pub(crate) mod retained_sets;
 mod role;
 mod stall;
 pub mod throttle;
+pub(crate) mod tiered;
 pub(crate) mod tiered_reads;
 pub(crate) mod traffic;
 pub(crate) mod validation;
 mod view;
 mod workers;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
@@ -137,6 +140,8 @@ pub struct Partition {
     /// The configuration asks for syncs that nobody waits for.
     flushes: AtomicBool,
     mirror: MirrorGate,
+    /// Set once the partition is or was tiered.
+    tier: OnceLock<Box<tiered::Tier>>,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
@@ -197,6 +202,7 @@ impl Partition {
             flushes: AtomicBool::new(asks_for_flushes(&config)),
             mirror: MirrorGate::new(config.mirror),
             config: ArcSwap::new(config),
+            tier: OnceLock::new(),
             replicated_offset: AtomicI64::new(0),
             is_lag_watched: AtomicBool::new(false),
             fetcher_link: Mutex::default(),

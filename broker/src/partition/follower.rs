@@ -35,6 +35,8 @@ pub struct Answer {
 pub enum Refusal {
     /// The offset asked for is not one of the leader's log.
     OutOfRange,
+    /// The leader has the requested offset only in tiered storage.
+    MovedToTieredStorage,
     /// The leader is in a newer epoch: the metadata will tell.
     FencedEpoch,
     /// The leader has not heard yet that it leads in this epoch, or does not lead, or the partition is unknown there, or
@@ -52,6 +54,8 @@ pub enum NextStep {
     /// The leader has deleted the records that are here or come next: drop everything, and go on at this offset, its log
     /// start.
     RestartAt(i64),
+    /// Drop everything, and continue at the end of the tiered records.
+    RestartAtTieredEnd,
     /// Ask again after a while.
     BackOff,
     /// Ask no more in this epoch.
@@ -63,6 +67,7 @@ pub enum NextStep {
 pub fn judge(answer: &Answer, log: &impl EndOfLog, same: i64) -> NextStep {
     let end = match (answer.error, answer.diverging) {
         (Some(Refusal::OutOfRange), _) if answer.log_start > log.end() => return NextStep::RestartAt(answer.log_start),
+        (Some(Refusal::MovedToTieredStorage), _) => return NextStep::RestartAtTieredEnd,
         (Some(Refusal::FencedEpoch), _) => return NextStep::AwaitMetadata,
         (Some(Refusal::OutOfRange | Refusal::NotYet(_)), _) => return NextStep::BackOff,
         (None, Some(diverging)) => truncation_point(diverging, log),

@@ -119,6 +119,8 @@ pub(crate) enum ReadFailure {
     Deleted,
     /// This log is corrupt, and the follower may have the only intact copy.
     Quarantined,
+    /// A follower requested an offset that is only in tiered storage.
+    MovedToTieredStorage,
     /// A follower gets the log start offset, at which it can resume.
     OutOfRange {
         log_start_offset: Option<i64>,
@@ -252,7 +254,7 @@ impl Partition {
         }
         read_records(log, params, limit, false, read).map_err(|error| match error {
             ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
-            ReadError::NotLocal { .. } => ReadFailure::NotLocal,
+            ReadError::NotLocal { .. } => ReadFailure::MovedToTieredStorage,
             ReadError::Storage(error) => ReadFailure::Records(error),
         })?;
         if !read.records.is_empty() {

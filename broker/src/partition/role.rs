@@ -9,7 +9,7 @@ use std::sync::atomic::AtomicBool;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Log, StorageError};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::fetch_waiters::UNKNOWN_BYTES;
 use super::leader::{Answer, FetchRefused, Follower, Leader, Proposal, Surroundings};
@@ -136,11 +136,23 @@ impl Partition {
         if before.follows(leader, image.leader_epoch) {
             return self.task_of(&before);
         }
-        let changing = self.changing_role.lock();
-        let before = self.role.load_full();
+        self.change_role(self.changing_role.lock(), view, image, leader)
+    }
+
+    /// [`Partition::update_role`] under its lock. A new leader whose log lacks tiered records waits as if there were no leader.
+    pub(super) fn change_role(
+        self: &Arc<Self>,
+        changing: MutexGuard<'_, ()>,
+        view: &Arc<View>,
+        image: &PartitionImage,
+        leader: i32,
+    ) -> RoleTask {
+        let (node, before) = (view.node(), self.role.load_full());
         if image.leader_epoch < before.epoch {
             return self.task_of(&before);
         }
+        let is_new_leader = leader == node && (before.leader, before.epoch) != (node, image.leader_epoch);
+        let leader = if is_new_leader && self.defers_leadership(image) { PartitionImage::NO_LEADER } else { leader };
         let is_same = image.leader_epoch == before.epoch && leader == before.leader;
         let kind = if leader != node {
             Kind::Following
@@ -194,6 +206,7 @@ impl Partition {
         self.wake_fetches();
         self.sync_if_no_followers();
         self.update_replicas();
+        self.check_log_start();
         task
     }
 
@@ -590,7 +603,7 @@ impl Partition {
         Ok(follows)
     }
 
-    fn follows_in(&self, epoch: i32) -> bool {
+    pub(super) fn follows_in(&self, epoch: i32) -> bool {
         let role = self.role.load();
         role.epoch == epoch && !role.leads()
     }

@@ -76,6 +76,9 @@ pub struct View {
     has_isr_requests: Notify,
     role_tasks: Mutex<RoleTasks>,
     has_role_tasks: Notify,
+    /// Tiered partitions whose logs are not in line with their heads.
+    tier_steps: Mutex<Vec<Weak<Partition>>>,
+    has_tier_steps: Notify,
     /// Of what this broker sends to replicas that are throttled.
     pub(crate) sent: Throttle,
     /// Partitions that this broker leads and where writers wait for followers.
@@ -112,6 +115,8 @@ impl View {
             has_isr_requests: Notify::new(),
             role_tasks: Mutex::default(),
             has_role_tasks: Notify::new(),
+            tier_steps: Mutex::default(),
+            has_tier_steps: Notify::new(),
             sent: Throttle::default(),
             waited_for: Mutex::default(),
             has_waits: Notify::new(),
@@ -300,6 +305,22 @@ impl View {
     pub(crate) fn set_role_task(&self, partition: &Arc<Partition>, task: RoleTask) {
         self.role_tasks.lock().insert((partition.topic_id(), partition.index()), (partition.clone(), task));
         self.has_role_tasks.notify_one();
+    }
+
+    pub(super) fn queue_tier_steps(&self, partition: &Arc<Partition>) {
+        self.tier_steps.lock().push(Arc::downgrade(partition));
+        self.has_tier_steps.notify_one();
+    }
+
+    /// Waits for partitions that need a task for [`Partition::next_tier_step`]. Cancel-safe.
+    pub(crate) async fn tier_steps(&self) -> Vec<Arc<Partition>> {
+        loop {
+            let queued = std::mem::take(&mut *self.tier_steps.lock());
+            if !queued.is_empty() {
+                return queued.iter().filter_map(Weak::upgrade).collect();
+            }
+            self.has_tier_steps.notified().await;
+        }
     }
 
     pub(crate) fn watch_waits(&self, partition: &Arc<Partition>) {

@@ -235,6 +235,10 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
             tracing::info!(%topic, partition = index, end, offset, "truncating the whole log and resuming at the leader's log start offset: the leader has deleted the records before it");
             truncation(offset, true)
         }
+        NextStep::RestartAtTieredEnd => {
+            partition.moved_to_tiered_storage(*epoch);
+            RoundResult::BackOff
+        }
         NextStep::BackOff | NextStep::AwaitMetadata => {
             tracing::debug!(%topic, partition = index, epoch, error = %reason(data.error_code, None), "the leader returned a fetch error for the partition");
             RoundResult::BackOff
@@ -363,6 +367,7 @@ fn refusal(code: i16) -> Option<Refusal> {
     match ResponseError::try_from_code(code) {
         None if code == 0 => None,
         Some(ResponseError::OffsetOutOfRange) => Some(Refusal::OutOfRange),
+        Some(ResponseError::OffsetMovedToTieredStorage) => Some(Refusal::MovedToTieredStorage),
         Some(ResponseError::FencedLeaderEpoch) => Some(Refusal::FencedEpoch),
         _ => Some(Refusal::NotYet(code)),
     }

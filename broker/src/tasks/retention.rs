@@ -111,11 +111,34 @@ impl Round<'_> {
             let hosted = registry.topic(log.topic()).and_then(|topic| topic.partition(log.partition()).ok());
             let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), &log)) else { continue };
             match outlook {
+                Ok(_) if log.tiering().is_some() => self.enforce_local(partition),
                 Ok(outlook) => found.push((partition.clone(), outlook)),
                 Err(error) => self.failed(partition, &error),
             }
         }
         found
+    }
+
+    /// Applies the local retention of a tiered partition. Its records stay readable, so no group loses or holds any.
+    fn enforce_local(&self, partition: &Arc<Partition>) {
+        let log = partition.log();
+        let dropped = match log.retain(self.now_ms, Hold::NONE) {
+            Ok(retained) => retained.dropped,
+            Err(_) if log.is_deleted() || !self.is_online(partition) => return,
+            Err(error) => return self.failed(partition, &error),
+        };
+        // Tiering may have been disabled meanwhile.
+        partition.check_log_start();
+        if dropped.is_empty() {
+            return;
+        }
+        for segment in &dropped {
+            self.broker.metrics.segment_deleted(segment.reason, segment.bytes);
+        }
+        tracing::info!(
+            topic = %partition.topic(), partition = partition.index(), segments = dropped.len(),
+            local_start = log.local_start_offset(), "local retention deleted tiered segments"
+        );
     }
 
     fn failed(&self, partition: &Partition, error: &jackdaw_storage::StorageError) {

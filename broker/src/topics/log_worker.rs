@@ -84,6 +84,7 @@ impl Hosting {
                     if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
                         partition.set_config(topic.config.clone());
                     }
+                    partition.set_head(&self.view, update.registry.image.tiered.head(topic.id(), index as i32));
                     partition.update_role(&self.view, &topic.image.partitions[index]);
                     partition.sync_soon();
                     topic.creating.remove(&index);

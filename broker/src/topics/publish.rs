@@ -9,6 +9,7 @@ use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
 use jackdaw_broker_core::metadata::mirrors::{MirrorState, Mirrors};
+use jackdaw_broker_core::metadata::tiered::Tiered;
 use uuid::Uuid;
 
 use super::dynamic::layers;
@@ -61,10 +62,17 @@ impl Hosting {
         };
         // Deletions first: they reserve the names that recreated topics need.
         topics.iter().filter(|id| image.topic_by_id(**id).is_none()).for_each(|id| update.remove(*id));
+        // Before the roles: a new leader compares its log with the head.
+        for (id, index, head) in image.tiered.changed_since(&before.tiered) {
+            if let Some(open) = update.registry.topic_by_id(id).and_then(|topic| topic.partition(index).ok()) {
+                open.set_head(&self.view, Some(head));
+            }
+        }
         let mut opener = Opener {
             update: &mut update,
             found,
             mirrors: &image.mirrors,
+            tiered: &image.tiered,
             defaults: None,
             new_defaults,
             brokers_changed: touched.everything || may_recreate_now,
@@ -103,6 +111,7 @@ struct Opener<'a, 'u> {
     update: &'a mut Update<'u>,
     found: &'a mut FoundLogs,
     mirrors: &'a Mirrors,
+    tiered: &'a Tiered,
     /// The settings that all topics without overrides share, once one needs them.
     defaults: Option<Arc<TopicConfig>>,
     new_defaults: bool,
@@ -143,7 +152,10 @@ impl Opener<'_, '_> {
                 (0..image.partitions.len()).map(|index| topic.hosted.get(index).cloned().flatten()).collect();
         }
         if same_config.is_none() {
-            topic.partitions().for_each(|partition| partition.set_config(topic.config.clone()));
+            for partition in topic.partitions() {
+                partition.set_config(topic.config.clone());
+                partition.set_head(&self.update.hosting.view, self.tiered.head(image.id, partition.index()));
+            }
         }
         let settles_all = same_config.is_none() || self.brokers_changed;
         for (index, partition) in image.partitions.iter().enumerate() {
@@ -204,6 +216,7 @@ impl Opener<'_, '_> {
                 let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
                 let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
                 let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
+                open.set_head(&hosting.view, self.tiered.head(topic.id(), index as i32));
                 open.update_role(&hosting.view, &topic.image.partitions[index]);
                 if is_new {
                     open.sync_soon();

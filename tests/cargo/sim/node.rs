@@ -444,6 +444,7 @@ impl Node {
                 self.high_watermarks[partition] = offset;
                 Ok(false)
             }
+            NextStep::RestartAtTieredEnd => Err(format!("partition {partition} is not tiered")),
             NextStep::Append | NextStep::BackOff | NextStep::AwaitMetadata => Ok(false),
         }
     }

@@ -1,0 +1,258 @@
+//! A replica of a tiered partition: its head, and the steps that bring its log in line with that head.
+//!
+//! The thread that publishes metadata only records the head. Steps wait for a disk or the object store, so a task runs them
+//! (`replication/tiered.rs`). A new leader whose log lacks tiered records has no role until its steps are done.
+
+use std::sync::Arc;
+
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, Tiering};
+use parking_lot::Mutex;
+
+use super::head_check::{HeadCheck, check_head};
+use super::{Partition, View};
+
+/// What a partition keeps once it has been tiered.
+pub(super) struct Tier {
+    view: Arc<View>,
+    state: Mutex<State>,
+}
+
+#[derive(Clone, Default)]
+struct State {
+    head: Option<Head>,
+    /// The metadata in which this broker is the leader, until it takes that role.
+    deferred: Option<PartitionImage>,
+    /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE.
+    moved_in: Option<i32>,
+    /// A task is running the steps, or will be.
+    has_task: bool,
+    /// Something changed since that task last chose a step.
+    has_changed: bool,
+}
+
+/// One step towards the head.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TierStep {
+    /// Raise the log start offset.
+    RaiseStart(i64),
+    /// [`HeadCheck::RestartAt`], before this broker leads in `epoch`.
+    RestartAt { epoch: i32, offset: i64 },
+    /// Drop the log and continue at the tiered end, as a follower in `epoch` or before leading in it.
+    RestartAtTieredEnd { epoch: i32, head: Head },
+    /// Append the lost markers of tiered transactions, before this broker leads in `epoch`.
+    EndTransactions { epoch: i32, head: Head },
+    /// Take the deferred leadership.
+    Lead,
+}
+
+impl TierStep {
+    /// The head whose [`Footer`] the step needs.
+    pub(crate) fn needs_footer(&self) -> Option<&Head> {
+        match self {
+            TierStep::RestartAtTieredEnd { head, .. } | TierStep::EndTransactions { head, .. } => Some(head),
+            TierStep::RaiseStart(_) | TierStep::RestartAt { .. } | TierStep::Lead => None,
+        }
+    }
+}
+
+/// What the last tiered object records about its end.
+pub(crate) struct Footer {
+    pub(crate) end: Boundary,
+    pub(crate) aborted: Vec<AbortedTxn>,
+}
+
+/// The next step of a replica that is to lead in `epoch`; `None` if it may lead.
+fn step_before_leading(log: &Log, head: &Head, epoch: i32) -> Option<TierStep> {
+    match check_head(head, log.log_end_offset(), |offset| log.epoch_at(offset)) {
+        HeadCheck::RestartAt(offset) => Some(TierStep::RestartAt { epoch, offset }),
+        HeadCheck::RestartAtTieredEnd => Some(TierStep::RestartAtTieredEnd { epoch, head: head.clone() }),
+        HeadCheck::Matches if !head.is_empty() && log.has_open_transaction_before(head.end) => {
+            Some(TierStep::EndTransactions { epoch, head: head.clone() })
+        }
+        HeadCheck::Matches => None,
+    }
+}
+
+impl Partition {
+    /// The partition's head, as of the last published metadata.
+    pub(crate) fn head(&self) -> Option<Head> {
+        self.tier.get()?.state.lock().head.clone()
+    }
+
+    /// Applies the head and the topic's settings of tiering. To be called after either changes, and before
+    /// [`Partition::update_role`] with the same metadata.
+    pub(crate) fn set_head(self: &Arc<Self>, view: &Arc<View>, head: Option<&Head>) {
+        let remote = self.with_config(|config| {
+            config.remote.enabled.then(|| Tiering {
+                tiered_end: head.filter(|head| !head.is_empty()).map_or(0, |head| head.end),
+                local_retention_ms: config.remote.local_retention_ms,
+                local_retention_bytes: config.remote.local_retention_bytes,
+                upload_age_ms: if config.remote.uploads() { config.remote.upload_max_age_ms } else { -1 },
+            })
+        });
+        let has_remote_part = || self.on_log(|log| log.local_start_offset() > log.log_start_offset());
+        if remote.is_none() && head.is_none() && self.tier.get().is_none() && !has_remote_part() {
+            return;
+        }
+        let tier = self.tier.get_or_init(|| Box::new(Tier { view: view.clone(), state: Mutex::default() }));
+        // First, so that a reader finds the head of every record that has left the disk.
+        tier.state.lock().head = head.cloned();
+        self.on_log(|log| log.set_tiering(remote));
+        self.check_log_start();
+    }
+
+    /// Schedules a [`TierStep::RaiseStart`] if one is due.
+    pub(crate) fn check_log_start(self: &Arc<Self>) {
+        if self.start_to_raise().is_some() {
+            self.schedule_steps(|_| {});
+        }
+    }
+
+    fn start_to_raise(&self) -> Option<i64> {
+        self.tier.get()?;
+        let log = self.log();
+        // Before the head: segments that are deleted under a later head stay readable.
+        let local_start = log.local_start_offset();
+        let head = self.head().unwrap_or_default();
+        // A follower takes its log start offset from the leader, once it knows that their logs agree.
+        let committed = if self.is_leader() { head.log_start } else { 0 };
+        let start = if head.is_empty() { committed.max(local_start) } else { committed };
+        Some(start.min(log.high_watermark())).filter(|start| *start > log.log_start_offset())
+    }
+
+    /// The leader of `epoch` has the next records of this follower only in tiered storage.
+    pub(crate) fn moved_to_tiered_storage(self: &Arc<Self>, epoch: i32) {
+        self.schedule_steps(|state| state.moved_in = Some(epoch));
+    }
+
+    /// Whether this broker must not take the leadership in `image` yet. The caller holds `changing_role`.
+    pub(super) fn defers_leadership(self: &Arc<Self>, image: &PartitionImage) -> bool {
+        let Some(tier) = self.tier.get() else { return false };
+        let (log, head) = (self.log(), self.head().unwrap_or_default());
+        // A corrupt log cannot restart, and the controller elects another replica.
+        if log.quarantine().is_none() && step_before_leading(&log, &head, image.leader_epoch).is_some() {
+            self.schedule_steps(|state| state.deferred = Some(image.clone()));
+            return true;
+        }
+        tier.state.lock().deferred = None;
+        self.on_log(|log| log.set_high_watermark(head.next_offset()));
+        false
+    }
+
+    fn schedule_steps(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+        let Some(tier) = self.tier.get() else { return };
+        let mut state = tier.state.lock();
+        change(&mut state);
+        state.has_changed = true;
+        if !std::mem::replace(&mut state.has_task, true) {
+            tier.view.queue_tier_steps(self);
+        }
+    }
+
+    /// The step to run next. After `None`, the next change queues the partition again. May wait for the append lock.
+    pub(crate) fn next_tier_step(&self) -> Option<TierStep> {
+        let tier = self.tier.get()?;
+        loop {
+            let state = {
+                let mut state = tier.state.lock();
+                state.has_changed = false;
+                state.clone()
+            };
+            if let Some(step) = self.step_for(state) {
+                return Some(step);
+            }
+            let mut state = tier.state.lock();
+            if !state.has_changed {
+                state.has_task = false;
+                return None;
+            }
+        }
+    }
+
+    fn step_for(&self, state: State) -> Option<TierStep> {
+        // A deferred leadership is recorded before the role changes.
+        let _role_stays = self.changing_role.lock();
+        let (log, head) = (self.log(), state.head.unwrap_or_default());
+        if log.is_deleted() || log.quarantine().is_some() || !log.flusher().dir().is_online() {
+            return None;
+        }
+        if let Some(image) = state.deferred.filter(|image| self.follows_in(image.leader_epoch)) {
+            return Some(step_before_leading(&log, &head, image.leader_epoch).unwrap_or(TierStep::Lead));
+        }
+        // With an older head than the leader's, the follower fetches again and gets the same error.
+        let is_behind = !head.is_empty() && log.log_end_offset() < head.end;
+        match state.moved_in.filter(|epoch| is_behind && self.follows_in(*epoch)) {
+            Some(epoch) => Some(TierStep::RestartAtTieredEnd { epoch, head }),
+            None => self.start_to_raise().map(TierStep::RaiseStart),
+        }
+    }
+
+    /// Runs a step, unless the role has changed since it was chosen. Waits for the disk.
+    pub(crate) fn run_tier_step(
+        self: &Arc<Self>,
+        step: &TierStep,
+        footer: Option<&Footer>,
+        now_ms: i64,
+    ) -> Result<(), AppendError> {
+        let Some(tier) = self.tier.get() else { return Ok(()) };
+        let (log, topic, partition) = (self.log(), &*self.topic, self.index);
+        if let TierStep::RaiseStart(offset) = step {
+            let raised = log.follow_log_start(*offset);
+            self.wake_fetches();
+            self.notify_fetcher();
+            return Ok(raised.map(drop)?);
+        }
+        let changing = self.changing_role.lock();
+        let end = log.log_end_offset();
+        match (step, footer) {
+            (TierStep::Lead, _) => {
+                let deferred = tier.state.lock().deferred.take();
+                if let Some(image) = deferred {
+                    self.change_role(changing, &tier.view, &image, image.leader);
+                }
+                return Ok(());
+            }
+            (TierStep::RestartAt { epoch, offset }, _) if self.follows_in(*epoch) => {
+                log.restart_at(*offset, *offset)?;
+                tracing::info!(topic, partition, end, offset, "restarted the log at the committed log start offset");
+            }
+            (TierStep::RestartAtTieredEnd { epoch, head }, Some(footer)) if self.follows_in(*epoch) => {
+                let is_follower = self.leader_and_epoch().0 != PartitionImage::NO_LEADER;
+                // The leader has counted what a follower fetched meanwhile as replicated.
+                if !is_follower || end < head.end {
+                    log.restart_at_tiered(*epoch, head.log_start, &footer.end)?;
+                    report_restart(self, is_follower, end, head);
+                }
+                tier.state.lock().moved_in = None;
+            }
+            (TierStep::EndTransactions { epoch, head }, Some(footer)) if self.follows_in(*epoch) => {
+                log.end_tiered_transactions(head.end, &footer.aborted, *epoch, now_ms)?;
+                log.flush()?;
+                tracing::info!(topic, partition, "wrote the missing markers of tiered transactions");
+            }
+            _ => {}
+        }
+        drop(changing);
+        self.wake_fetches();
+        self.notify_fetcher();
+        Ok(())
+    }
+}
+
+fn report_restart(replica: &Partition, is_follower: bool, end: i64, head: &Head) {
+    let (topic, partition, tiered_end) = (&**replica.topic(), replica.index(), head.end);
+    if is_follower || end == 0 {
+        tracing::info!(topic, partition, end, tiered_end, "the log continues at the end of the tiered records");
+    } else {
+        tracing::warn!(
+            topic,
+            partition,
+            end,
+            tiered_end,
+            "the new leader lacks tiered records after an unclean leader election: discarded its local log, and continuing \
+             at the end of the tiered records"
+        );
+    }
+}

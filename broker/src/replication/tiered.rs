@@ -1,0 +1,101 @@
+//! Runs the steps that bring the logs of tiered partitions in line with their heads (`partition/tiered.rs`).
+//!
+//! Each partition with steps has a task, so a failing object delays no other partition.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_storage::Boundary;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+
+use crate::broker::Broker;
+use crate::partition::Partition;
+use crate::partition::tiered::{Footer, TierStep};
+
+/// The footers that are downloaded or held at once.
+const FOOTERS_MAX: usize = 64;
+/// The threads that steps occupy at once.
+const THREADS_MAX: usize = 16;
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+
+struct Steps {
+    broker: Arc<Broker>,
+    footers: Semaphore,
+    threads: Semaphore,
+}
+
+/// Runs until its task is dropped.
+pub(super) async fn run(broker: Arc<Broker>) {
+    let steps = Arc::new(Steps { broker, footers: Semaphore::new(FOOTERS_MAX), threads: Semaphore::new(THREADS_MAX) });
+    let mut tasks = JoinSet::new();
+    loop {
+        tokio::select! {
+            queued = steps.broker.topics.view().tier_steps() => {
+                for partition in queued {
+                    tasks.spawn(steps.clone().run_all(partition));
+                }
+            }
+            Some(_) = tasks.join_next() => {}
+        }
+    }
+}
+
+impl Steps {
+    async fn run_all(self: Arc<Self>, partition: Arc<Partition>) {
+        let (mut pause, mut reported) = (FIRST_PAUSE, false);
+        while let Some(Some(step)) = self.blocking(&partition, |partition| partition.next_tier_step()).await {
+            let Err(error) = self.run_one(&partition, step).await else {
+                (pause, reported) = (FIRST_PAUSE, false);
+                continue;
+            };
+            // Errors of the store differ in their timings, so only the first of a series is logged.
+            if !std::mem::replace(&mut reported, true) && !partition.log().is_deleted() {
+                tracing::warn!(
+                    topic = %partition.topic(), partition = partition.index(), %error,
+                    "cannot bring the replica in line with tiered storage; retrying"
+                );
+            }
+            tokio::time::sleep(pause).await;
+            pause = (2 * pause).min(LONGEST_PAUSE);
+        }
+    }
+
+    async fn run_one(&self, partition: &Arc<Partition>, step: TierStep) -> Result<(), String> {
+        let (_permit, footer) = match step.needs_footer() {
+            Some(head) => (self.footers.acquire().await.ok(), Some(self.footer(partition, head).await?)),
+            None => (None, None),
+        };
+        let now_ms = self.broker.clock.now_ms();
+        let done = self.blocking(partition, move |partition| partition.run_tier_step(&step, footer.as_ref(), now_ms));
+        done.await.ok_or("the step was interrupted")?.map_err(|error| error.to_string())
+    }
+
+    async fn footer(&self, partition: &Partition, head: &Head) -> Result<Footer, String> {
+        let remote = &self.broker.tiering.as_ref().ok_or("remote.log.storage.url is not set on this broker")?.remote;
+        let view = crate::tiering::view(partition.topic_id(), partition.index(), head);
+        let view = view.ok_or("the head has no valid manifest id")?;
+        let manifest = remote.manifest(view.partition, view.manifest).await.map_err(|error| error.to_string())?;
+        let last = manifest.last().filter(|last| last.end_offset == head.end);
+        let last = last.ok_or_else(|| format!("manifest {} does not end at offset {}", view.manifest, head.end))?;
+        let (state, aborted) =
+            tokio::try_join!(remote.end_state(view.partition, last), remote.aborted(view.partition, last))
+                .map_err(|error| error.to_string())?;
+        Ok(Footer {
+            end: Boundary { offset: head.end, epochs: state.epochs, producers: state.producers.to_vec() },
+            aborted,
+        })
+    }
+
+    /// `None` at shutdown, or after a panic, which the panic hook has logged.
+    async fn blocking<T: Send + 'static>(
+        &self,
+        partition: &Arc<Partition>,
+        work: impl FnOnce(&Arc<Partition>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (_permit, partition) = (self.threads.acquire().await, partition.clone());
+        tokio::task::spawn_blocking(move || work(&partition)).await.ok()
+    }
+}
