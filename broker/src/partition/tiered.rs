@@ -77,7 +77,7 @@ fn step_before_leading(log: &Log, head: &Head, epoch: i32) -> Option<TierStep> {
 
 impl Partition {
     /// The partition's head, as of the last published metadata.
-    pub(crate) fn head(&self) -> Option<Head> {
+    fn head(&self) -> Option<Head> {
         self.tier.get()?.state.lock().head.clone()
     }
 

@@ -1,6 +1,7 @@
 //! Tiered storage: the older records of a topic are stored in a bucket.
 
 mod reads;
+mod replicas;
 mod restore;
 mod seaweedfs;
 mod support;

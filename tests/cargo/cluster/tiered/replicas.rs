@@ -1,0 +1,165 @@
+//! Replicas of a tiered partition: restarts, new followers, unclean elections, rolling by age, and disabling.
+
+use std::path::Path;
+
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
+use jackdaw_test_support::{Cluster, requests, transactions};
+
+use super::support::{
+    Bucket, EARLIEST, EARLIEST_LOCAL, TIERED, assert_history, fill, listed, record, tiered_topic, until,
+    wait_local_start, wait_tiered,
+};
+
+const TOPIC: &str = "history";
+const LEADER: i32 = 2;
+const FOLLOWER: i32 = 3;
+const OFFSET_OUT_OF_RANGE: i16 = 1;
+
+/// Node 1 is the only voter, and two brokers have the replicas of the topic.
+fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> Cluster {
+    let cluster = bucket.cluster(1).and_brokers(2).set("transaction.partition.verification.enable", false).start();
+    let mut request = requests::create_request(TOPIC, -1, &[TIERED, &[("min.insync.replicas", "1")], configs].concat());
+    let replicas = CreatableReplicaAssignment::default().with_broker_ids(vec![LEADER.into(), FOLLOWER.into()]);
+    (request.topics[0].replication_factor, request.topics[0].assignments) = (-1, vec![replicas]);
+    cluster.wait_for("the topic", |cluster| (cluster.ask(1, 7, &request)?.topics[0].error_code == 0).then_some(()));
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    wait_serving(&cluster, LEADER);
+    cluster
+}
+
+/// Waits until the node leads, and returns its high watermark.
+fn wait_serving(cluster: &Cluster, node: i32) -> i64 {
+    cluster.wait_for("the leader to serve", |cluster| cluster.high_watermark(node, TOPIC, 0))
+}
+
+/// The base offset of the first segment in a data directory.
+fn first_segment(data_dir: &Path) -> i64 {
+    let files = std::fs::read_dir(data_dir.join(format!("{TOPIC}-0"))).unwrap().flatten();
+    files.filter_map(|file| file.file_name().to_str()?.strip_suffix(".log")?.parse().ok()).min().unwrap()
+}
+
+#[test]
+fn a_restart_keeps_the_log_start_offset_below_the_local_start() {
+    let bucket = Bucket::new();
+    let mut broker = bucket.broker().start();
+    let local_start = tiered_topic(&mut broker.client(), TOPIC, 50);
+    for is_killed in [true, false] {
+        if is_killed {
+            broker.kill();
+        } else {
+            broker.stop();
+        }
+        broker.start_again();
+        let mut client = broker.client();
+        wait_local_start(&mut client, TOPIC, 0, local_start);
+        assert_eq!(listed(&mut client, TOPIC, 0, EARLIEST).offset, 0);
+        assert_history(&mut client, TOPIC, 0, 0..50);
+    }
+}
+
+#[test]
+fn an_empty_follower_copies_only_the_local_tail_and_can_lead_with_the_whole_history() {
+    let bucket = Bucket::new();
+    let mut cluster = two_replicas(&bucket, &[]);
+    let mut client = cluster.client(LEADER);
+    let (id, epoch) = requests::producer_id(&mut client);
+    let idempotent = record(0).producer(id, epoch, 0);
+    assert_eq!(requests::produce(&mut client, TOPIC, 0, &idempotent), 0);
+    fill(&mut client, TOPIC, 0, 1..50);
+    let local_start = wait_local_start(&mut client, TOPIC, 0, 35);
+    until("the follower's local retention", || (first_segment(cluster.data_dir(FOLLOWER)) >= 30).then_some(()));
+    // From here on, segments stay, so the follower's disk shows what it has copied.
+    requests::alter_topic(&mut client, TOPIC, &[("local.retention.bytes", "-1")]);
+
+    cluster.stop(FOLLOWER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER]);
+    cluster.wipe(FOLLOWER);
+    fill(&mut client, TOPIC, 0, 50..55);
+    cluster.start_node(FOLLOWER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    assert!(first_segment(cluster.data_dir(FOLLOWER)) >= local_start);
+
+    cluster.stop(LEADER);
+    assert_eq!(wait_serving(&cluster, FOLLOWER), 55);
+    let mut client = cluster.client(FOLLOWER);
+    assert_eq!(listed(&mut client, TOPIC, 0, EARLIEST).offset, 0);
+    assert_history(&mut client, TOPIC, 0, 0..55);
+    assert_eq!(requests::produce(&mut client, TOPIC, 0, &idempotent), 0, "the retry of a tiered batch is a duplicate");
+}
+
+#[test]
+fn an_unclean_election_loses_no_tiered_record_and_no_outcome_of_a_tiered_transaction() {
+    let bucket = Bucket::new();
+    let mut cluster = two_replicas(&bucket, &[("unclean.leader.election.enable", "true")]);
+    let mut client = cluster.client(LEADER);
+    fill(&mut client, TOPIC, 0, 0..5);
+    cluster.stop(FOLLOWER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER]);
+    fill(&mut client, TOPIC, 0, 5..40);
+    // The last segment, which has the marker, is not rolled and so not tiered.
+    requests::alter_topic(&mut client, TOPIC, &[("local.retention.bytes", "-1")]);
+    assert_eq!(transactions::write(&mut client, TOPIC, 77, 0, &"a".repeat(1500)), 0);
+    requests::produce(&mut client, TOPIC, 0, &Batch::of(["b".repeat(1500)]));
+    assert_eq!(transactions::end(&mut client, TOPIC, 77, false), 0);
+    assert_eq!(wait_tiered(&mut client, TOPIC, 0, 41), 41);
+
+    cluster.kill(LEADER);
+    cluster.start_node(FOLLOWER);
+    assert_eq!(wait_serving(&cluster, FOLLOWER), 42, "the tiered records and a new marker");
+    let mut client = cluster.client(FOLLOWER);
+    assert_history(&mut client, TOPIC, 0, 0..40);
+    let request = requests::fetch_request(TOPIC, 0, 40, 5000, 1).with_isolation_level(1);
+    let data = client.call(requests::FETCH, &request).responses.remove(0).partitions.remove(0);
+    assert_eq!((data.last_stable_offset, transactions::aborted(&data)), (42, Some(vec![(77, 40)])));
+
+    // The former leader truncates what was not tiered, and follows.
+    assert_eq!(requests::produce(&mut client, TOPIC, 0, &record(42)), 42);
+    cluster.start_node(LEADER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    cluster.stop(FOLLOWER);
+    assert_eq!(wait_serving(&cluster, LEADER), 43);
+    assert_history(&mut cluster.client(LEADER), TOPIC, 0, 0..40);
+    assert_history(&mut cluster.client(LEADER), TOPIC, 0, 42..43);
+}
+
+#[test]
+fn an_idle_partition_is_uploaded_at_the_upload_age() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().start();
+    let mut client = broker.client();
+    let configs = [("remote.storage.enable", "true"), ("retention.ms", "-1"), ("remote.upload.max.age.ms", "1000")];
+    requests::create_topic_with(&mut client, TOPIC, 1, &configs);
+    fill(&mut client, TOPIC, 0, 0..3);
+    assert_eq!(wait_tiered(&mut client, TOPIC, 0, 3), 3);
+    assert_eq!(listed(&mut client, TOPIC, 0, EARLIEST_LOCAL).offset, 0);
+}
+
+#[test]
+fn disabling_tiering_raises_the_log_start_offset_of_every_replica_to_its_local_start() {
+    let bucket = Bucket::new();
+    let mut cluster = two_replicas(&bucket, &[]);
+    let mut client = cluster.client(LEADER);
+    fill(&mut client, TOPIC, 0, 0..40);
+    let local_start = wait_local_start(&mut client, TOPIC, 0, 25);
+    until("the follower's local retention", || (first_segment(cluster.data_dir(FOLLOWER)) >= 20).then_some(()));
+    requests::alter_topic(
+        &mut client,
+        TOPIC,
+        &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")],
+    );
+    for node in [LEADER, FOLLOWER] {
+        wait_serving(&cluster, node);
+        let mut client = cluster.client(node);
+        let start = until("the log start offset to rise", || {
+            let start = listed(&mut client, TOPIC, 0, EARLIEST).offset;
+            (start >= local_start && start == listed(&mut client, TOPIC, 0, EARLIEST_LOCAL).offset).then_some(start)
+        });
+        assert_history(&mut client, TOPIC, 0, start..40);
+        let response = client.call(requests::FETCH, &requests::fetch_request(TOPIC, 0, 0, 0, 1));
+        assert_eq!(response.responses[0].partitions[0].error_code, OFFSET_OUT_OF_RANGE);
+        if node == LEADER {
+            cluster.stop(LEADER);
+        }
+    }
+}
