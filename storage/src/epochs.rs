@@ -12,6 +12,15 @@ pub(crate) struct Epoch {
     pub(crate) start_offset: i64,
 }
 
+/// An entry of a `leader-epoch-checkpoint`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct EpochStart {
+    /// The epoch.
+    pub epoch: i32,
+    /// Its first offset.
+    pub start_offset: i64,
+}
+
 impl Epochs {
     /// Entries as found in a file; those that contradict their successors are dropped.
     pub(crate) fn from_entries(entries: impl IntoIterator<Item = Epoch>) -> Epochs {

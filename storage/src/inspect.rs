@@ -17,6 +17,7 @@ mod small;
 
 use std::io;
 
+pub use crate::epochs::EpochStart;
 pub use crate::journal::JournalFlaw;
 pub use batches::{BatchAt, Check, Damage, Item, SegmentReader};
 pub use entries::{
@@ -26,7 +27,7 @@ pub use journal::journal_flaw;
 pub use legacy::LegacyMessage;
 pub use name::{FileKind, abort_flag_base, abort_flag_name, partition_dir, segment_file_name};
 pub use small::{
-    DirectoryMeta, EpochStart, ProducerBatch, SnapshotProducer, checkpoint_entries, directory_meta, encode_checkpoint,
+    DirectoryMeta, ProducerBatch, SnapshotProducer, checkpoint_entries, directory_meta, encode_checkpoint,
     encode_directory_meta, encode_epoch_starts, encode_topic_id_file, epoch_starts, id_from_text, id_to_text,
     snapshot_for_kafka, snapshot_producers, topic_id_of,
 };

@@ -13,7 +13,7 @@
 //! - `producers`, `epochs`, `checkpoint`, `closed`: pure. Sequence windows and transactions; leader epochs; checkpoint files;
 //!   the index that replaces them at a startup after a clean shutdown.
 //! - `local_start`: pure. The file that separates the local start offset (`log/local`) from the log start offset.
-//!   `log/upload`, `log/tiered` and `dir/uploads` are the rest of what tiered storage needs.
+//!   `tiering`, `log/upload`, `log/tiered` and `dir/uploads` are the rest of what tiered storage needs.
 //! - `journal`: one sync for small appends to many logs. `log/journaled` and `dir/journal` decide which appends use it.
 //! - `recovery`: validates and repairs a partition directory. The only other repair is that of a segment's indexes when they
 //!   are read. `walk`: reads batches with `pread`.
@@ -70,6 +70,7 @@ mod retention;
 mod segment;
 mod sketch;
 mod swap;
+mod tiering;
 mod times;
 mod walk;
 
@@ -82,13 +83,12 @@ pub use dir::{
     cluster_id_of, same_directory,
 };
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
+pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;
-pub use inspect::EpochStart;
-pub use log::{
-    Append, Appended, Boundary, Dropped, KeyEstimate, LocalSegment, Log, Outlook, Retained, Slice, Tiering,
-    TimestampOffset, Upload,
-};
+pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
-pub use retention::{History, Hold, Reason, Span};
+pub use retention::total::{History, Span};
+pub use retention::{Hold, Reason};
 pub use segment::SENDFILE_MIN;
+pub use tiering::{Boundary, LocalSegment, Tiering, Upload};

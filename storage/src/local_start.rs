@@ -2,7 +2,7 @@
 //!
 //! The file exists while the first records of the log are only in tiered storage. It keeps recovery from raising the log
 //! start offset to the first segment, and has what those records would be needed for: their leader epochs and producers.
-//! It is empty, or names an earlier offset, if the disk was full when segments were deleted.
+//! It has no valid contents, or names an earlier offset, if the disk was full when segments were deleted.
 //!
 //! ```text
 //! version i16 = 1 | crc u32 (CRC-32C of all that follows) | local start offset i64 | log start offset i64 |

@@ -49,6 +49,7 @@ use crate::error::StorageError;
 use crate::journal::TailSize;
 use crate::producers::{ProducerState, Producers};
 use crate::segment::{End, Segment};
+use crate::tiering::Tiering;
 
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
@@ -61,9 +62,7 @@ use reservation::Reservation;
 pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
-pub use tiered::Tiering;
 pub use types::{Append, Appended, Slice, TimestampOffset};
-pub use upload::{Boundary, LocalSegment, Upload};
 
 /// The log of one partition. All methods may be called from any thread.
 pub struct Log {

@@ -13,9 +13,7 @@
 //!
 //! On top of Kafka's rules, a [`Hold`] keeps segments that are due, within its caps.
 
-mod total;
-
-pub use total::{History, Span};
+pub(crate) mod total;
 
 use crate::config::LogConfig;
 

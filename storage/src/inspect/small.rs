@@ -6,6 +6,7 @@ use crate::checkpoint::{
     Meta, decode_epoch_lines, decode_meta, decode_offset_lines, decode_partition_metadata, decode_uuid,
     encode_epoch_lines, encode_meta, encode_offsets, encode_partition_metadata, encode_uuid,
 };
+use crate::epochs::EpochStart;
 use crate::producers::{Producers, decode_snapshot, encode_snapshot_for_kafka};
 
 /// One batch that a snapshot remembers of a producer.
@@ -81,15 +82,6 @@ pub fn checkpoint_entries(bytes: &[u8]) -> Result<Vec<(String, i32, i64)>, Strin
 /// The file of an offset checkpoint.
 pub fn encode_checkpoint<'a>(entries: impl IntoIterator<Item = (&'a str, i32, i64)>) -> Vec<u8> {
     encode_offsets(entries)
-}
-
-/// An entry of a `leader-epoch-checkpoint`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EpochStart {
-    /// The epoch.
-    pub epoch: i32,
-    /// Its first offset.
-    pub start_offset: i64,
 }
 
 /// The lines of a `leader-epoch-checkpoint`, in the file's order, whether or not they rise.

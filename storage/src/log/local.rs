@@ -44,11 +44,7 @@ impl Log {
             let state = self.state_at(&segments, base)?;
             // Deletion is what ends a full disk, so it must not depend on free space.
             if !unless_full(self.write_local_start(&state))? {
-                let path = self.path.join(LOCAL_START);
-                if !self.disk.exists(&path)? {
-                    self.disk.write_file(&path, &[])?;
-                }
-                self.disk.sync_dir(&self.path)?;
+                self.mark_remote_part(&segments[0])?;
             }
         }
         let mut writer = self.writer.lock();
@@ -58,6 +54,22 @@ impl Log {
         let delay_ms = self.config.load().file_delete_delay_ms;
         gone.iter().try_for_each(|segment| segment.remove(delay_ms))?;
         Ok(self.local_start_offset())
+    }
+
+    /// Ensures that the `local-start` file exists on a full disk. If not even an empty file fits, the time index of a
+    /// segment that is about to be deleted takes that name.
+    fn mark_remote_part(&self, doomed: &Segment) -> Result<(), StorageError> {
+        let path = self.path.join(LOCAL_START);
+        if !self.disk.exists(&path)?
+            && let Err(error) = self.disk.write_file(&path, &[])
+        {
+            let index = doomed.path("timeindex");
+            if !error.is_full_disk() || !self.disk.exists(&index)? {
+                return Err(error);
+            }
+            self.disk.rename(&index, &path)?;
+        }
+        self.disk.sync_dir(&self.path)
     }
 
     /// The epochs and producers at `offset`, where one of `segments` begins. Takes the append lock briefly.

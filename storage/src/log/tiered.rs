@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jackdaw_protocol::records::{Batch, EndTransactionMarker};
 
-use super::{Append, Boundary, Log, Outlook, Retained};
+use super::{Append, Log, Outlook, Retained};
 use crate::config::LogConfig;
 use crate::disk::unless_full;
 use crate::epochs::{Epoch, Epochs};
@@ -14,19 +14,7 @@ use crate::local_start::{LOCAL_START, LocalStart};
 use crate::producers::{Origin, decode_snapshot};
 use crate::retention::{Bounds, Facts, Hold, Plan, plan};
 use crate::segment::Segment;
-
-/// What is tiered of a log, and how long it stays on the local disk too.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Tiering {
-    /// The records below this offset are committed to tiered storage.
-    pub tiered_end: i64,
-    /// `local.retention.ms`; -1 for no limit.
-    pub local_retention_ms: i64,
-    /// `local.retention.bytes`; -1 for no limit.
-    pub local_retention_bytes: i64,
-    /// The active segment is rolled, and so can be uploaded, this long after its first append; -1 for never.
-    pub upload_age_ms: i64,
-}
+use crate::tiering::{Boundary, Tiering};
 
 /// What local retention would do now.
 struct LocalPlan {

@@ -30,7 +30,7 @@ impl RemotePart {
                 listing.snapshots.push(state.offset);
             }
         } else if !bytes.is_empty() {
-            tracing::warn!(path = %path.display(), "ignoring the contents of a corrupt file; the first segment is the local start");
+            tracing::warn!(path = %path.display(), "the file is corrupt, or was created on a full disk; the local log starts at its first segment");
         }
         Ok(RemotePart { log_start, state })
     }

@@ -10,8 +10,9 @@ impl Model {
         self.verify_readers();
         let rng = &mut self.rng;
         self.held.retain(|_| rng.random_bool(0.85));
-        if self.start < self.end && self.rng.random_bool(0.3) {
-            let (offset, max_bytes) = (self.rng.random_range(self.start..self.end), self.rng.random_range(1..1000));
+        if self.local_start < self.end && self.rng.random_bool(0.3) {
+            let (offset, max_bytes) =
+                (self.rng.random_range(self.local_start..self.end), self.rng.random_range(1..1000));
             let bytes = self.log.read(offset, max_bytes, true, self.end).unwrap().bytes;
             tell!(self, "hold {} bytes from offset {offset}", bytes.len());
             let copy = bytes.to_vec();
