@@ -2,7 +2,7 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log.
-//! - `tiered`, `head_check` (pure): the head in tiered storage, and what a replica does if its log lacks tiered records.
+//! - `tiered`, `tier_state`, `head_check` (pure): the head, and what a replica does if its log lacks tiered records.
 //! - `mirror`: a leader that appends the batches of another cluster.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `tiered_reads`: reads of the records that only the object store has.
@@ -44,6 +44,7 @@ pub(crate) mod retained_sets;
 mod role;
 mod stall;
 pub mod throttle;
+mod tier_state;
 pub(crate) mod tiered;
 pub(crate) mod tiered_reads;
 pub(crate) mod traffic;
@@ -79,6 +80,7 @@ pub(crate) use removal::RemovalLimits;
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use stall::AppendMutex;
+use tier_state::TierState;
 use traffic::{Flow, Traffic};
 pub use view::{BrokerView, Brokers, IsrRequest, View};
 pub(crate) use workers::Workers;
@@ -141,7 +143,7 @@ pub struct Partition {
     flushes: AtomicBool,
     mirror: MirrorGate,
     /// Set once the partition is or was tiered.
-    tier: OnceLock<Box<tiered::Tier>>,
+    tier: OnceLock<Box<Mutex<TierState>>>,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.

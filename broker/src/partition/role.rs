@@ -152,7 +152,8 @@ impl Partition {
             return self.task_of(&before);
         }
         let is_new_leader = leader == node && (before.leader, before.epoch) != (node, image.leader_epoch);
-        let leader = if is_new_leader && self.defers_leadership(image) { PartitionImage::NO_LEADER } else { leader };
+        let leader =
+            if is_new_leader && self.defers_leadership(view, image) { PartitionImage::NO_LEADER } else { leader };
         let is_same = image.leader_epoch == before.epoch && leader == before.leader;
         let kind = if leader != node {
             Kind::Following
@@ -206,7 +207,7 @@ impl Partition {
         self.wake_fetches();
         self.sync_if_no_followers();
         self.update_replicas();
-        self.check_log_start();
+        self.check_log_start(view);
         task
     }
 

@@ -8,29 +8,10 @@ use std::sync::Arc;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, Tiering};
-use parking_lot::Mutex;
 
 use super::head_check::{HeadCheck, check_head};
+use super::tier_state::TierState;
 use super::{Partition, View};
-
-/// What a partition keeps once it has been tiered.
-pub(super) struct Tier {
-    view: Arc<View>,
-    state: Mutex<State>,
-}
-
-#[derive(Clone, Default)]
-struct State {
-    head: Option<Head>,
-    /// The metadata in which this broker is the leader, until it takes that role.
-    deferred: Option<PartitionImage>,
-    /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE.
-    moved_in: Option<i32>,
-    /// A task is running the steps, or will be.
-    has_task: bool,
-    /// Something changed since that task last chose a step.
-    has_changed: bool,
-}
 
 /// One step towards the head.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,12 +59,12 @@ fn step_before_leading(log: &Log, head: &Head, epoch: i32) -> Option<TierStep> {
 impl Partition {
     /// The partition's head, as of the last published metadata.
     fn head(&self) -> Option<Head> {
-        self.tier.get()?.state.lock().head.clone()
+        self.tier.get()?.lock().head.clone()
     }
 
     /// Applies the head and the topic's settings of tiering. To be called after either changes, and before
     /// [`Partition::update_role`] with the same metadata.
-    pub(crate) fn set_head(self: &Arc<Self>, view: &Arc<View>, head: Option<&Head>) {
+    pub(crate) fn set_head(self: &Arc<Self>, view: &View, head: Option<&Head>) {
         let remote = self.with_config(|config| {
             config.remote.enabled.then(|| Tiering {
                 tiered_end: head.filter(|head| !head.is_empty()).map_or(0, |head| head.end),
@@ -96,17 +77,17 @@ impl Partition {
         if remote.is_none() && head.is_none() && self.tier.get().is_none() && !has_remote_part() {
             return;
         }
-        let tier = self.tier.get_or_init(|| Box::new(Tier { view: view.clone(), state: Mutex::default() }));
+        let tier = self.tier.get_or_init(Box::default);
         // First, so that a reader finds the head of every record that has left the disk.
-        tier.state.lock().head = head.cloned();
+        tier.lock().head = head.cloned();
         self.on_log(|log| log.set_tiering(remote));
-        self.check_log_start();
+        self.check_log_start(view);
     }
 
     /// Schedules a [`TierStep::RaiseStart`] if one is due.
-    pub(crate) fn check_log_start(self: &Arc<Self>) {
+    pub(crate) fn check_log_start(self: &Arc<Self>, view: &View) {
         if self.start_to_raise().is_some() {
-            self.schedule_steps(|_| {});
+            self.schedule_steps(view, |_| {});
         }
     }
 
@@ -123,31 +104,31 @@ impl Partition {
     }
 
     /// The leader of `epoch` has the next records of this follower only in tiered storage.
-    pub(crate) fn moved_to_tiered_storage(self: &Arc<Self>, epoch: i32) {
-        self.schedule_steps(|state| state.moved_in = Some(epoch));
+    pub(crate) fn moved_to_tiered_storage(self: &Arc<Self>, view: &View, epoch: i32) {
+        self.schedule_steps(view, |state| state.moved_in = Some(epoch));
     }
 
     /// Whether this broker must not take the leadership in `image` yet. The caller holds `changing_role`.
-    pub(super) fn defers_leadership(self: &Arc<Self>, image: &PartitionImage) -> bool {
+    pub(super) fn defers_leadership(self: &Arc<Self>, view: &View, image: &PartitionImage) -> bool {
         let Some(tier) = self.tier.get() else { return false };
         let (log, head) = (self.log(), self.head().unwrap_or_default());
         // A corrupt log cannot restart, and the controller elects another replica.
         if log.quarantine().is_none() && step_before_leading(&log, &head, image.leader_epoch).is_some() {
-            self.schedule_steps(|state| state.deferred = Some(image.clone()));
+            self.schedule_steps(view, |state| state.deferred = Some(image.clone()));
             return true;
         }
-        tier.state.lock().deferred = None;
+        tier.lock().deferred = None;
         self.on_log(|log| log.set_high_watermark(head.next_offset()));
         false
     }
 
-    fn schedule_steps(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+    fn schedule_steps(self: &Arc<Self>, view: &View, change: impl FnOnce(&mut TierState)) {
         let Some(tier) = self.tier.get() else { return };
-        let mut state = tier.state.lock();
+        let mut state = tier.lock();
         change(&mut state);
         state.has_changed = true;
         if !std::mem::replace(&mut state.has_task, true) {
-            tier.view.queue_tier_steps(self);
+            view.queue_tier_steps(self);
         }
     }
 
@@ -156,14 +137,14 @@ impl Partition {
         let tier = self.tier.get()?;
         loop {
             let state = {
-                let mut state = tier.state.lock();
+                let mut state = tier.lock();
                 state.has_changed = false;
                 state.clone()
             };
             if let Some(step) = self.step_for(state) {
                 return Some(step);
             }
-            let mut state = tier.state.lock();
+            let mut state = tier.lock();
             if !state.has_changed {
                 state.has_task = false;
                 return None;
@@ -171,7 +152,7 @@ impl Partition {
         }
     }
 
-    fn step_for(&self, state: State) -> Option<TierStep> {
+    fn step_for(&self, state: TierState) -> Option<TierStep> {
         // A deferred leadership is recorded before the role changes.
         let _role_stays = self.changing_role.lock();
         let (log, head) = (self.log(), state.head.unwrap_or_default());
@@ -192,6 +173,7 @@ impl Partition {
     /// Runs a step, unless the role has changed since it was chosen. Waits for the disk.
     pub(crate) fn run_tier_step(
         self: &Arc<Self>,
+        view: &Arc<View>,
         step: &TierStep,
         footer: Option<&Footer>,
         now_ms: i64,
@@ -208,9 +190,9 @@ impl Partition {
         let end = log.log_end_offset();
         match (step, footer) {
             (TierStep::Lead, _) => {
-                let deferred = tier.state.lock().deferred.take();
+                let deferred = tier.lock().deferred.take();
                 if let Some(image) = deferred {
-                    self.change_role(changing, &tier.view, &image, image.leader);
+                    self.change_role(changing, view, &image, image.leader);
                 }
                 return Ok(());
             }
@@ -225,7 +207,7 @@ impl Partition {
                     log.restart_at_tiered(*epoch, head.log_start, &footer.end)?;
                     report_restart(self, is_follower, end, head);
                 }
-                tier.state.lock().moved_in = None;
+                tier.lock().moved_in = None;
             }
             (TierStep::EndTransactions { epoch, head }, Some(footer)) if self.follows_in(*epoch) => {
                 log.end_tiered_transactions(head.end, &footer.aborted, *epoch, now_ms)?;

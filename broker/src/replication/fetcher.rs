@@ -495,6 +495,10 @@ impl Fetcher {
             RoundResult::Retry => self.session.remove(&key),
             RoundResult::Truncate(truncation) => self.start_truncation(key, followed, truncation),
             RoundResult::BackOff => self.back_off(key),
+            RoundResult::MovedToTieredStorage => {
+                followed.partition.moved_to_tiered_storage(self.broker.topics.view(), followed.epoch);
+                self.back_off(key);
+            }
             RoundResult::Full => {
                 // Producers wait for it only while it is in the ISR.
                 if self.broker.topics.image().is_in_sync(self.broker.node_id(), key.0, key.1) {

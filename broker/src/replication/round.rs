@@ -89,6 +89,8 @@ pub(super) enum RoundResult {
     Retry,
     /// The log must be truncated before the next request.
     Truncate(Truncation),
+    /// The leader has the next records only in tiered storage.
+    MovedToTieredStorage,
     /// Nothing can be had at the moment.
     BackOff,
     /// There is no room for what the leader has sent.
@@ -235,10 +237,7 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
             tracing::info!(%topic, partition = index, end, offset, "truncating the whole log and resuming at the leader's log start offset: the leader has deleted the records before it");
             truncation(offset, true)
         }
-        NextStep::RestartAtTieredEnd => {
-            partition.moved_to_tiered_storage(*epoch);
-            RoundResult::BackOff
-        }
+        NextStep::RestartAtTieredEnd => RoundResult::MovedToTieredStorage,
         NextStep::BackOff | NextStep::AwaitMetadata => {
             tracing::debug!(%topic, partition = index, epoch, error = %reason(data.error_code, None), "the leader returned a fetch error for the partition");
             RoundResult::BackOff

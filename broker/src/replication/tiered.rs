@@ -68,8 +68,9 @@ impl Steps {
             Some(head) => (self.footers.acquire().await.ok(), Some(self.footer(partition, head).await?)),
             None => (None, None),
         };
-        let now_ms = self.broker.clock.now_ms();
-        let done = self.blocking(partition, move |partition| partition.run_tier_step(&step, footer.as_ref(), now_ms));
+        let (view, now_ms) = (self.broker.topics.view().clone(), self.broker.clock.now_ms());
+        let done =
+            self.blocking(partition, move |partition| partition.run_tier_step(&view, &step, footer.as_ref(), now_ms));
         done.await.ok_or("the step was interrupted")?.map_err(|error| error.to_string())
     }
 

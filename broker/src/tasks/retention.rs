@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::limits;
-use jackdaw_storage::{Dropped, Outlook, Reason};
+use jackdaw_storage::{Dropped, Hold, Outlook, Reason};
 use parking_lot::Mutex;
 
 use crate::broker::Broker;
@@ -128,7 +128,7 @@ impl Round<'_> {
             Err(error) => return self.failed(partition, &error),
         };
         // Tiering may have been disabled meanwhile.
-        partition.check_log_start();
+        partition.check_log_start(self.broker.topics.view());
         if dropped.is_empty() {
             return;
         }
