@@ -4,7 +4,7 @@
 //! After every event the promises are checked: one leader an epoch, equal logs wherever epochs agree, nothing
 //! acknowledged missing on a replica that may lead, nothing read that changes later. Then everything heals, and all must
 //! be whole again. The checks are tried on known mistakes: each must be found. [`transactions`] does the same with
-//! their coordinator, [`committed`] with those who write and read them.
+//! their coordinator, [`committed`] with those who write and read them, and [`tiered`] with tiered storage.
 //!
 //! `SIM_SEED=n` runs one seed and tells what happens; `SIM_SEEDS=n` so many.
 #![allow(clippy::unwrap_used, reason = "a test that meets a surprise should stop right there")]
@@ -13,6 +13,7 @@ mod committed;
 mod disk;
 mod node;
 mod promises;
+mod tiered;
 mod transactions;
 mod world;
 
