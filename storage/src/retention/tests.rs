@@ -1,5 +1,6 @@
 //! Tests of the rules, each on a log given as segments of (end offset, bytes, time of the youngest record).
 
+use super::total::{History, Span};
 use super::*;
 
 const NOW: i64 = 1_000_000;
