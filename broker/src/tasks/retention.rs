@@ -21,6 +21,7 @@ mod unread_loss;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::limits;
 use jackdaw_storage::{Dropped, Hold, Outlook, Reason};
 use parking_lot::Mutex;
@@ -71,7 +72,27 @@ async fn run_local(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Late
             latest.local = gauges;
             latest.publish(broker);
         }
+        if broker.tiering.is_none() {
+            warn_of_missing_store(broker);
+        }
         tokio::time::sleep(interval).await;
+    }
+}
+
+/// Only the controller's settings are checked when a topic is tiered.
+fn warn_of_missing_store(broker: &Broker) {
+    static LOG: LogThrottle = LogThrottle::new();
+    let registry = broker.topics.registry();
+    let topics = registry.image.tiered.topics().filter_map(|id| registry.topic_by_id(id));
+    let mut replicas = topics.filter_map(|topic| topic.partitions().next());
+    if let Some(partition) = replicas.find(|partition| partition.with_config(|config| config.remote.enabled))
+        && LOG.is_due(broker.clock.coarse_ms())
+    {
+        tracing::error!(
+            topic = %partition.topic(),
+            "this broker hosts a tiered topic, but cannot upload, read or expire its records in the object store: set \
+             remote.log.storage.url, and restart the broker"
+        );
     }
 }
 

@@ -6,3 +6,4 @@ mod restore;
 mod seaweedfs;
 mod support;
 mod sweeper;
+mod uploads;

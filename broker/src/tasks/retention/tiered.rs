@@ -185,6 +185,10 @@ async fn expire(
     let (mut advances, mut expiring) = (Vec::new(), Vec::new());
     for checked in found {
         let Checked { led: Led { partition, leader_epoch, state }, history, outlook } = checked;
+        // A slow store leaves time for an operator to raise the limits.
+        if partition.topic_config() != state.config {
+            continue;
+        }
         let hold = hold(&state.config, offsets_of(partition), history.log_start);
         let (_, retained) = history.expiry(&state.config.shared_log(), round.now_ms, &hold);
         round.note_held(partition, retained.held_bytes);

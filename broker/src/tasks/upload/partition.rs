@@ -116,7 +116,7 @@ impl PartitionUploader {
     /// Advances the head once. Returns false if there was nothing to upload.
     async fn step(&self, partition: Arc<Partition>) -> Result<bool, Failure> {
         let slot = self.shared.slots.acquire().await;
-        while !self.has_quota() {
+        while !self.has_quota() && self.led().is_some() {
             tokio::time::sleep(QUOTA_POLL).await;
         }
         // The epoch is read first: the controller rejects the step if the log may have changed hands since.

@@ -15,7 +15,7 @@ use kafka_protocol::protocol::{Decodable, Encodable};
 
 use super::support::{
     Bucket, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, QUICK, TIERED, assert_history, fill, listed, tiered_topic,
-    timestamp, until, value, wait_local_start,
+    timestamp, until, value, wait_local_start, with_store,
 };
 
 const MAX_TIMESTAMP: i64 = -3;
@@ -61,13 +61,7 @@ fn offsets_before(client: &mut Client, topic: &str, time: i64) -> Vec<i64> {
 
 /// A broker with the topic `history` of 40 records in a mock S3 server. It has just restarted, so its cache is empty.
 fn on_s3(s3: &MockS3, options: Options) -> Broker {
-    let store = s3.config();
-    let options = options
-        .set("remote.log.storage.url", store.url)
-        .set("remote.log.storage.endpoint", store.endpoint.unwrap())
-        .set("remote.log.storage.region", store.region.unwrap())
-        .set("remote.log.storage.access.key.id", store.access_key.unwrap())
-        .set("remote.log.storage.secret.access.key", store.secret_key.unwrap());
+    let options = with_store(options, s3);
     let settings = QUICK.iter().filter(|(key, _)| *key != "remote.fetch.max.wait.ms");
     let mut broker = settings.fold(options, |options, (key, value)| options.set(key, value)).start();
     tiered_topic(&mut broker.client(), "history", 40);

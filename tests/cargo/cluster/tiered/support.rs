@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use jackdaw_test_support::batch::{self, Batch, Record};
 use jackdaw_test_support::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use jackdaw_test_support::{Client, ClusterOptions, DATA_LOSS, Options, PATIENCE, requests};
+use jackdaw_tiered::mock::MockS3;
 use tempfile::TempDir;
 
 pub(crate) const EARLIEST: i64 = -2;
@@ -71,6 +72,17 @@ impl Bucket {
         files.sort();
         files
     }
+}
+
+/// Adds the URL, endpoint and keys of the mock, so that the broker contacts no other address.
+pub(crate) fn with_store(options: Options, s3: &MockS3) -> Options {
+    let store = s3.config();
+    options
+        .set("remote.log.storage.url", store.url)
+        .set("remote.log.storage.endpoint", store.endpoint.unwrap())
+        .set("remote.log.storage.region", store.region.unwrap())
+        .set("remote.log.storage.access.key.id", store.access_key.unwrap())
+        .set("remote.log.storage.secret.access.key", store.secret_key.unwrap())
 }
 
 /// Polls until `probe` returns a value.

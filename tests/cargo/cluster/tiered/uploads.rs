@@ -1,0 +1,235 @@
+//! The leader's uploads, retention over both tiers, DeleteRecords, and the settings that disable tiering.
+
+use jackdaw_test_support::scrape::{LISTENER, Scrape};
+use jackdaw_test_support::{Broker, Client, Options, requests};
+use jackdaw_tiered::mock::{Fault, MockS3, Op};
+
+use super::support::*;
+
+const TOPIC: i8 = 2;
+const BROKER: i8 = 4;
+const SET: i8 = 0;
+const INVALID_CONFIG: i16 = 40;
+
+/// A broker that tiers to the mock, and gives up on a request quickly.
+fn broker_of(s3: &MockS3) -> Broker {
+    let options =
+        with_store(Options::new(), s3).set("remote.log.storage.request.timeout.ms", 1000).set(LISTENER.0, LISTENER.1);
+    QUICK.iter().fold(options, |options, (key, value)| options.set(key, value)).start()
+}
+
+fn metric(broker: &Broker, prefix: &str) -> usize {
+    Scrape::of(&broker.said()).all(prefix).iter().sum::<f64>() as usize
+}
+
+fn wait_for_failures(broker: &Broker, more: usize) {
+    let failures = || metric(broker, "jackdaw_tiered_upload_errors_total");
+    let wanted = failures() + more;
+    broker.wait_for("uploads to fail", || failures() >= wanted);
+}
+
+fn log_start(client: &mut Client) -> i64 {
+    listed(client, "t", 0, EARLIEST).offset
+}
+
+fn tiered_end(client: &mut Client) -> i64 {
+    listed(client, "t", 0, LATEST_TIERED).offset + 1
+}
+
+fn wait_log_start(client: &mut Client, offset: i64) -> i64 {
+    until(&format!("the log start offset to reach {offset}"), || Some(log_start(client)).filter(|it| *it >= offset))
+}
+
+/// The size of that many records of the known history.
+fn size_of(broker: &Broker, records: usize) -> String {
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "sample", 1);
+    fill(&mut client, "sample", 0, 0..1);
+    let response = client.call(requests::FETCH, &requests::fetch_request("sample", 0, 0, 0, 1));
+    (requests::fetched(&response).len() * records).to_string()
+}
+
+#[test]
+fn a_failed_upload_is_never_passed_and_its_segment_stays_on_the_disk() {
+    let s3 = MockS3::start().unwrap();
+    let broker = broker_of(&s3);
+    let mut client = broker.client();
+    tiered_topic(&mut client, "t", 30);
+    s3.inject(Op::Put, ".segment", Fault::Down);
+    fill(&mut client, "t", 0, 30..80);
+    broker.wait_for_log("cannot upload to tiered storage");
+    let end = tiered_end(&mut client);
+    assert!(end <= 30 && listed(&mut client, "t", 0, EARLIEST_LOCAL).offset <= end, "{end}");
+    assert!(metric(&broker, "jackdaw_tiered_upload_lag_bytes") > 0);
+
+    s3.heal();
+    s3.inject_times(Op::Put, "topics/", Fault::LoseResponse, 2);
+    wait_local_start(&mut client, "t", 0, 65);
+    assert_history(&mut client, "t", 0, 0..80);
+    broker.wait_for("the lag to end", || metric(&broker, "jackdaw_tiered_upload_lag_bytes") == 0);
+}
+
+#[test]
+fn uploads_continue_at_the_log_start_after_the_next_records_to_upload_were_deleted() {
+    let s3 = MockS3::start().unwrap();
+    let broker = broker_of(&s3);
+    let mut client = broker.client();
+    tiered_topic(&mut client, "t", 30);
+    s3.inject(Op::Any, "", Fault::Down);
+    fill(&mut client, "t", 0, 30..90);
+    requests::delete_records(&mut client, "t", 0, 53);
+    s3.heal();
+    wait_local_start(&mut client, "t", 0, 75);
+    assert_eq!(log_start(&mut client), 53);
+    assert_history(&mut client, "t", 0, 53..90);
+}
+
+#[test]
+fn objects_of_failed_uploads_do_not_count_towards_retention() {
+    let s3 = MockS3::start().unwrap();
+    let broker = broker_of(&s3);
+    let mut client = broker.client();
+    tiered_topic(&mut client, "t", 30);
+    requests::alter_topic(&mut client, "t", &[("retention.bytes", &size_of(&broker, 70))]);
+    s3.inject(Op::Put, ".manifest", Fault::Down);
+    fill(&mut client, "t", 0, 30..60);
+    let segments = || s3.keys().iter().filter(|key| key.ends_with(".segment")).count();
+    broker.wait_for("more objects than retention.bytes allows", || segments() > 8);
+    s3.heal();
+    wait_local_start(&mut client, "t", 0, 45);
+    assert_eq!(log_start(&mut client), 0);
+
+    fill(&mut client, "t", 0, 60..120);
+    let start = wait_log_start(&mut client, 35);
+    assert!(start <= 50, "{start}");
+    assert_history(&mut client, "t", 0, 50..120);
+}
+
+#[test]
+fn records_that_are_not_uploaded_outlive_their_retention() {
+    let s3 = MockS3::start().unwrap();
+    let broker = broker_of(&s3);
+    let mut client = broker.client();
+    s3.inject(Op::Put, ".segment", Fault::Down);
+    requests::create_topic_with(&mut client, "t", 1, &[TIERED[0], TIERED[1], ("retention.ms", "1")]);
+    fill(&mut client, "t", 0, 0..30);
+    broker.wait_for("an upload", || s3.faults_applied() > 0);
+    wait_for_failures(&broker, 1);
+    assert_history(&mut client, "t", 0, 0..30);
+    s3.heal();
+    assert_eq!(wait_log_start(&mut client, 30), 30);
+}
+
+#[test]
+fn a_hold_keeps_tiered_records_and_other_groups_are_warned_of_their_loss() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().set("offsets.topic.num.partitions", 1).start();
+    let mut client = broker.client();
+    tiered_topic(&mut client, "t", 60);
+    for (group, offset) in [("held", 35), ("slow", 2)] {
+        requests::coordinator(&mut client, group);
+        assert_eq!(requests::commit(&mut client, group, "t", offset, ""), 0);
+    }
+    assert!(!broker.said().contains("had not consumed"), "{}", broker.said());
+    let forever = i64::MAX.to_string();
+    let settings = [("retention.ms", "1000"), ("retention.hold.groups", "held"), ("retention.hold.max.ms", &forever)];
+    requests::alter_topic(&mut client, "t", &settings);
+    broker.wait_for_log("retention deleted records that the group had not consumed");
+    broker.wait_for_log("they are held for it");
+    let start = wait_log_start(&mut client, 21);
+    assert!(start <= 35, "{start}");
+    assert_history(&mut client, "t", 0, 35..60);
+    assert_eq!(requests::commit(&mut client, "held", "t", 60, ""), 0);
+    wait_log_start(&mut client, 45);
+}
+
+#[test]
+fn objects_of_successive_leaders_do_not_overlap_and_all_expire() {
+    let bucket = Bucket::new();
+    let mut cluster = bucket.cluster(3).set(LISTENER.0, LISTENER.1).start();
+    cluster.create_topic("t", 1, 3, TIERED);
+    let first = cluster.wait_leader("t", 0, |_| true);
+    fill(&mut cluster.client(first), "t", 0, 0..35);
+    wait_tiered(&mut cluster.client(first), "t", 0, 20);
+    requests::delete_records(&mut cluster.client(first), "t", 0, 5);
+    cluster.stop(first);
+
+    let second = cluster.wait_leader("t", 0, |leader| leader != first);
+    (35..70).for_each(|offset| assert_eq!(cluster.produce("t", 0, &record(offset)), offset));
+    let mut client = cluster.client(second);
+    wait_local_start(&mut client, "t", 0, 55);
+    assert_eq!(log_start(&mut client), 5);
+    assert_history(&mut client, "t", 0, 5..70);
+
+    let remote_bytes = || Scrape::of(&cluster.said(second)).all("jackdaw_tiered_remote_bytes").iter().sum::<f64>();
+    assert!(remote_bytes() > 0.0);
+    requests::alter_topic(&mut client, "t", &[("retention.ms", "1")]);
+    assert_eq!(wait_log_start(&mut client, 70), 70);
+    until("the remote size to be zero", || (remote_bytes() < 1.0).then_some(()));
+}
+
+#[test]
+fn the_copy_quota_delays_uploads_until_it_is_raised() {
+    const QUOTA: &str = "remote.log.manager.copy.max.bytes.per.second";
+    let bucket = Bucket::new();
+    let broker = bucket.broker().set(QUOTA, 1).set(LISTENER.0, LISTENER.1).start();
+    let mut client = broker.client();
+    requests::create_topic_with(&mut client, "t", 1, TIERED);
+    fill(&mut client, "t", 0, 0..60);
+    wait_local_start(&mut client, "t", 0, 1);
+    broker.wait_for("a lag", || metric(&broker, "jackdaw_tiered_upload_lag_bytes") > 5000);
+    assert_eq!(metric(&broker, "jackdaw_tiered_uploaded_segments_total"), 1);
+    assert_eq!(requests::alter(&mut client, &requests::alter_request(BROKER, "", QUOTA, SET, Some("9000000"))).0, 0);
+    wait_local_start(&mut client, "t", 0, 45);
+}
+
+#[test]
+fn with_copying_disabled_both_tiers_stay_readable_and_expire() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().start();
+    let mut client = broker.client();
+    tiered_topic(&mut client, "t", 30);
+    requests::alter_topic(&mut client, "t", &[("remote.log.copy.disable", "true"), ("local.retention.bytes", "-2")]);
+    fill(&mut client, "t", 0, 30..90);
+    assert_history(&mut client, "t", 0, 0..90);
+    assert!(tiered_end(&mut client) <= 30);
+    requests::alter_topic(&mut client, "t", &[("retention.bytes", &size_of(&broker, 20))]);
+    assert!(wait_log_start(&mut client, 55) <= 70);
+    assert_history(&mut client, "t", 0, 70..90);
+}
+
+#[test]
+fn disabling_needs_consent_drops_the_remote_part_and_can_be_undone() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().start();
+    let mut client = broker.client();
+    let local_start = tiered_topic(&mut client, "t", 40);
+    let disable = requests::alter_request(TOPIC, "t", "remote.storage.enable", SET, Some("false"));
+    let (code, message) = requests::alter(&mut client, &disable);
+    assert!(code == INVALID_CONFIG && message.contains("remote.log.delete.on.disable=true"), "{code}: {message}");
+    assert_history(&mut client, "t", 0, 0..40);
+
+    requests::alter_topic(&mut client, "t", &[("remote.log.delete.on.disable", "true")]);
+    assert_eq!(requests::alter(&mut client, &disable).0, 0);
+    wait_log_start(&mut client, local_start);
+    requests::alter_topic(&mut client, "t", &[("remote.storage.enable", "true")]);
+    fill(&mut client, "t", 0, 40..80);
+    wait_local_start(&mut client, "t", 0, 65);
+    let start = log_start(&mut client);
+    assert!(start <= 40, "{start}");
+    assert_history(&mut client, "t", 0, start..80);
+}
+
+#[test]
+fn a_broker_without_the_url_keeps_the_records_of_a_tiered_topic_and_logs_the_fix() {
+    let bucket = Bucket::new();
+    let mut broker = bucket.broker().start();
+    requests::create_topic_with(&mut broker.client(), "t", 1, TIERED);
+    broker.stop();
+    broker.start_again_with(Options::new().set("log.retention.check.interval.ms", 20));
+    let mut client = broker.client();
+    until("the leader", || (listed(&mut client, "t", 0, -1).error_code == 0).then_some(()));
+    fill(&mut client, "t", 0, 0..40);
+    broker.wait_for_log("set remote.log.storage.url, and restart the broker");
+    assert_history(&mut client, "t", 0, 0..40);
+}
