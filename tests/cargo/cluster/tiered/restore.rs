@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use super::support::{Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_tiered};
 
-pub(super) const CHECKPOINTS: (&str, &str) = ("remote.log.checkpoint.interval.ms", "20");
+const CHECKPOINTS: (&str, &str) = ("remote.log.checkpoint.interval.ms", "20");
 const LATEST: i64 = -1;
 
 pub(super) fn options(bucket: &Bucket) -> Options {
@@ -25,13 +25,13 @@ fn with_acls(options: Options) -> Options {
     options.set("authorizer.class.name", authorizer).set("super.users", "User:ANONYMOUS")
 }
 
-pub(super) fn restore(bucket: &Bucket, dir: &Path, arguments: &[&str]) -> Ended {
+fn restore(bucket: &Bucket, dir: &Path, arguments: &[&str]) -> Ended {
     let mut command = Command::new(binary());
     command.args(["cluster", "restore", "--from", &bucket.url(), "--data-dir"]).arg(dir).args(arguments);
     commands::run(&mut command, "")
 }
 
-fn jackdaw(broker: &Broker, arguments: &[&str]) -> String {
+pub(super) fn jackdaw(broker: &Broker, arguments: &[&str]) -> String {
     let mut command = Command::new(binary());
     commands::run(command.args(arguments).args(["-b", &broker.address().to_string()]), "").expect(0).out
 }
@@ -59,14 +59,15 @@ pub(super) fn restored(bucket: &Bucket, options: Options, topic: &str) -> (Broke
     (broker, dir)
 }
 
-fn wait_served(client: &mut Client, topic: &str) -> i64 {
+/// Waits until partition 0 has a leader that serves it, and returns its end offset.
+pub(super) fn wait_served(client: &mut Client, topic: &str) -> i64 {
     until(&format!("a leader of {topic}"), || {
         Some(listed(client, topic, 0, LATEST)).filter(|it| it.error_code == 0).map(|it| it.offset)
     })
 }
 
 /// The offsets of a group, with their topics and metadata.
-fn committed(client: &mut Client, group: &str) -> Vec<(String, i64, String)> {
+pub(super) fn committed(client: &mut Client, group: &str) -> Vec<(String, i64, String)> {
     requests::coordinator(client, group);
     let request = OffsetFetchRequest::default().with_group_id(GroupId(requests::text(group))).with_topics(None);
     let topics = client.call(5, &request).topics;
