@@ -41,12 +41,8 @@ fn wait_log_start(client: &mut Client, offset: i64) -> i64 {
 }
 
 /// The size of that many records of the known history.
-fn size_of(broker: &Broker, records: usize) -> String {
-    let mut client = broker.client();
-    requests::create_topic(&mut client, "sample", 1);
-    fill(&mut client, "sample", 0, 0..1);
-    let response = client.call(requests::FETCH, &requests::fetch_request("sample", 0, 0, 0, 1));
-    (requests::fetched(&response).len() * records).to_string()
+fn bytes_of(records: usize) -> String {
+    (record(0).bytes().len() * records).to_string()
 }
 
 #[test]
