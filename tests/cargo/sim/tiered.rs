@@ -385,7 +385,9 @@ fn outcome(seed: u64, mistake: Mistake, summary: &mut Summary) -> Result<(), Str
 
 #[test]
 fn no_tiered_record_is_lost_and_no_orphan_stays_whatever_happens_to_leaders_disks_and_the_store() {
-    let seeds = std::env::var("SIM_TIERED_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
+    // A seed costs far more than one of the simulation without files.
+    let wanted = std::env::var("SIM_SEEDS").ok().and_then(|seeds| seeds.parse::<u64>().ok());
+    let seeds = wanted.map_or(SEEDS, |seeds| SEEDS.max(seeds / 10));
     let mut summary = Summary::default();
     for seed in jackdaw_test_seeds::seeds(seeds) {
         outcome(seed, Mistake::None, &mut summary).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));

@@ -15,14 +15,19 @@ const TOPIC: &str = "history";
 const LEADER: i32 = 2;
 const FOLLOWER: i32 = 3;
 const OFFSET_OUT_OF_RANGE: i16 = 1;
+const TOPIC_ALREADY_EXISTS: i16 = 36;
 
 /// Node 1 is the only voter, and two brokers have the replicas of the topic.
 fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> Cluster {
-    let cluster = bucket.cluster(1).and_brokers(2).set("transaction.partition.verification.enable", false).start();
+    let mut cluster = bucket.cluster(1).and_brokers(2).set("transaction.partition.verification.enable", false).start();
+    cluster.start_node(LEADER);
+    cluster.start_node(FOLLOWER);
     let mut request = requests::create_request(TOPIC, -1, &[TIERED, &[("min.insync.replicas", "1")], configs].concat());
     let replicas = CreatableReplicaAssignment::default().with_broker_ids(vec![LEADER.into(), FOLLOWER.into()]);
     (request.topics[0].replication_factor, request.topics[0].assignments) = (-1, vec![replicas]);
-    cluster.wait_for("the topic", |cluster| (cluster.ask(1, 7, &request)?.topics[0].error_code == 0).then_some(()));
+    cluster.wait_for("the topic", |cluster| {
+        matches!(cluster.ask(1, 7, &request)?.topics[0].error_code, 0 | TOPIC_ALREADY_EXISTS).then_some(())
+    });
     cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
     wait_serving(&cluster, LEADER);
     cluster
