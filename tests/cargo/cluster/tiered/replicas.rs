@@ -153,7 +153,7 @@ fn disabling_tiering_raises_the_log_start_offset_of_every_replica_to_its_local_s
         TOPIC,
         &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")],
     );
-    for node in [LEADER, FOLLOWER] {
+    for (node, local_start) in [(LEADER, local_start), (FOLLOWER, 20)] {
         wait_serving(&cluster, node);
         let mut client = cluster.client(node);
         let start = until("the log start offset to rise", || {
