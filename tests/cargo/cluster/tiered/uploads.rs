@@ -14,7 +14,7 @@ const INVALID_CONFIG: i16 = 40;
 /// A broker that tiers to the mock, and gives up on a request quickly.
 fn broker_of(s3: &MockS3) -> Broker {
     let options =
-        with_store(Options::new(), s3).set("remote.log.storage.request.timeout.ms", 1000).set(LISTENER.0, LISTENER.1);
+        with_store(Options::new(), s3).set("remote.log.storage.request.timeout.ms", 500).set(LISTENER.0, LISTENER.1);
     QUICK.iter().fold(options, |options, (key, value)| options.set(key, value)).start()
 }
 
@@ -86,7 +86,7 @@ fn objects_of_failed_uploads_do_not_count_towards_retention() {
     let broker = broker_of(&s3);
     let mut client = broker.client();
     tiered_topic(&mut client, "t", 30);
-    requests::alter_topic(&mut client, "t", &[("retention.bytes", &size_of(&broker, 70))]);
+    requests::alter_topic(&mut client, "t", &[("retention.bytes", &bytes_of(70))]);
     s3.inject(Op::Put, ".manifest", Fault::Down);
     fill(&mut client, "t", 0, 30..60);
     let segments = || s3.keys().iter().filter(|key| key.ends_with(".segment")).count();
@@ -189,7 +189,7 @@ fn with_copying_disabled_both_tiers_stay_readable_and_expire() {
     fill(&mut client, "t", 0, 30..90);
     assert_history(&mut client, "t", 0, 0..90);
     assert!(tiered_end(&mut client) <= 30);
-    requests::alter_topic(&mut client, "t", &[("retention.bytes", &size_of(&broker, 20))]);
+    requests::alter_topic(&mut client, "t", &[("retention.bytes", &bytes_of(20))]);
     assert!(wait_log_start(&mut client, 55) <= 70);
     assert_history(&mut client, "t", 0, 70..90);
 }
