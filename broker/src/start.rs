@@ -241,8 +241,8 @@ impl Broker {
         let topics = Topics::open(quorum, flushers.clone(), failed, config.clone(), clock.clone())?;
         let groups = Arc::new(Groups::new(config.clone(), clock.clone()));
         let transactions = Arc::new(Transactions::new(config.clone(), clock.clone()));
-        let (remote, hosted) = (tiering.as_ref().map(|tiering| tiering.remote.clone()), topics.clone());
-        let tiered_reads = TieredReads::new(remote, move || hosted.image(), config.clone(), clock.clone());
+        let remote = tiering.as_ref().map(|tiering| tiering.remote.clone());
+        let tiered_reads = TieredReads::new(remote, config.clone(), clock.clone());
         let broker = Arc::new(Broker {
             channel: Channel::new(config.clone(), cluster.clone(), tls.clone()),
             share_states: Arc::new(ShareStates::new(config.clone(), clock.clone(), groups.budget())),

@@ -123,7 +123,7 @@ impl Handler for ListOffsetsRequest {
                 // The leader may have changed while the lookup was queued.
                 let local = || {
                     check(partition, request, visible, version)
-                        .and_then(|()| look_up(partition, request, visible, version, now_ms, tiered))
+                        .and_then(|()| look_up(partition, request, visible, version, now_ms))
                 };
                 let local = partition.on_disk_thread(local).await;
                 let mut times = None;
@@ -192,7 +192,7 @@ fn respond_from_memory(
                     let timed_offsets =
                         tag.filter(|_| ctx.check_cluster(Operation::ClusterAction).is_ok()).map(read_longs);
                     if timed_offsets.is_none() && !needs_disk(&partition, asked.timestamp) {
-                        return look_up(&partition, &asked, visible, version, now_ms, &ctx.broker.cold_reads.tiered);
+                        return look_up(&partition, &asked, visible, version, now_ms);
                     }
                     searches.push(Search {
                         topic: topic.name.clone(),
@@ -308,12 +308,11 @@ fn look_up(
     visible: Visible,
     version: i16,
     now_ms: i64,
-    tiered: &TieredReads,
 ) -> Result<Found, ResponseError> {
     let end = visible.end(partition);
     match version {
         0 => boundaries(partition, request, end, now_ms).map(Found::Boundaries),
-        _ => offset(partition, request.timestamp, end, tiered).map(Found::Offset),
+        _ => offset(partition, request.timestamp, end).map(Found::Offset),
     }
 }
 
@@ -341,14 +340,10 @@ fn boundaries(
     Ok(std::iter::once(newest).chain(older).take(count).collect())
 }
 
-fn offset(
-    partition: &Partition,
-    timestamp: i64,
-    end: i64,
-    tiered: &TieredReads,
-) -> Result<Option<TimestampOffset>, ResponseError> {
+fn offset(partition: &Partition, timestamp: i64, end: i64) -> Result<Option<TimestampOffset>, ResponseError> {
     let log = partition.log();
     let at = |offset, leader_epoch| TimestampOffset { offset, timestamp: UNKNOWN, leader_epoch };
+    let head = || partition.head().filter(|head| !head.is_empty());
     let first_at = |offset| {
         // The first record of an empty log will have the current epoch, unless it comes from a source.
         let none = if offset == log.log_end_offset() && !partition.is_mirror() { partition.leader_epoch() } else { -1 };
@@ -361,10 +356,10 @@ fn offset(
         EARLIEST => return first_at(log.log_start_offset()),
         EARLIEST_LOCAL => return first_at(log.local_start_offset()),
         LATEST_TIERED => {
-            return Ok(Some(tiered.head(partition).map_or(at(UNKNOWN, -1), |head| at(head.end - 1, head.last_epoch))));
+            return Ok(Some(head().map_or(at(UNKNOWN, -1), |head| at(head.end - 1, head.last_epoch))));
         }
         EARLIEST_PENDING_UPLOAD if partition.with_config(|config| config.remote.enabled) => {
-            return first_at(tiered.head(partition).map_or(0, |head| head.end).max(log.log_start_offset()));
+            return first_at(head().map_or(0, |head| head.end).max(log.log_start_offset()));
         }
         EARLIEST_PENDING_UPLOAD => return Ok(Some(at(UNKNOWN, -1))),
         MAX_TIMESTAMP => log.max_timestamp(),

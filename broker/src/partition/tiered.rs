@@ -58,7 +58,7 @@ fn step_before_leading(log: &Log, head: &Head, epoch: i32) -> Option<TierStep> {
 
 impl Partition {
     /// The partition's head, as of the last published metadata.
-    fn head(&self) -> Option<Head> {
+    pub(crate) fn head(&self) -> Option<Head> {
         self.tier.get()?.lock().head.clone()
     }
 

@@ -10,20 +10,14 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::TimestampOffset;
 use jackdaw_tiered::{Error, PartitionId, Records, Remote, View};
 use parking_lot::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::Partition;
 use super::throttle::Throttle;
 
-/// A replica gets a new head just before the image that has it is published. A read in between checks this often, and
-/// this many times.
-const HEAD_PAUSE: Duration = Duration::from_millis(20);
-const HEAD_CHECKS: u32 = 100;
 /// The least time between two warnings about failed reads.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -42,7 +36,6 @@ pub(crate) enum Lookup {
 pub(crate) struct TieredReads {
     /// `None` without `remote.log.storage.url`.
     remote: Option<Remote>,
-    image: Box<dyn Fn() -> Arc<Image> + Send + Sync>,
     config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
     /// `remote.log.manager.fetch.max.bytes.per.second`.
@@ -64,27 +57,31 @@ impl Partition {
         let local_start = log.local_start_offset();
         offset.max(log.log_start_offset()) < local_start
     }
+
+    /// The tiered records. They reach at least to the local start offset.
+    fn tiered_view(&self) -> Result<View, Error> {
+        let log = self.log();
+        // Before the head: a replica gets a head before it deletes the segments that this covers.
+        let local_start = log.local_start_offset();
+        let view = self.head().filter(|head| head.end >= local_start).and_then(|head| {
+            Some(View {
+                partition: PartitionId { topic_id: self.topic_id(), partition: self.index() },
+                manifest: head.manifest?.parse().ok()?,
+                start_offset: head.log_start.max(log.log_start_offset()),
+            })
+        });
+        view.ok_or_else(|| Error::Invalid(format!("the metadata has no tiered records up to offset {local_start}")))
+    }
 }
 
 impl TieredReads {
-    pub(crate) fn new(
-        remote: Option<Remote>,
-        image: impl Fn() -> Arc<Image> + Send + Sync + 'static,
-        config: Arc<ArcSwap<Config>>,
-        clock: Arc<Clock>,
-    ) -> Arc<TieredReads> {
-        let (image, quota, warns_from) = (Box::new(image), Throttle::default(), Mutex::default());
-        Arc::new(TieredReads { remote, image, config, clock, quota, warns_from })
-    }
-
-    /// The committed head of a partition, unless nothing is tiered.
-    pub(crate) fn head(&self, partition: &Partition) -> Option<Head> {
-        (self.image)().tiered.head(partition.topic_id(), partition.index()).filter(|head| !head.is_empty()).cloned()
+    pub(crate) fn new(remote: Option<Remote>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> Arc<TieredReads> {
+        Arc::new(TieredReads { remote, config, clock, quota: Throttle::default(), warns_from: Mutex::default() })
     }
 
     /// Whole batches from the one that holds `offset` on, at least one.
     pub(crate) async fn read(&self, partition: &Partition, offset: i64, max_bytes: usize) -> Result<Records, Error> {
-        let read = async { self.remote()?.read(self.view(partition).await?, offset, max_bytes, true).await };
+        let read = async { self.remote()?.read(partition.tiered_view()?, offset, max_bytes, true).await };
         read.await.inspect_err(|error| self.warn(partition, error))
     }
 
@@ -107,7 +104,7 @@ impl TieredReads {
     }
 
     async fn look_up(&self, partition: &Partition, lookup: Lookup) -> Result<Option<TimestampOffset>, Error> {
-        let (remote, view) = (self.remote()?, self.view(partition).await?);
+        let (remote, view) = (self.remote()?, partition.tiered_view()?);
         match lookup {
             Lookup::Time(timestamp) => remote.offset_for_timestamp(view, timestamp).await,
             Lookup::MaxTimestamp => remote.max_timestamp(view).await,
@@ -125,7 +122,7 @@ impl TieredReads {
     /// The timestamp of the first tiered record from `offset` on; `None` if the store does not return it within
     /// `remote.fetch.max.wait.ms`.
     pub(crate) async fn record_time(&self, partition: &Partition, offset: i64) -> Option<i64> {
-        let first = async { self.remote()?.first_record_from(self.view(partition).await?, offset).await };
+        let first = async { self.remote()?.first_record_from(partition.tiered_view()?, offset).await };
         Some(timeout(self.max_wait(), first).await.ok()?.ok()??.timestamp)
     }
 
@@ -135,29 +132,6 @@ impl TieredReads {
 
     fn max_wait(&self) -> Duration {
         Duration::from_millis(self.config.load().remote.fetch_max_wait_ms)
-    }
-
-    /// The tiered records, if this node's metadata has all of them up to the local start offset.
-    fn current_view(&self, partition: &Partition) -> Option<View> {
-        let log = partition.log();
-        let local_start = log.local_start_offset();
-        let head = self.head(partition).filter(|head| head.end >= local_start)?;
-        Some(View {
-            partition: PartitionId { topic_id: partition.topic_id(), partition: partition.index() },
-            manifest: head.manifest?.parse().ok()?,
-            start_offset: head.log_start.max(log.log_start_offset()),
-        })
-    }
-
-    async fn view(&self, partition: &Partition) -> Result<View, Error> {
-        for _ in 0..HEAD_CHECKS {
-            if let Some(view) = self.current_view(partition) {
-                return Ok(view);
-            }
-            sleep(HEAD_PAUSE).await;
-        }
-        let local_start = partition.log().local_start_offset();
-        Err(Error::Invalid(format!("this node's metadata lacks tiered records below offset {local_start}")))
     }
 
     fn warn(&self, partition: &Partition, error: &Error) {

@@ -119,7 +119,7 @@ impl TieredReads {
     }
 
     fn cached(&self, partition: &Partition, wanted: Wanted) -> Option<Records> {
-        let (remote, view) = (self.remote.as_ref()?, self.current_view(partition)?);
+        let (remote, view) = (self.remote.as_ref()?, partition.tiered_view().ok()?);
         let Limit { max_bytes, at_least_one, .. } = wanted.limit;
         remote.read(view, wanted.offset, max_bytes.min(wanted.max_bytes), at_least_one).now_or_never()?.ok()
     }
