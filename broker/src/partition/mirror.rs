@@ -260,10 +260,14 @@ impl Partition {
         self.follows_source() && end_offset == self.log().log_end_offset()
     }
 
-    /// [`Partition::divergence`] for a consumer, which may be ahead of a mirror.
+    /// [`Partition::divergence`] for a consumer, which may be ahead of a mirror, or of a follower that is still copying.
     pub(super) fn consumer_divergence(&self, last_epoch: i32, offset: i64) -> Option<Divergence> {
-        let is_only_ahead =
-            |found: &Divergence| offset > found.end_offset && self.may_continue_at_source(found.end_offset);
-        self.divergence(last_epoch, offset).filter(|found| !is_only_ahead(found))
+        self.divergence(last_epoch, offset)?;
+        // The log may grow meanwhile, so its end is read before the result that is compared with it.
+        let log_end = self.log().log_end_offset();
+        self.divergence(last_epoch, offset).filter(|found| {
+            let is_behind = found.end_offset >= log_end && !self.knows_end();
+            offset <= found.end_offset || !(is_behind || self.may_continue_at_source(found.end_offset))
+        })
     }
 }
