@@ -186,7 +186,7 @@ fn export(args: &ExportArgs) -> Result<(), ExportError> {
         warnings::other_brokers(&args.data_dir)?,
         warnings::committed_offsets(&partitions, &topics),
         warnings::share_state(&partitions, &topics),
-        warnings::tiered_records(&topics),
+        warnings::tiered_records(&topics)?,
         warnings::open_transactions(&topics)?,
         warnings::other_directories(&topics, &destination)?,
         epoch_notes(&topics, &destination),

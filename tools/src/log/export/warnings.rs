@@ -62,16 +62,20 @@ pub(super) fn share_state(all: &[FoundPartition], topics: &Topics<'_>) -> Vec<St
 }
 
 /// The export copies local segments, so it lacks the records that are only in the object store.
-pub(super) fn tiered_records(topics: &Topics<'_>) -> Vec<String> {
-    let is_tiered =
-        |found: &&FoundPartition| found.files.iter().any(|it| FileKind::of(&it.name) == FileKind::LocalStart);
-    let note = |topic| {
-        format!(
-            "the records of {topic} that are only in tiered storage are not exported: copy this topic with a consumer, \
-             such as MirrorMaker 2"
-        )
-    };
-    topics.iter().filter(|(_, partitions)| partitions.iter().any(is_tiered)).map(|(topic, _)| note(topic)).collect()
+pub(super) fn tiered_records(topics: &Topics<'_>) -> Result<Vec<String>, FileError> {
+    let mut notes = Vec::new();
+    for (topic, partitions) in topics {
+        for found in partitions {
+            if files::list(&found.path)?.iter().any(|file| FileKind::of(&file.name) == FileKind::LocalStart) {
+                notes.push(format!(
+                    "the records of {topic} that are only in tiered storage are not exported: copy this topic with a \
+                     consumer, such as MirrorMaker 2"
+                ));
+                break;
+            }
+        }
+    }
+    Ok(notes)
 }
 
 /// What a log that was closed says of its producers.
