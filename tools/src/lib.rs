@@ -148,8 +148,9 @@ fn block_on(command: impl Future<Output = Result<(), CliError>>) -> Result<(), C
 }
 
 fn init_log() {
-    let filter = tracing_subscriber::EnvFilter::try_from_env("JACKDAW_LOG")
-        .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new("info,openraft=off,zookeeper_client=off"));
+    let filter = tracing_subscriber::EnvFilter::try_from_env("JACKDAW_LOG").unwrap_or_else(|_| {
+        tracing_subscriber::EnvFilter::new("info,openraft=off,zookeeper_client=off,object_store=warn")
+    });
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_target(false)
