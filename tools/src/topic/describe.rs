@@ -164,7 +164,9 @@ fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
         topic.configs.iter().map(|(key, value)| format!("{key}={}", value.as_deref().unwrap_or("null"))).collect();
     output::field("configs  ", if configs.is_empty() { "all default".to_owned() } else { configs.join(" ") })?;
     topic.tiered.iter().try_for_each(tiers::print_summary)?;
-    if let Some(verdict) = LogDescription::sum(topic.partitions.iter().map(|partition| &partition.log)).verdict() {
+    let compaction = LogDescription::sum(topic.partitions.iter().map(|partition| &partition.log)).verdict();
+    // A tiered topic cannot be compacted.
+    if let Some(verdict) = compaction.filter(|_| topic.tiered.is_none()) {
         let unknown = topic.partitions.iter().filter(|partition| partition.log.seen_records.is_none()).count();
         let note =
             if unknown > 0 { format!(" (not counting {unknown} unavailable partitions)") } else { String::new() };

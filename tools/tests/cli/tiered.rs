@@ -63,6 +63,7 @@ fn describe_metrics_and_doctor_show_a_failing_store_and_then_the_uploaded_record
     assert_eq!(Some(metric(&cli, "remote_bytes")), tiered["remote_bytes"].as_f64());
     let text = cli.ok(&["topic", "describe", "events"]);
     assert!(text.contains("\ntiered   0 B local, ") && text.contains("REMOTE-SIZE"), "{text}");
+    assert!(!text.contains("compaction"), "{text}");
     cli.broker.wait_for("the doctor to find nothing", || !cli.run(&["doctor", "--json"]).out.contains("\"tiering-"));
 }
 
