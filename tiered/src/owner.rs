@@ -50,6 +50,11 @@ pub async fn check(store: &Store, number: u32, token: Uuid) -> Result<std::resul
     Ok(if stored[..] == token.as_bytes()[..] { Ok(()) } else { Err(Fenced::OtherCluster) })
 }
 
+/// Confirms that a `file://` store has this owner's object, and so is not the empty directory under a lost mount.
+pub async fn confirm_mounted(store: &Store, number: u32) -> Result<()> {
+    store.confirm_mounted(vec![key(number)]).await
+}
+
 /// Creates the next owner number, above `previous` too, which fences all earlier owners. Of concurrent calls for one
 /// number, all but one fail with [`Error::AlreadyExists`].
 pub async fn take_over(store: &Store, previous: u32, token: Uuid) -> Result<u32> {

@@ -26,6 +26,11 @@ use crate::error::{Error, Result};
 /// The limit on requests in flight, separately for downloads and for all others. Each holds a connection with its buffers.
 const CONCURRENT_REQUESTS: usize = 32;
 
+/// Uploads above this size get [`BULK_TIMEOUTS`] times the timeout. With the ordinary one, four concurrent parts would time out
+/// forever on a link below 36 Mbit/s.
+const BULK_BYTES: usize = 1 << 20;
+const BULK_TIMEOUTS: u32 = 8;
+
 /// An entry of a listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
@@ -50,6 +55,8 @@ pub struct Store {
 struct Shared {
     url: String,
     client: Arc<dyn ObjectStore>,
+    /// For large uploads. A client has one timeout for all of its requests.
+    bulk_client: Arc<dyn ObjectStore>,
     /// The path in a `file://` URL.
     directory: Option<std::path::PathBuf>,
     timeout: Duration,
@@ -73,6 +80,9 @@ impl Drop for Shared {
 enum Request {
     Get,
     Put,
+    /// A large upload, or a step of a multipart upload that may be slow.
+    BulkPut,
+    List,
     Delete,
 }
 
@@ -81,6 +91,8 @@ impl Store {
     pub fn open(config: &StoreConfig) -> Result<Store> {
         let location = config.location()?;
         let client = config.client(&location)?;
+        let bulk = StoreConfig { timeout: config.timeout.saturating_mul(BULK_TIMEOUTS), ..config.clone() };
+        let bulk_client = bulk.client(&location)?;
         let threads = std::thread::available_parallelism().map_or(2, |cores| (cores.get() / 4).clamp(2, 8));
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads)
@@ -92,6 +104,7 @@ impl Store {
         let shared = Shared {
             url: config.url.clone(),
             client,
+            bulk_client,
             directory: (location.provider == Provider::File).then(|| format!("/{}", location.prefix).into()),
             timeout: config.timeout,
             downloads: Semaphore::new(CONCURRENT_REQUESTS),
@@ -148,8 +161,13 @@ impl Store {
     }
 
     async fn put_with(&self, key: &str, bytes: Bytes, mode: PutMode) -> Result<()> {
-        let (client, path, len) = (self.shared.client.clone(), self.path(key)?, bytes.len());
-        self.request(Request::Put, key, async move { client.put_opts(&path, bytes.into(), mode.into()).await }).await?;
+        let (path, len) = (self.path(key)?, bytes.len());
+        let (request, client) = if len > BULK_BYTES {
+            (Request::BulkPut, self.shared.bulk_client.clone())
+        } else {
+            (Request::Put, self.shared.client.clone())
+        };
+        self.request(request, key, async move { client.put_opts(&path, bytes.into(), mode.into()).await }).await?;
         self.shared.recorder.stats.lock().bytes_written += len as u64;
         Ok(())
     }
@@ -191,10 +209,12 @@ impl Store {
     pub async fn list(&self, dir: &str) -> Result<Vec<Listed>> {
         let (store, path, name) = (self.clone(), self.path(dir)?, format!("{dir}/"));
         self.run(dir, async move {
-            store.shared.recorder.stats.lock().lists += 1;
+            store.count(Request::List);
             let mut objects = store.shared.client.list(Some(&path));
             let mut listed = Vec::new();
-            while let Some(object) = store.attempt(&name, false, async { objects.next().await.transpose() }).await? {
+            while let Some(object) =
+                store.attempt(&name, Request::List, async { objects.next().await.transpose() }).await?
+            {
                 let Some(key) = object.location.as_ref().strip_prefix(&*store.prefix) else { continue };
                 let modified_ms = object.last_modified.timestamp_millis();
                 listed.push(Listed { key: key.to_owned(), size: object.size, modified_ms });
@@ -209,14 +229,36 @@ impl Store {
     pub async fn list_dirs(&self, dir: &str) -> Result<Vec<String>> {
         let (store, path, name) = (self.clone(), self.path(dir)?, format!("{dir}/"));
         self.run(dir, async move {
-            store.shared.recorder.stats.lock().lists += 1;
-            let listing = store.attempt(&name, false, store.shared.client.list_with_delimiter(Some(&path))).await?;
+            store.count(Request::List);
+            let listing =
+                store.attempt(&name, Request::List, store.shared.client.list_with_delimiter(Some(&path))).await?;
             let mut names: Vec<_> =
                 listing.common_prefixes.iter().filter_map(|dir| dir.filename()).map(str::to_owned).collect();
             names.sort_unstable();
             Ok(names)
         })
         .await
+    }
+
+    /// Confirms that a `file://` store has these objects, and does nothing for a bucket. A directory whose file system is not
+    /// mounted accepts writes like an empty store, and they vanish when the mount returns.
+    pub(crate) async fn confirm_mounted(&self, keys: Vec<String>) -> Result<()> {
+        if self.shared.directory.is_none() {
+            return Ok(());
+        }
+        for key in keys {
+            let (client, path) = (self.shared.client.clone(), self.path(&key)?);
+            match self.request(Request::Get, &key, async move { client.head(&path).await }).await {
+                Err(Error::NotFound { .. }) => {
+                    let error =
+                        Error::unavailable(&key, "the file is missing: check that the store's directory is mounted");
+                    self.shared.recorder.failure(&self.shared.handle, &self.shared.url, &error);
+                    return Err(error);
+                }
+                result => result?,
+            };
+        }
+        Ok(())
     }
 
     /// Counts and logs an object that should be readable but is missing, corrupt or of a later format. Failed requests have
@@ -249,6 +291,16 @@ impl Store {
         Path::parse(format!("{}{key}", self.prefix)).map_err(|_| Error::Invalid(format!("{key:?} is not a valid key")))
     }
 
+    fn count(&self, request: Request) {
+        let mut stats = self.shared.recorder.stats.lock();
+        match request {
+            Request::Get => stats.gets += 1,
+            Request::Put | Request::BulkPut => stats.puts += 1,
+            Request::List => stats.lists += 1,
+            Request::Delete => stats.deletes += 1,
+        }
+    }
+
     /// Sends one request from the store's runtime. The deadline includes the wait for a connection.
     async fn request<T: Send + 'static>(
         &self,
@@ -256,14 +308,7 @@ impl Store {
         key: &str,
         send: impl Future<Output = object_store::Result<T>> + Send + 'static,
     ) -> Result<T> {
-        {
-            let mut stats = self.shared.recorder.stats.lock();
-            match request {
-                Request::Get => stats.gets += 1,
-                Request::Put => stats.puts += 1,
-                Request::Delete => stats.deletes += 1,
-            }
-        }
+        self.count(request);
         let (store, name, is_get) = (self.clone(), key.to_owned(), request == Request::Get);
         self.run(key, async move {
             let slots = if is_get { &store.shared.downloads } else { &store.shared.other_requests };
@@ -271,7 +316,7 @@ impl Store {
                 let _slot = slots.acquire().await;
                 send.await
             };
-            store.attempt(&name, is_get, queued).await
+            store.attempt(&name, request, queued).await
         })
         .await
     }
@@ -280,11 +325,13 @@ impl Store {
     async fn attempt<T>(
         &self,
         key: &str,
-        is_get: bool,
+        request: Request,
         send: impl Future<Output = object_store::Result<T>>,
     ) -> Result<T> {
         let Shared { timeout, recorder, handle, url, .. } = &*self.shared;
-        let result = match tokio::time::timeout(*timeout, send).await {
+        let timeout = timeout.saturating_mul(if request == Request::BulkPut { BULK_TIMEOUTS } else { 1 });
+        let is_get = request == Request::Get;
+        let result = match tokio::time::timeout(timeout, send).await {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(error)) if is_get && is_missing_object(&error) => Err(Error::NotFound { key: key.to_owned() }),
             Ok(Err(object_store::Error::AlreadyExists { .. })) => Err(Error::AlreadyExists { key: key.to_owned() }),

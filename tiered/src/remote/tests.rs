@@ -316,3 +316,23 @@ async fn a_batch_larger_than_the_cache_can_be_read() {
     let data = log.append(3, 2 * MIB).await;
     assert!(read_all(&log.reader(MIB), log.view(0), 3).await.unwrap() == data);
 }
+
+#[tokio::test]
+async fn nothing_is_published_into_the_directory_under_a_lost_mount() {
+    let directory = tempfile::tempdir().unwrap();
+    let (root, away) = (directory.path().join("mount"), directory.path().join("away"));
+    let remote = Remote::new(Store::open(&StoreConfig::new(format!("file://{}", root.display()))).unwrap(), MIB);
+    let commit = async |previous: Option<ObjectId>, offset: i64| {
+        let (id, data) = (ObjectId::new(0, 0, 1), batches(offset..offset + 1, 10));
+        let segment = remote.upload(PARTITION, id, new_segment(offset, offset + 1, &data), Cursor::new(data)).await?;
+        remote.publish(PARTITION, previous, id, 0, &[segment]).await.map(|_| id)
+    };
+    crate::owner::take_over(remote.store(), 0, uuid::Uuid::new_v4()).await.unwrap();
+    crate::owner::confirm_mounted(remote.store(), 1).await.unwrap();
+    let first = commit(None, 0).await.unwrap();
+
+    #[expect(clippy::disallowed_methods, reason = "this stands for the loss of the mount")]
+    std::fs::rename(&root, &away).unwrap();
+    assert!(commit(Some(first), 1).await.unwrap_err().to_string().contains("mounted"));
+    assert!(crate::owner::confirm_mounted(remote.store(), 1).await.is_err());
+}

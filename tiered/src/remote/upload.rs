@@ -55,6 +55,8 @@ impl Remote {
         start_offset: i64,
         added: &[SegmentRef],
     ) -> Result<Arc<Manifest>> {
+        let mut needed: Vec<_> = added.iter().map(|segment| partition.key(Kind::Segment, segment.id)).collect();
+        needed.extend([Some(id), previous].into_iter().flatten().map(|id| partition.key(Kind::Manifest, id)));
         let previous = match previous {
             Some(previous) if previous == id => return Err(Error::Invalid(format!("manifest {id} exists already"))),
             Some(previous) => self.manifest(partition, previous).await?,
@@ -69,8 +71,10 @@ impl Remote {
             let page_id = ObjectId::new(id.owner, id.leader_epoch, id.generation);
             let Some(page) = manifest.split_page(page_id) else { break };
             self.store.put(&partition.key(Kind::Page, page_id), page.encode(page_id)).await?;
+            needed.push(partition.key(Kind::Page, page_id));
         }
         self.store.put(&partition.key(Kind::Manifest, id), manifest.encode(id)).await?;
+        self.store.confirm_mounted(needed).await?;
         manifest.tail.shrink_to_fit();
         let manifest = Arc::new(manifest);
         self.metadata.insert((partition, Kind::Manifest, id), manifest.clone(), manifest.memory());

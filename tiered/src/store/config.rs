@@ -27,7 +27,7 @@ pub struct StoreConfig {
     pub access_key: Option<String>,
     /// The secret access key for S3, the account key for Azure, or the JSON key of a service account for Google.
     pub secret_key: Option<String>,
-    /// The deadline of one request, including its retries.
+    /// The deadline of one request, including its retries. Uploads of more than 1 MiB get eight times as long.
     pub timeout: Duration,
 }
 
@@ -79,11 +79,10 @@ impl StoreConfig {
             return invalid("the object store has only one of access key and secret key: set both or neither");
         }
         // The client panics on values that are invalid in a URL or a header.
-        let is_name = |text: &str| !text.is_empty() && text.bytes().all(is_name_byte);
         if self.region.as_deref().is_some_and(|region| !is_name(region)) {
             return invalid("the object store's region must be a name such as us-east-1");
         }
-        if self.access_key.as_deref().is_some_and(|key| !key.bytes().all(|byte| byte.is_ascii_graphic())) {
+        if self.access_key.as_deref().is_some_and(|key| !is_token(key)) {
             return invalid("the object store's access key contains a space or a special character: remove it");
         }
         if self.timeout.is_zero() {
@@ -97,16 +96,19 @@ impl StoreConfig {
     pub(super) fn client(&self, location: &Location) -> Result<Arc<dyn ObjectStore>> {
         // This fails only if a provider is installed already.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let client = match location.provider {
+        match location.provider {
             Provider::S3 => self.s3(&location.bucket),
             Provider::Google => self.google(&location.bucket),
             Provider::Azure => self.azure(&location.bucket),
-            Provider::File => return Ok(Arc::new(LocalFileSystem::new().with_fsync(true))),
-        };
-        client.map_err(|error| Error::Config(format!("cannot use the object store {}: {error}", self.url)))
+            Provider::File => Ok(Arc::new(LocalFileSystem::new().with_fsync(true))),
+        }
     }
 
-    fn s3(&self, bucket: &str) -> object_store::Result<Arc<dyn ObjectStore>> {
+    fn unusable(&self, reason: impl fmt::Display) -> Error {
+        Error::Config(format!("cannot use the object store {}: {reason}", self.url))
+    }
+
+    fn s3(&self, bucket: &str) -> Result<Arc<dyn ObjectStore>> {
         // Not every S3-compatible server has bulk deletion.
         let mut builder = AmazonS3Builder::from_env()
             .with_bucket_name(bucket)
@@ -127,10 +129,11 @@ impl StoreConfig {
         for (key, value) in self.http_options() {
             builder = builder.with_config(AmazonS3ConfigKey::Client(key), value);
         }
-        Ok(Arc::new(builder.build()?))
+        check_s3_variables(&builder, self.access_key.is_some())?;
+        Ok(Arc::new(builder.build().map_err(|error| self.unusable(error))?))
     }
 
-    fn google(&self, bucket: &str) -> object_store::Result<Arc<dyn ObjectStore>> {
+    fn google(&self, bucket: &str) -> Result<Arc<dyn ObjectStore>> {
         let mut builder = match &self.secret_key {
             Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
             None => GoogleCloudStorageBuilder::from_env(),
@@ -141,10 +144,17 @@ impl StoreConfig {
         for (key, value) in self.http_options() {
             builder = builder.with_config(GoogleConfigKey::Client(key), value);
         }
-        Ok(Arc::new(builder.with_bucket_name(bucket).with_retry(self.retry()).build()?))
+        match builder.with_bucket_name(bucket).with_retry(self.retry()).build() {
+            Ok(client) => Ok(Arc::new(client)),
+            // The JSON parser's message can quote the private key.
+            Err(error) if error.to_string().contains("invalid type") => {
+                Err(self.unusable("the credentials are not the JSON key of a service account"))
+            }
+            Err(error) => Err(self.unusable(error)),
+        }
     }
 
-    fn azure(&self, container: &str) -> object_store::Result<Arc<dyn ObjectStore>> {
+    fn azure(&self, container: &str) -> Result<Arc<dyn ObjectStore>> {
         // A token or a credential type in the environment would override the key in the settings.
         let has_key = self.access_key.is_some() && self.secret_key.is_some();
         let builder = if has_key { MicrosoftAzureBuilder::new() } else { MicrosoftAzureBuilder::from_env() };
@@ -161,7 +171,7 @@ impl StoreConfig {
         for (key, value) in self.http_options() {
             builder = builder.with_config(AzureConfigKey::Client(key), value);
         }
-        Ok(Arc::new(builder.build()?))
+        Ok(Arc::new(builder.build().map_err(|error| self.unusable(error))?))
     }
 
     /// Retries end well before the deadline, so that the error names the cause instead of the deadline.
@@ -185,8 +195,27 @@ impl StoreConfig {
     }
 }
 
-fn is_name_byte(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || b"-._".contains(&byte)
+/// Rejects values from the environment that the client would panic on. Those from the settings have been checked already.
+pub(super) fn check_s3_variables(builder: &AmazonS3Builder, has_keys: bool) -> Result<()> {
+    let is_invalid = |key, is_valid: fn(&str) -> bool| builder.get_config_value(&key).is_some_and(|it| !is_valid(&it));
+    let has_s3_endpoint = builder.get_config_value(&AmazonS3ConfigKey::S3Endpoint).is_some();
+    let variables = [
+        ("AWS_ACCESS_KEY_ID", !has_keys && is_invalid(AmazonS3ConfigKey::AccessKeyId, is_token)),
+        ("AWS_SESSION_TOKEN", !has_keys && is_invalid(AmazonS3ConfigKey::Token, is_token)),
+        ("AWS_REGION", is_invalid(AmazonS3ConfigKey::Region, is_name)),
+        ("AWS_ENDPOINT_URL_S3", is_invalid(AmazonS3ConfigKey::S3Endpoint, is_endpoint)),
+        ("AWS_ENDPOINT_URL", !has_s3_endpoint && is_invalid(AmazonS3ConfigKey::Endpoint, is_endpoint)),
+    ];
+    let Some((name, _)) = variables.into_iter().find(|(_, is_invalid)| *is_invalid) else { return Ok(()) };
+    Err(Error::Config(format!("the environment variable {name} is invalid: check it for spaces and line breaks")))
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+}
+
+fn is_token(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 fn is_endpoint(text: &str) -> bool {
@@ -222,7 +251,7 @@ fn parse_url(url: &str) -> Result<Location> {
         if !bucket.is_empty() || prefix.is_root() {
             return Err(invalid("does not name an absolute path below the root"));
         }
-    } else if bucket.is_empty() || !bucket.bytes().all(is_name_byte) {
+    } else if !is_name(bucket) {
         return Err(invalid("has no valid bucket name"));
     }
     Ok(Location { provider, bucket: bucket.to_owned(), prefix: prefix.into() })

@@ -20,7 +20,7 @@ pub(crate) struct Multipart {
 
 impl Multipart {
     pub(crate) async fn begin(store: &Store, key: &str) -> Result<Multipart> {
-        let (client, path) = (store.shared.client.clone(), store.path(key)?);
+        let (client, path) = (store.shared.bulk_client.clone(), store.path(key)?);
         let upload = store.request(Request::Put, key, async move { client.put_multipart(&path).await }).await?;
         let upload = Arc::new(Mutex::new(upload));
         Ok(Multipart { store: store.clone(), key: key.to_owned(), upload, parts: JoinSet::new() })
@@ -35,7 +35,7 @@ impl Multipart {
         let send = self.upload.lock().await.put_part(part.into());
         self.parts.spawn(async move {
             let _memory = memory;
-            store.request(Request::Put, &key, send).await?;
+            store.request(Request::BulkPut, &key, send).await?;
             store.shared.recorder.stats.lock().bytes_written += len as u64;
             Ok(())
         });
@@ -48,7 +48,10 @@ impl Multipart {
             ended.map_err(|error| Error::unavailable(&self.key, error.to_string()))??;
         }
         let upload = self.upload.clone();
-        self.store.request(Request::Put, &self.key, async move { upload.lock().await.complete().await }).await.map(drop)
+        self.store
+            .request(Request::BulkPut, &self.key, async move { upload.lock().await.complete().await })
+            .await
+            .map(drop)
     }
 
     /// Discards the parts. If that fails too, they remain until a lifecycle rule of the bucket removes them.

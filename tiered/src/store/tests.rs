@@ -2,7 +2,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use object_store::aws::AmazonS3Builder;
 
+use super::config::check_s3_variables;
 use super::{Store, StoreConfig};
 use crate::error::Error;
 use crate::mock::{Fault, MockS3, Op};
@@ -147,4 +149,35 @@ async fn a_listing_continues_over_pages() {
     (0..1001).for_each(|n| s3.set_object(&format!("{n:04}/object"), Some(Bytes::new())));
     assert_eq!(keys(&store, "").await, s3.keys());
     assert_eq!((store.list_dirs("").await.unwrap().len(), s3.requests(Op::List)), (1001, 4));
+}
+
+#[tokio::test]
+async fn a_large_upload_gets_more_time_than_a_small_one() {
+    let s3 = MockS3::start().unwrap();
+    let store = Store::open(&StoreConfig { timeout: Duration::from_millis(800), ..s3.config() }).unwrap();
+    s3.inject(Op::Put, "", Fault::Slow(Duration::from_secs(1)));
+    let (small, large) = tokio::join!(store.put("small", "value".into()), store.put("large", vec![0; 2 << 20].into()));
+    assert!(small.is_err() && large.is_ok(), "{small:?} {large:?}");
+}
+
+#[test]
+fn a_malformed_google_key_is_not_quoted_in_the_error() {
+    let s3 = MockS3::start().unwrap();
+    let secret_key = Some(r#""{\"private_key\": \"hunter2\"}""#.to_owned());
+    let error = Store::open(&StoreConfig { url: "gs://bucket".to_owned(), secret_key, ..s3.config() }).err().unwrap();
+    assert!(error.to_string().ends_with("not the JSON key of a service account"), "{error}");
+}
+
+#[test]
+fn a_line_break_in_an_environment_variable_is_rejected_if_the_variable_is_used() {
+    let builder = AmazonS3Builder::new;
+    for (builder, name) in [
+        (builder().with_access_key_id("key\n"), "AWS_ACCESS_KEY_ID"),
+        (builder().with_token("token\n"), "AWS_SESSION_TOKEN"),
+        (builder().with_region("eu-west-1\n"), "AWS_REGION"),
+        (builder().with_endpoint("http://127.0.0.1:1\n"), "AWS_ENDPOINT_URL"),
+    ] {
+        assert!(check_s3_variables(&builder, false).unwrap_err().to_string().contains(name));
+    }
+    assert_eq!(check_s3_variables(&builder().with_token("token\n"), true), Ok(()));
 }

@@ -238,6 +238,10 @@ impl PartitionUploader {
         let id = base.new_id();
         // Only the committed log start offset may drop objects from the manifest.
         self.shared.tiering.remote.publish(self.id, previous, id, base.head.log_start, added).await?;
+        if previous.is_none() {
+            // Otherwise `publish` has found the previous manifest next to the new objects.
+            jackdaw_tiered::owner::confirm_mounted(self.shared.tiering.remote.store(), base.owner).await?;
+        }
         Ok(id)
     }
 
