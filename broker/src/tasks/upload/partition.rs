@@ -135,8 +135,7 @@ impl PartitionUploader {
         let from = if base.head.is_empty() { log_start.max(base.head.log_start) } else { base.head.end };
         let added = self.upload_segments(&base, from).await?;
         let Some(last) = added.last() else { return Ok(false) };
-        let manifest = self.publish(&base, &added).await?;
-        drop(slot);
+        let manifest = self.publish_with_retries(&base, &added, slot).await?;
         let bytes: u64 = added.iter().map(|segment| segment.bytes).sum();
         let upload = Upload {
             generation: manifest.generation,
@@ -229,6 +228,32 @@ impl PartitionUploader {
             },
         };
         Ok(Some(self.shared.tiering.remote.upload(self.id, base.new_id(), segment, upload).await?))
+    }
+
+    /// Retries for as long as `added` can still be committed. Uploading the segments again would leave copies that the
+    /// sweeper must keep until the next commit. Only the first attempt occupies the slot.
+    async fn publish_with_retries(
+        &self,
+        base: &Base,
+        added: &[SegmentRef],
+        slot: impl Send,
+    ) -> Result<ObjectId, Failure> {
+        let mut published = self.publish(base, added).await;
+        drop(slot);
+        let mut failures = 0;
+        while let Err(failure) = &published
+            && self.is_current(base)
+        {
+            self.report(failure);
+            self.back_off(&mut failures).await;
+            published = self.publish(base, added).await;
+        }
+        published
+    }
+
+    fn is_current(&self, base: &Base) -> bool {
+        let Some(partition) = self.led().filter(|led| led.leader_epoch() == base.leader_epoch) else { return false };
+        self.base(partition, base.leader_epoch).is_ok_and(|now| now.head == base.head)
     }
 
     /// Writes the manifest that lists `added` after the head's objects, and returns its id.

@@ -28,6 +28,10 @@ fn wait_for_failures(broker: &Broker, more: usize) {
     broker.wait_for("uploads to fail", || failures() >= wanted);
 }
 
+fn segment_objects(s3: &MockS3) -> usize {
+    s3.keys().iter().filter(|key| key.ends_with(".segment")).count()
+}
+
 fn log_start(client: &mut Client) -> i64 {
     listed(client, "t", 0, EARLIEST).offset
 }
@@ -87,10 +91,10 @@ fn objects_of_failed_uploads_do_not_count_towards_retention() {
     let mut client = broker.client();
     tiered_topic(&mut client, "t", 30);
     requests::alter_topic(&mut client, "t", &[("retention.bytes", &bytes_of(70))]);
-    s3.inject(Op::Put, ".manifest", Fault::Down);
+    let committed = segment_objects(&s3);
+    s3.inject(Op::Put, ".segment", Fault::LoseResponse);
     fill(&mut client, "t", 0, 30..60);
-    let segments = || s3.keys().iter().filter(|key| key.ends_with(".segment")).count();
-    broker.wait_for("more objects than retention.bytes allows", || segments() > 8);
+    broker.wait_for("copies of one segment", || segment_objects(&s3) >= committed + 3);
     s3.heal();
     wait_local_start(&mut client, "t", 0, 45);
     assert_eq!(log_start(&mut client), 0);
@@ -99,6 +103,23 @@ fn objects_of_failed_uploads_do_not_count_towards_retention() {
     let start = wait_log_start(&mut client, 35);
     assert!(start <= 50, "{start}");
     assert_history(&mut client, "t", 0, 50..120);
+}
+
+#[test]
+fn segments_are_not_uploaded_again_while_their_manifest_fails() {
+    let s3 = MockS3::start().unwrap();
+    let broker = broker_of(&s3);
+    let mut client = broker.client();
+    s3.inject(Op::Put, ".manifest", Fault::Down);
+    requests::create_topic_with(&mut client, "t", 1, TIERED);
+    fill(&mut client, "t", 0, 0..15);
+    broker.wait_for("a manifest", || s3.faults_applied() > 0);
+    let uploaded = segment_objects(&s3);
+    wait_for_failures(&broker, 2);
+    assert_eq!(segment_objects(&s3), uploaded);
+    s3.heal();
+    wait_local_start(&mut client, "t", 0, 1);
+    assert_history(&mut client, "t", 0, 0..15);
 }
 
 #[test]
