@@ -75,6 +75,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     check_brokers(&args.brokers, node)?;
     let is_dry_run = args.confirmation.dry_run;
     if !is_dry_run {
+        check_roles(&config)?;
         target::check_empty(&args.data_dir)?;
     }
     let bucket = open_store(&config)?;
@@ -126,7 +127,19 @@ pub(crate) fn load_config(
     overrides.push(("remote.log.storage.url".to_owned(), url.to_owned()));
     let env = ConfigSources::process_env();
     let loaded = Config::load(&ConfigSources { file, env, overrides, ..ConfigSources::default() });
-    Ok(loaded.map_err(|errors| CliError::Usage(errors.to_string()))?.config)
+    let in_one_line = |errors: String| errors.lines().map(str::trim).collect::<Vec<_>>().join(" ");
+    Ok(loaded.map_err(|errors| CliError::Usage(in_one_line(errors.to_string())))?.config)
+}
+
+/// The directory gets the metadata, which only a controller takes over, and the group offsets, which only a broker serves.
+fn check_roles(config: &Config) -> Result<(), CliError> {
+    if config.process_roles.broker && config.process_roles.controller {
+        return Ok(());
+    }
+    Err(CliError::Usage(
+        "the restored node needs process.roles=broker,controller: give a controller both roles until the cluster runs"
+            .to_owned(),
+    ))
 }
 
 fn check_brokers(brokers: &[i32], node: i32) -> Result<(), CliError> {

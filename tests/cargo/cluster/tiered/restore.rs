@@ -93,6 +93,10 @@ fn a_restored_broker_has_the_history_settings_acls_and_group_offsets() {
     }
     let (old_producer, _) = requests::producer_id(client);
     let topic_id = requests::topic_id(client, "orders").topic_id;
+    let password = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&password, "hunter2").unwrap();
+    jackdaw(&old, &["user", "add", "bob", "--password-file", password.path().to_str().unwrap()]);
+    jackdaw(&old, &["quota", "set", "--user", "bob", "producer_byte_rate=4711"]);
     jackdaw(&old, &["acl", "add", "--allow-principal", "User:alice", "--operation", "read", "--topic", "orders"]);
     wait_restorable(&bucket, "everything", |it| it["acls"] == 1 && it["groups"].as_array().unwrap().len() == 2);
     old.kill();
@@ -106,6 +110,7 @@ fn a_restored_broker_has_the_history_settings_acls_and_group_offsets() {
     assert_history(client, "orders", 0, 5..end);
     assert_eq!(wait_served(client, "local"), 0);
     assert!(jackdaw(&new, &["topic", "describe", "local"]).contains("123456789"));
+    assert!(jackdaw(&new, &["user", "list"]).contains("bob") && jackdaw(&new, &["quota", "list"]).contains("4711"));
     assert!(jackdaw(&new, &["acl", "list"]).contains("User:alice"));
     assert_eq!(committed(client, "behind"), [("orders".to_owned(), 20, "note".to_owned())]);
     assert_eq!(committed(client, "current")[0].1, end);
@@ -129,14 +134,23 @@ fn three_empty_nodes_continue_from_the_bucket() {
     cluster.create_topic("orders", 1, 3, TIERED);
     let leader = cluster.wait_leader("orders", 0, |leader| leader > 0);
     fill(&mut cluster.client(leader), "orders", 0, 0..50);
-    wait_restorable(&bucket, "the records", |summary| end_offset(summary, "orders") >= Some(35));
+    cluster.jackdaw(&["consume", "orders", "--group", "readers", "--from-beginning", "-n", "20"]);
+    wait_restorable(&bucket, "the records and the group", |it| {
+        end_offset(it, "orders") >= Some(35) && it["groups"][0]["offsets"][0]["offset"] == 20
+    });
     cluster.kill_all(&[1, 2, 3]);
     [1, 2, 3].into_iter().for_each(|id| cluster.wipe(id));
 
-    restore(&bucket, cluster.data_dir(2), &["--config", cluster.config(2).to_str().unwrap(), "--yes"]).expect(0);
+    let config = cluster.config(2).to_str().unwrap().to_owned();
+    let as_broker = ["--config", &config, "--override", "process.roles=broker", "--yes"];
+    restore(&bucket, cluster.data_dir(2), &as_broker).expect(2);
+    restore(&bucket, cluster.data_dir(2), &["--config", &config, "--yes"]).expect(0);
     [1, 2, 3].into_iter().for_each(|id| cluster.launch(id));
     [1, 2, 3].into_iter().for_each(|id| cluster.wait_ready(id));
     cluster.wait_isr("orders", 0, &[1, 2, 3]);
+    (0..2).for_each(|partition| cluster.wait_isr("__consumer_offsets", partition, &[1, 2, 3]));
+    let rest = cluster.jackdaw(&["consume", "orders", "--group", "readers", "-n", "1"]);
+    assert!(rest.starts_with("record 20 "), "{rest}");
     let leader = cluster.leader("orders", 0);
     let end = wait_served(&mut cluster.client(leader), "orders");
     fill(&mut cluster.client(leader), "orders", 0, end..end + 5);
