@@ -18,12 +18,15 @@ pub enum Fenced {
         "`jackdaw cluster restore` has given the bucket to another cluster (owner {0}): move the clients to that cluster"
     )]
     Restored(u32),
-    /// This cluster's owner number has another cluster's token.
+    /// The object of this owner number has another token.
     #[error(
-        "the bucket belongs to another cluster with the same cluster id: restore that cluster with `jackdaw cluster \
-         restore`, or set another remote.log.storage.url"
+        "the bucket belongs to another cluster with the same cluster id, or to this one before `jackdaw cluster recover`: \
+         restore that cluster with `jackdaw cluster restore`, or delete the object {} to abandon its data", key(*_0)
     )]
-    OtherCluster,
+    OtherCluster(u32),
+    /// The object of this owner number is missing.
+    #[error("the store lacks the object {}: check remote.log.storage.url, and that a directory is mounted", key(*_0))]
+    Missing(u32),
 }
 
 fn key(number: u32) -> String {
@@ -35,19 +38,24 @@ async fn latest(store: &Store) -> Result<Option<u32>> {
     Ok(listed.iter().filter_map(|object| object.key.rsplit('/').next()?.parse().ok()).max())
 }
 
-/// Checks that the bucket belongs to the owner with this number and token. Creates its object if that is missing.
+/// Checks that the bucket belongs to the owner with this number and token.
 pub async fn check(store: &Store, number: u32, token: Uuid) -> Result<std::result::Result<(), Fenced>> {
-    let key = key(number);
     match latest(store).await? {
         Some(latest) if latest > number => return Ok(Err(Fenced::Restored(latest))),
         Some(latest) if latest == number => {}
-        _ => match store.create(&key, seal(MAGIC, token.as_bytes())).await {
-            Ok(()) | Err(Error::AlreadyExists { .. }) => {}
-            Err(error) => return Err(error),
-        },
+        _ => return Ok(Err(Fenced::Missing(number))),
     }
+    let key = key(number);
     let stored = unseal(MAGIC, &key, store.get(&key).await?)?;
-    Ok(if stored[..] == token.as_bytes()[..] { Ok(()) } else { Err(Fenced::OtherCluster) })
+    Ok(if stored[..] == token.as_bytes()[..] { Ok(()) } else { Err(Fenced::OtherCluster(number)) })
+}
+
+/// Creates the object of this owner unless it exists, and then checks like [`check`].
+pub async fn claim(store: &Store, number: u32, token: Uuid) -> Result<std::result::Result<(), Fenced>> {
+    match store.create(&key(number), seal(MAGIC, token.as_bytes())).await {
+        Ok(()) | Err(Error::AlreadyExists { .. }) => check(store, number, token).await,
+        Err(error) => Err(error),
+    }
 }
 
 /// Confirms that a `file://` store has this owner's object, and so is not the empty directory under a lost mount.

@@ -12,8 +12,8 @@ use crate::checkpoint::{CheckpointId, OffsetsId};
 use crate::owner::{self, Fenced};
 use crate::{Error, ObjectId, PartitionId, Remote, Result, Store, TOPICS_DIR, View, parse_key, topic_dir};
 
-/// A scan marks at most this many objects, about 150 bytes each. Later scans find the rest.
-const MAX_MARKED: usize = 100_000;
+/// A scan marks at most this many objects that the previous one has not, about 150 bytes each. Later scans find the rest.
+const MAX_MARKED: usize = if cfg!(test) { 4 } else { 250_000 };
 const CONCURRENT_DELETES: usize = 8;
 
 /// What the committed metadata says about a partition.
@@ -63,6 +63,8 @@ pub struct Scan {
     /// No checkpoint from this one on needs the garbage.
     as_of: CheckpointId,
     garbage: BTreeSet<String>,
+    /// The garbage that the previous scan had not marked, including that beyond the limit.
+    found: usize,
     /// The first error with a manifest. No object of such a partition is marked.
     pub unreadable: Option<Error>,
 }
@@ -74,7 +76,7 @@ pub enum Swept {
     Deleted(usize),
     /// Nothing was deleted, because the newest checkpoint may still need the objects.
     NoCheckpoint,
-    /// Nothing was deleted, because the bucket has another owner.
+    /// The sweep stopped, because the bucket has another owner.
     Fenced(Fenced),
 }
 
@@ -86,19 +88,21 @@ impl Inventory {
     }
 
     /// Marks the garbage. `committed` describes the metadata of version `as_of`, in which `__consumer_offsets` has the id
-    /// `offsets_topic`. Objects whose keys are not of this layout are never marked.
+    /// `offsets_topic`. What `previous` has marked is about to be deleted, and does not count against the limit.
+    /// Objects whose keys are not of this layout are never marked.
     pub async fn scan(
         self,
         remote: &Remote,
         as_of: CheckpointId,
         offsets_topic: Option<Uuid>,
+        previous: Option<&Scan>,
         committed: impl Fn(PartitionId) -> Committed,
     ) -> Result<Scan> {
         let latest = offsets_topic.map(|id| OffsetsId::latest(&self.offsets, id, as_of.owner)).unwrap_or_default();
-        let mut scan = Scan { as_of, garbage: BTreeSet::new(), unreadable: None };
+        let mut scan = Scan { as_of, garbage: BTreeSet::new(), found: 0, unreadable: None };
         for copy in self.offsets {
             if copy.owner <= as_of.owner && latest.get(&copy.partition) != Some(&copy) {
-                scan.mark(copy.key());
+                scan.mark(copy.key(), previous);
             }
         }
         for topic_id in self.topics {
@@ -117,7 +121,7 @@ impl Inventory {
                 };
                 match reachable.map(HashSet::<String>::from_iter) {
                     Ok(reachable) => {
-                        keys.into_iter().filter(|key| !reachable.contains(key)).for_each(|key| scan.mark(key))
+                        keys.into_iter().filter(|key| !reachable.contains(key)).for_each(|key| scan.mark(key, previous))
                     }
                     Err(error @ Error::Unavailable { .. }) => return Err(error),
                     Err(error) => scan.unreadable = scan.unreadable.or(Some(error)),
@@ -129,19 +133,28 @@ impl Inventory {
 }
 
 impl Scan {
-    fn mark(&mut self, key: String) {
-        if self.garbage.len() < MAX_MARKED {
+    fn mark(&mut self, key: String, previous: Option<&Scan>) {
+        let is_new = previous.is_none_or(|previous| !previous.garbage.contains(&key));
+        self.found += usize::from(is_new);
+        if !is_new || self.found <= MAX_MARKED {
             self.garbage.insert(key);
         }
+    }
+
+    /// How many objects are garbage, but were beyond the limit of one scan.
+    pub fn backlog(&self) -> usize {
+        self.found.saturating_sub(MAX_MARKED)
     }
 
     /// Deletes the checkpoints that are older than this scan, and then the objects that both this scan and `later` have
     /// marked. `token` is the owner's.
     pub async fn sweep(&self, store: &Store, token: Uuid, later: &mut Scan) -> Result<Swept> {
         let checkpoints = CheckpointId::list(store).await?;
-        if checkpoints.last().is_none_or(|(newest, _)| *newest < self.as_of) {
+        let Some((newest, _)) = checkpoints.last().filter(|(newest, _)| *newest >= self.as_of) else {
             return Ok(Swept::NoCheckpoint);
-        }
+        };
+        // It is about to become the only one, so it must be intact.
+        newest.get(store).await?;
         // After the listing: a restore that takes over later than this check finds that checkpoint.
         if let Err(fenced) = owner::check(store, self.as_of.owner, token).await? {
             return Ok(Swept::Fenced(fenced));
@@ -151,6 +164,10 @@ impl Scan {
         let garbage: Vec<String> = self.garbage.intersection(&later.garbage).cloned().collect();
         let count = outdated.len() + garbage.len();
         delete(store, outdated).await?;
+        // A restore that has taken over meanwhile may have read one of those checkpoints.
+        if let Err(fenced) = owner::check(store, self.as_of.owner, token).await? {
+            return Ok(Swept::Fenced(fenced));
+        }
         delete(store, garbage).await?;
         later.garbage.retain(|key| !self.garbage.contains(key));
         Ok(Swept::Deleted(count))

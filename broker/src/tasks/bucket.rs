@@ -12,17 +12,22 @@ use jackdaw_broker_core::metadata::checkpoint;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_tiered::checkpoint::CheckpointId;
-use jackdaw_tiered::owner;
+use jackdaw_tiered::owner::{self, Fenced};
+use jackdaw_tiered::{Error, Remote, View};
 use tokio::task::spawn_blocking;
 use uuid::Uuid;
 
 use crate::broker::Broker;
-use crate::tiering::Tiering;
+use crate::tiering::{Tiering, view};
 
 /// How often a node checks whether it has become the active controller, and the longest pause before a retry.
 const POLL: Duration = Duration::from_secs(1);
 /// The same while the cluster has no token, because uploads wait for that.
 const UNCLAIMED_POLL: Duration = Duration::from_millis(50);
+/// An unchanged checkpoint is uploaded again after this time, in case its object was lost.
+const REFRESH: Duration = Duration::from_secs(3600);
+/// The number of partitions whose records must be in a store before the cluster claims it again.
+const SAMPLED_PARTITIONS: usize = 100;
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
@@ -58,17 +63,17 @@ async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
     }
 }
 
-/// Checks the ownership, and uploads the metadata unless it is that of `uploaded`.
+/// Checks the ownership, and uploads the metadata unless it is that of `uploaded`, the last upload with its monotonic time.
 async fn upload_checkpoint(
     broker: &Arc<Broker>,
     tiering: &Tiering,
-    uploaded: &mut Option<CheckpointId>,
+    uploaded: &mut Option<(CheckpointId, Duration)>,
 ) -> Result<(), String> {
     let store = tiering.remote.store();
     // The token is committed before its object is created, so a crash in between cannot fence the cluster by its own object.
     let claim = |owner: Owner| if owner.token.is_nil() { Owner { token: Uuid::new_v4(), ..owner } } else { owner };
     let before = change_owner(broker, claim).await?;
-    let verdict = owner::check(store, before.number, before.token).await.map_err(|error| error.to_string())?;
+    let verdict = check_owner(broker, tiering, before).await.map_err(|error| error.to_string())?;
     let fenced = verdict.is_err();
     change_owner(broker, move |owner| Owner { fenced, ..owner }).await?;
     if let Err(reason) = verdict {
@@ -79,13 +84,40 @@ async fn upload_checkpoint(
     }
     let (now_ms, catalog) = (broker.clock.now_ms(), broker.topics.quorum().catalog());
     let id = CheckpointId { owner: before.number, version: catalog.image().version };
-    if *uploaded != Some(id) {
+    if uploaded.is_none_or(|(last, at)| last != id || at + REFRESH <= broker.clock.monotonic()) {
         let encoded = spawn_blocking(move || checkpoint::encode(catalog.image())).await;
         id.put(store, &encoded.map_err(|error| error.to_string())?).await.map_err(|error| error.to_string())?;
-        *uploaded = Some(id);
+        *uploaded = Some((id, broker.clock.monotonic()));
     }
     tiering.checkpoints.current_at_ms.store(now_ms, Ordering::Relaxed);
     Ok(())
+}
+
+/// Checks the ownership. A missing claim is created only in a store that has the cluster's oldest tiered records: a
+/// directory that is not mounted, or a wrong URL, also looks like a new bucket.
+async fn check_owner(broker: &Broker, tiering: &Tiering, owner: Owner) -> Result<Result<(), Fenced>, Error> {
+    let remote = &tiering.remote;
+    let verdict = owner::check(remote.store(), owner.number, owner.token).await?;
+    if !matches!(verdict, Err(Fenced::Missing(_))) {
+        return Ok(verdict);
+    }
+    let image = broker.topics.image();
+    let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head));
+    let views: Vec<View> = views.take(SAMPLED_PARTITIONS).collect();
+    for view in views {
+        match verify_oldest(remote, view).await {
+            Err(Error::NotFound { .. }) => return Ok(verdict),
+            result => result?,
+        }
+    }
+    owner::claim(remote.store(), owner.number, owner.token).await
+}
+
+async fn verify_oldest(remote: &Remote, view: View) -> Result<(), Error> {
+    match remote.segments_page(view).await?.first() {
+        Some(oldest) => remote.verify(view.partition, oldest, false).await,
+        None => Ok(()),
+    }
 }
 
 /// Commits the owner that `change` returns, if it differs from the current one, and returns it.

@@ -1,8 +1,10 @@
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use super::*;
 use crate::Kind;
-use crate::mock::MockS3;
+use crate::mock::{Fault, MockS3, Op};
 
 const PARTITION: PartitionId = PartitionId { topic_id: Uuid::from_u128(7), partition: 0 };
 const TOKEN: Uuid = Uuid::from_u128(1);
@@ -30,13 +32,18 @@ impl Bucket {
 
     async fn checkpoint(&self, version: u64) -> String {
         let id = CheckpointId { version, ..AS_OF };
+        owner::claim(self.remote.store(), AS_OF.owner, TOKEN).await.unwrap().unwrap();
         id.put(self.remote.store(), b"metadata").await.unwrap();
         id.key()
     }
 
     async fn scan(&self, committed: Committed) -> Scan {
+        self.scan_after(None, committed).await
+    }
+
+    async fn scan_after(&self, previous: Option<&Scan>, committed: Committed) -> Scan {
         let inventory = Inventory::take(self.remote.store()).await.unwrap();
-        inventory.scan(&self.remote, AS_OF, None, |_| committed).await.unwrap()
+        inventory.scan(&self.remote, AS_OF, None, previous, |_| committed).await.unwrap()
     }
 
     async fn sweep(&self, committed: Committed) -> Swept {
@@ -106,4 +113,47 @@ async fn foreign_objects_and_those_of_an_unknown_partition_are_kept() {
     bucket.s3.set_object(&foreign, Some(Bytes::from_static(b"notes")));
     assert_eq!(bucket.sweep(Committed::Deleted).await, Swept::Deleted(1));
     assert!(bucket.has(&foreign));
+}
+
+#[tokio::test]
+async fn every_round_deletes_its_share_of_a_backlog() {
+    let bucket = Bucket::new();
+    bucket.checkpoint(10).await;
+    for _ in 0..3 * MAX_MARKED {
+        bucket.segment(1, 5, 1);
+    }
+    let mut previous = bucket.scan(Committed::Deleted).await;
+    assert_eq!(previous.backlog(), 2 * MAX_MARKED);
+    for _ in 0..3 {
+        let mut scan = bucket.scan_after(Some(&previous), Committed::Deleted).await;
+        assert_eq!(previous.sweep(bucket.remote.store(), TOKEN, &mut scan).await.unwrap(), Swept::Deleted(MAX_MARKED));
+        previous = scan;
+    }
+}
+
+#[tokio::test]
+async fn older_checkpoints_stay_while_the_newest_is_corrupt() {
+    let bucket = Bucket::new();
+    let (old, new) = (bucket.checkpoint(9).await, bucket.checkpoint(10).await);
+    bucket.s3.set_object(&new, Some(Bytes::from_static(b"not a checkpoint at all")));
+    let (first, mut second) = (bucket.scan(LIVE).await, bucket.scan(LIVE).await);
+    assert!(first.sweep(bucket.remote.store(), TOKEN, &mut second).await.is_err());
+    assert!(bucket.has(&old));
+}
+
+#[tokio::test]
+async fn a_takeover_during_the_deletion_of_checkpoints_saves_their_objects() {
+    let bucket = Bucket::new();
+    let (old, segment) = (bucket.checkpoint(9).await, bucket.segment(1, 5, 1));
+    bucket.checkpoint(10).await;
+    bucket.s3.inject(Op::Delete, &old, Fault::Slow(Duration::from_millis(500)));
+    let take_over = async {
+        while bucket.s3.faults_applied() == 0 {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        bucket.s3.set_object("owners/0000000002", Some(Bytes::new()));
+    };
+    let (swept, ()) = tokio::join!(bucket.sweep(Committed::Deleted), take_over);
+    assert_eq!(swept, Swept::Fenced(Fenced::Restored(2)));
+    assert!(bucket.has(&segment));
 }

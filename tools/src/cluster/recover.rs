@@ -12,9 +12,12 @@ use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::controller::recovery;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine};
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_quorum::{At, Command, Machine, Recovery, Survivor};
 use rustix::fs::FlockOperation;
 use serde::Serialize;
+use uuid::Uuid;
 
 use super::id_list;
 use crate::output::{self, CliError};
@@ -92,6 +95,14 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
     let recovery = Recovery::open(&directory, &mut metadata).map_err(failed)?;
     let summary = summarize(recovery.survivor(), metadata.catalog().image());
     show(&summary, report)?;
+    let owner = metadata.catalog().image().tiered.owner;
+    if !owner.token.is_nil() {
+        report.say(format!(
+            "- Tiered records that were uploaded after index {}. To protect them, uploads and deletions stop until you delete \
+             the object {}/owners/{:010}. Compare with `jackdaw cluster restore --dry-run` first.",
+            summary.index, summary.cluster_id, owner.number
+        ))?;
+    }
     if args.dry_run {
         return report.done("nothing was changed (--dry-run)", summary);
     }
@@ -142,7 +153,13 @@ async fn check_stopped(survivor: &Survivor) -> Result<(), CliError> {
 fn commands(metadata: &mut MetadataMachine, node: i32) -> Result<Vec<Command>, CliError> {
     let catalog = metadata.catalog();
     let image = catalog.image();
-    let (partitions, cluster) = (recovery::partition_records(image), recovery::cluster_records(image, node));
+    let (partitions, mut cluster) = (recovery::partition_records(image), recovery::cluster_records(image, node));
+    // The bucket may have records that this metadata does not list, which the sweeper would delete. Another token fences
+    // the cluster until an operator decides.
+    if !image.tiered.owner.token.is_nil() {
+        let owner = Owner { token: Uuid::new_v4(), fenced: true, ..image.tiered.owner };
+        cluster.push(Record::TieredOwnerChanged { owner });
+    }
     let (mut version, mut commands) = (image.version, Vec::new());
     if version == 0 {
         // The first record has to be that of the first broker.

@@ -75,7 +75,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     check_brokers(&args.brokers, node)?;
     let is_dry_run = args.confirmation.dry_run;
     if !is_dry_run {
-        check_roles(&config)?;
+        check_roles(&config, node)?;
         target::check_empty(&args.data_dir)?;
     }
     let bucket = open_store(&config)?;
@@ -97,10 +97,15 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
         other => failed(other),
     })?;
     // Until the takeover, the old cluster may have replaced the checkpoint and deleted its objects.
-    let contents = read(&store, args, node).await?;
+    let after_takeover = |error: CliError| {
+        failed(format!(
+            "{error}. The old cluster is already fenced: restore again, or delete {cluster_id}/owners/{number:010}"
+        ))
+    };
+    let contents = read(&store, args, node).await.map_err(after_takeover)?;
     let restore = plan(&contents.checkpoint, args, node);
     let owner = Owner { number, token, fenced: false };
-    target::write(&args.data_dir, &cluster_id, &restore, owner, &contents.offsets, now_ms())?;
+    target::write(&args.data_dir, &cluster_id, &restore, owner, &contents.offsets, now_ms()).map_err(after_takeover)?;
 
     if output.is_json() {
         return output::json(&Summary::new(&cluster_id, &restore, &contents).restored(number));
@@ -132,14 +137,17 @@ pub(crate) fn load_config(
 }
 
 /// The directory gets the metadata, which only a controller takes over, and the group offsets, which only a broker serves.
-fn check_roles(config: &Config) -> Result<(), CliError> {
-    if config.process_roles.broker && config.process_roles.controller {
+fn check_roles(config: &Config, node: i32) -> Result<(), CliError> {
+    let voters = &config.controller_quorum_voters;
+    let is_alone = voters.is_empty() && config.controller_quorum_bootstrap_servers.is_empty();
+    let problem = if !(config.process_roles.broker && config.process_roles.controller) {
+        "needs process.roles=broker,controller: give a controller both roles until the cluster runs"
+    } else if !is_alone && voters.iter().all(|voter| voter.id != node) {
+        "forms a new quorum, so controller.quorum.voters must list it"
+    } else {
         return Ok(());
-    }
-    Err(CliError::Usage(
-        "the restored node needs process.roles=broker,controller: give a controller both roles until the cluster runs"
-            .to_owned(),
-    ))
+    };
+    Err(CliError::Usage(format!("node {node} {problem}")))
 }
 
 fn check_brokers(brokers: &[i32], node: i32) -> Result<(), CliError> {

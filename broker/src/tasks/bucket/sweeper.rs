@@ -75,7 +75,13 @@ async fn round(broker: &Broker, tiering: &Tiering, previous: Option<&Scan>) -> R
         return Err(SweepError::RolledBack(newest));
     }
     let offsets_topic = image.topic(CONSUMER_OFFSETS).map(|topic| topic.id);
-    let mut scan = inventory.scan(&tiering.remote, as_of, offsets_topic, |id| committed(&image, id)).await?;
+    let mut scan = inventory.scan(&tiering.remote, as_of, offsets_topic, previous, |id| committed(&image, id)).await?;
+    if scan.backlog() > 0 {
+        tracing::warn!(
+            objects = scan.backlog(),
+            "more objects are unused than one sweep deletes; if this repeats, lower remote.log.sweep.grace.ms"
+        );
+    }
     let Some(previous) = previous else { return Ok(Some(scan)) };
     match previous.sweep(store, owner.token, &mut scan).await? {
         Swept::Deleted(objects) => {

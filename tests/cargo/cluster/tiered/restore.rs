@@ -246,3 +246,40 @@ fn a_corrupt_checkpoint_is_reported_and_an_earlier_one_can_be_restored() {
     let output = restore(&bucket, dir.path(), &["--checkpoint", earlier, "--yes"]).expect(0).out;
     assert!(output.contains("first") && !output.contains("second"), "{output}");
 }
+
+#[test]
+fn a_store_that_has_lost_the_records_is_not_claimed_again() {
+    let (bucket, elsewhere) = (Bucket::new(), Bucket::new());
+    let mut broker = options(&bucket).start();
+    tiered_topic(&mut broker.client(), "orders", 30);
+    assert!(broker.stop().success());
+    broker.start_again_with(options(&elsewhere));
+    broker.wait_for_log("the store lacks the object owners/");
+    fill(&mut broker.client(), "orders", 0, 30..60);
+    assert!(broker.stop().success());
+    assert!(!elsewhere.objects().iter().any(|path| path.ends_with("owners/0000000000")));
+
+    broker.start_again_with(options(&bucket));
+    wait_tiered(&mut broker.client(), "orders", 0, 45);
+    assert_history(&mut broker.client(), "orders", 0, 0..60);
+}
+
+#[test]
+fn a_recovered_quorum_is_fenced_until_the_owner_object_is_deleted() {
+    let bucket = Bucket::new();
+    let mut broker = options(&bucket).start();
+    tiered_topic(&mut broker.client(), "orders", 30);
+    assert!(broker.stop().success());
+    let mut recover = Command::new(binary());
+    recover.args(["cluster", "recover", "--yes", "--force", "--data-dir"]).arg(broker.data_dir());
+    assert!(commands::run(&mut recover, "").expect(0).out.contains("owners/0000000000"));
+    broker.start_again();
+    broker.wait_for_log("before `jackdaw cluster recover`");
+
+    std::fs::remove_file(bucket.objects().iter().find(|path| path.ends_with("owners/0000000000")).unwrap()).unwrap();
+    let client = &mut broker.client();
+    wait_served(client, "orders");
+    fill(client, "orders", 0, 30..60);
+    wait_tiered(client, "orders", 0, 45);
+    assert_history(client, "orders", 0, 0..60);
+}

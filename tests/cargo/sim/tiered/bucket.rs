@@ -100,8 +100,8 @@ impl Bucket {
         let (remote, store) = (&self.remote, self.remote.store().clone());
         let swept = self.runtime.block_on(async {
             as_of.put(&store, b"metadata").await?;
-            let first = Inventory::take(&store).await?.scan(remote, as_of, None, |_| committed).await?;
-            let mut second = Inventory::take(&store).await?.scan(remote, as_of, None, |_| committed).await?;
+            let first = Inventory::take(&store).await?.scan(remote, as_of, None, None, |_| committed).await?;
+            let mut second = Inventory::take(&store).await?.scan(remote, as_of, None, None, |_| committed).await?;
             first.sweep(&store, TOKEN, &mut second).await
         });
         assert!(matches!(swept, Ok(Swept::Deleted(_))), "{swept:?}");

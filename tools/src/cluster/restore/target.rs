@@ -66,7 +66,7 @@ pub(super) fn write(
         Ok(dir.close()?)
     };
     write().map_err(|error| {
-        CliError::Failed(format!("cannot write {}: {error}. Empty the directory, and restore again", path.display()))
+        CliError::Failed(format!("cannot write {}: {error}; empty it before the next attempt", path.display()))
     })
 }
 
