@@ -84,10 +84,15 @@ struct Search {
 impl Search {
     fn finish(
         self,
-        result: Result<Found, ResponseError>,
+        mut result: Result<Found, ResponseError>,
         times: Option<Vec<i64>>,
+        visible: Visible,
         version: i16,
     ) -> (TopicName, ListOffsetsPartitionResponse) {
+        if let (Ok(Found::Offset(found)), 0.. | MAX_TIMESTAMP) = (&mut result, self.request.timestamp) {
+            // A record that the client cannot fetch yet is not found.
+            *found = found.filter(|found| found.offset < visible.end(&self.partition));
+        }
         let mut response = response(&self.request, result, version);
         response.unknown_tagged_fields.extend(times.map(|times| (RECORD_TIMES_TAG, write_longs(&times))));
         (self.topic, response)
@@ -134,13 +139,13 @@ impl Handler for ListOffsetsRequest {
                 }
                 match local {
                     Ok(local) if partition.has_remote_records() => remote.push(async move {
-                        let result = timeout(within, search_remote(tiered, &search, local, visible)).await;
+                        let result = timeout(within, search_remote(tiered, &search, local)).await;
                         if let Some(times) = &mut times {
                             remote_record_times(tiered, &search, times).await;
                         }
-                        search.finish(result.unwrap_or(Err(ResponseError::RequestTimedOut)), times, version)
+                        search.finish(result.unwrap_or(Err(ResponseError::RequestTimedOut)), times, visible, version)
                     }),
-                    local => found.push(search.finish(local, times, version)),
+                    local => found.push(search.finish(local, times, visible, version)),
                 }
             }
             // All at once, so that the store's latency counts once. Its cache bounds their memory.
@@ -215,11 +220,9 @@ async fn search_remote(
     tiered: &TieredReads,
     Search { partition, request, .. }: &Search,
     local: Found,
-    visible: Visible,
 ) -> Result<Found, ResponseError> {
     let extend = |lookup, local| async move {
-        let found = tiered.extend(partition, lookup, local).await.map_err(|_| ResponseError::KafkaStorageError)?;
-        Ok::<_, ResponseError>(found.filter(|found| found.offset < visible.end(partition)))
+        tiered.extend(partition, lookup, local).await.map_err(|_| ResponseError::KafkaStorageError)
     };
     match (local, request.timestamp) {
         (Found::Offset(local), MAX_TIMESTAMP) => extend(Lookup::MaxTimestamp, local).await.map(Found::Offset),
@@ -365,9 +368,7 @@ fn offset(partition: &Partition, timestamp: i64, end: i64) -> Result<Option<Time
         MAX_TIMESTAMP => log.max_timestamp(),
         timestamp => log.offset_for_timestamp(timestamp),
     };
-    // A record that the reader cannot fetch yet is not found.
-    let found = found.map_err(|error| errors::storage(&error).error)?;
-    Ok(found.filter(|found| found.offset < end))
+    found.map_err(|error| errors::storage(&error).error)
 }
 
 /// Whether this version knows the special timestamp; times are known always.

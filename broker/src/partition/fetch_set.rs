@@ -249,8 +249,10 @@ impl FetchSet {
         self.waiter.wait_for(bounds.min_bytes);
         let pending = self.pending();
         let mut round = Round { visits: Vec::with_capacity(pending.len()), progress: Progress::default() };
-        // A round loads about one response's worth of records, and downloads as much.
-        let (mut loadable, mut downloadable) = (bounds.max_bytes.max(1), bounds.max_bytes.max(1));
+        // A round loads about one response's worth of records.
+        let mut loadable = bounds.max_bytes.max(1);
+        // The memory that its tiered records and its downloads hold.
+        let mut held = 0;
         for slot in pending {
             self.reads += 1;
             let reported = if self.lacks_history { i64::MAX } else { self.partitions.entry(slot).high_watermark() };
@@ -276,11 +278,14 @@ impl FetchSet {
             };
             if read.is_remote {
                 let max_bytes = usize::try_from(wanted.params.max_bytes).unwrap_or(0).min(bounds.max_bytes);
-                let wanted = download::Wanted { offset, max_bytes, limit, may_start: downloadable > 0 };
+                let may_start = held < cold_reads.tiered.share_of_cache();
+                let wanted = download::Wanted { offset, max_bytes, limit, may_start };
                 let waiter = self.waiter.clone();
                 match cold_reads.tiered.poll(&partition, wanted, &mut read, &mut member.download, move || waiter.wake())
                 {
-                    Polled::Ready => {}
+                    Polled::Ready if read.records.len() < download::COPIED_BYTES && member.download.is_none() => {
+                        held += read.records.len()
+                    }
                     // Not urgent: clients repeat a failed fetch at once, so the error waits for other records or the deadline.
                     Polled::Failed { .. } => {
                         round.visits.push(Visit { slot, result: Err(ReadFailure::NotLocal), is_idle: false });
@@ -288,7 +293,7 @@ impl FetchSet {
                     }
                     polled => {
                         progress.awaits_disk |= polled == Polled::Imminent;
-                        downloadable = downloadable.saturating_sub(download::BLOCK_BYTES);
+                        held = held.saturating_add(download::BLOCK_BYTES);
                     }
                 }
             }

@@ -96,16 +96,30 @@ impl TieredReads {
         if !partition.has_remote_records() || (matches!(lookup, Lookup::WrittenBy(_)) && local.is_some()) {
             return Ok(local);
         }
-        let remote = self.look_up(partition, lookup).await.inspect_err(|error| self.warn(partition, error))?;
+        let remote = self.look_up(partition, lookup, local).await.inspect_err(|error| self.warn(partition, error))?;
         Ok(match (lookup, remote, local) {
             (Lookup::MaxTimestamp, Some(remote), Some(local)) if local.timestamp > remote.timestamp => Some(local),
             _ => remote.or(local),
         })
     }
 
-    async fn look_up(&self, partition: &Partition, lookup: Lookup) -> Result<Option<TimestampOffset>, Error> {
+    /// Downloads no segment if the manifest shows that only local ones can match, so that such lookups survive an outage.
+    async fn look_up(
+        &self,
+        partition: &Partition,
+        lookup: Lookup,
+        local: Option<TimestampOffset>,
+    ) -> Result<Option<TimestampOffset>, Error> {
         let (remote, view) = (self.remote()?, partition.tiered_view()?);
+        let local_start = partition.log().local_start_offset();
+        let manifest = remote.manifest(view.partition, view.manifest).await?;
+        let pages = manifest.pages.iter().map(|page| (page.base_offset, page.max_timestamp));
+        let objects = pages.chain(manifest.tail.iter().map(|segment| (segment.base_offset, segment.max_timestamp)));
+        let newest = objects.filter(|(base, _)| *base < local_start).map(|(_, time)| time).max().unwrap_or(-1);
+        drop(manifest);
         match lookup {
+            Lookup::Time(timestamp) if timestamp > newest => Ok(None),
+            Lookup::MaxTimestamp if local.is_some_and(|local| local.timestamp > newest) => Ok(None),
             Lookup::Time(timestamp) => remote.offset_for_timestamp(view, timestamp).await,
             Lookup::MaxTimestamp => remote.max_timestamp(view).await,
             Lookup::WrittenBy(time_ms) => {

@@ -20,6 +20,8 @@ use crate::partition::read::{Limit, PartitionRead};
 
 /// The usual size of a block in the store, and so the most that one download returns.
 pub(crate) const BLOCK_BYTES: usize = 1024 * 1024;
+/// Fewer bytes than this are copied for a response, so that they do not hold a whole block until they are sent.
+pub(crate) const COPIED_BYTES: usize = 128 * 1024;
 /// How long downloaded records are kept for their fetch.
 const HOLD: Duration = Duration::from_secs(2);
 /// The pause after a failed download.
@@ -118,6 +120,11 @@ impl TieredReads {
         first
     }
 
+    /// The part of the cache that one response may hold, so that a client that stops reading leaves enough for the others.
+    pub(crate) fn share_of_cache(&self) -> usize {
+        (self.config.load().remote.cache_bytes / 4).max(1)
+    }
+
     fn cached(&self, partition: &Partition, wanted: Wanted) -> Option<Records> {
         let (remote, view) = (self.remote.as_ref()?, partition.tiered_view().ok()?);
         let Limit { max_bytes, at_least_one, .. } = wanted.limit;
@@ -181,7 +188,8 @@ fn fill(read: &mut PartitionRead, records: &Records, partition: &Partition, want
         return local.map_or(Polled::Failed { is_new: false }, |()| Polled::Ready);
     }
     let (len, end) = fitting(&records.bytes, max_bytes, wanted.limit.at_least_one, read.bound);
-    read.records = if len > 0 { records.bytes.slice(..len) } else { Bytes::new() };
+    read.records =
+        if len < COPIED_BYTES { Bytes::copy_from_slice(&records.bytes[..len]) } else { records.bytes.slice(..len) };
     if let Some(aborted) = &mut read.aborted {
         *aborted = records.aborted.iter().filter(|txn| txn.first_offset < end).copied().collect();
     }

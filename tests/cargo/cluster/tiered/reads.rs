@@ -15,7 +15,7 @@ use kafka_protocol::protocol::{Decodable, Encodable};
 
 use super::support::{
     Bucket, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, QUICK, TIERED, assert_history, fill, listed, tiered_topic,
-    timestamp, until, value, wait_local_start, with_store,
+    timestamp, until, value, wait_local_start, wait_tiered, with_store,
 };
 
 const MAX_TIMESTAMP: i64 = -3;
@@ -159,6 +159,12 @@ fn aborted_transactions_come_from_the_same_tier_as_their_records() {
     }
     let after_marker = message_set::read(message_set::fetch(&mut client, 2, "payments", 32, 4096));
     assert_eq!(after_marker[0].offset, 33, "an old client cannot skip the marker by itself");
+
+    // The largest timestamp is in an open transaction, so no tiered record may be returned in its place.
+    assert_eq!(transactions::write(&mut client, "payments", 8, 0, "open"), 0);
+    let newest = requests::list_offsets_request("payments", 0, MAX_TIMESTAMP).with_isolation_level(COMMITTED);
+    let found = client.call(7, &newest).topics.remove(0).partitions.remove(0);
+    assert_eq!((found.error_code, found.offset), (0, -1));
 }
 
 #[test]
@@ -228,11 +234,43 @@ fn a_failed_remote_read_is_retriable_and_causes_no_busy_loop() {
     assert_eq!(by_time.topics[0].partitions[0].error_code, KAFKA_STORAGE_ERROR);
     broker.wait_for_log("cannot read from tiered storage");
 
+    // Records that are in both tiers are found without their objects.
+    requests::alter_topic(&mut client, "history", &[("local.retention.bytes", "-2")]);
+    fill(&mut client, "history", 0, 40..62);
+    wait_tiered(&mut client, "history", 0, 55);
+    assert_eq!([timestamp(52), MAX_TIMESTAMP].map(|time| listed(&mut client, "history", 0, time).offset), [52, 61]);
+
     // A fetch that waits gets its records from a retry, and no error.
     let sent = client.send(requests::FETCH, &requests::fetch_request("history", 0, 0, 600_000, 1));
     s3.heal();
     let response = client.recv::<FetchRequest>(requests::FETCH, sent);
     assert_eq!(offsets(&response.responses[0].partitions[0]).first(), Some(&0));
+}
+
+#[test]
+fn one_response_holds_at_most_a_quarter_of_the_cache() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().set("remote.log.cache.bytes", 16 << 20).start();
+    let mut client = broker.client();
+    let large = |&(key, value): &(&'static str, &'static str)| {
+        (key, if key == "internal.segment.bytes" { "200000" } else { value })
+    };
+    requests::create_topic_with(&mut client, "wide", 6, &Vec::from_iter(TIERED.iter().map(large)));
+    let (mut request, batch) = (requests::fetch_request("wide", 0, 0, 0, 1), Batch::of(["x".repeat(150_000)]));
+    request.topics[0].partitions = (0..6).map(|partition| requests::fetch_partition(partition, 0)).collect();
+    for partition in (0..6).chain(0..6) {
+        requests::produce(&mut client, "wide", partition, &batch);
+    }
+    for partition in 0..6 {
+        wait_local_start(&mut client, "wide", partition, 1);
+        assert_eq!(requests::fetch(&mut client, "wide", partition, 0).len(), 1);
+    }
+    until("a response with four of the six cached blocks", || {
+        let response = client.call(requests::FETCH, &request);
+        let served = response.responses[0].partitions.iter().filter(|data| !offsets(data).is_empty()).count();
+        assert!(served <= 4, "{served} blocks");
+        (served == 4).then_some(())
+    });
 }
 
 #[test]
