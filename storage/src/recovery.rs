@@ -83,7 +83,9 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let mut epochs = stored_epochs.clone();
     if let Some(epochs) = &mut epochs {
         // The file may be older than a truncation: the batches say better what it says of offsets above.
-        epochs.truncate_end(checked_from);
+        // Nothing else has the epochs of a remote part.
+        let remote_end = listing.logs.keys().next().copied().filter(|_| remote.is_some());
+        epochs.truncate_end(checked_from.max(remote_end.unwrap_or(0)));
     }
     let epochs_known = epochs.is_some();
     let mut epochs = epochs.unwrap_or_default();

@@ -47,13 +47,6 @@ pub struct Upload {
     pub(crate) end_position: u64,
 }
 
-impl Upload {
-    /// The leader epoch of the last batch; -1 if it has none.
-    pub fn last_epoch(&self) -> i32 {
-        self.end.epochs.last().map_or(-1, |entry| entry.epoch)
-    }
-}
-
 impl io::Read for Upload {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let wanted = (self.end_position - self.position).min(buffer.len() as u64) as usize;

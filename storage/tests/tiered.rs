@@ -3,8 +3,11 @@
 use std::io::Read;
 use std::sync::Arc;
 
-use jackdaw_protocol::records::{Batch, Codec};
-use jackdaw_storage::{Append, AppendError, Boundary, Hold, Log, LogConfig, Origin, ReadError, Tiering, Upload};
+use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
+use jackdaw_storage::{
+    Append, AppendError, Boundary, CleanerMemory, CompactionHooks, Hold, Log, LogConfig, Origin, Pace, ReadError,
+    Tiering, Upload,
+};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -34,13 +37,41 @@ fn an_upload_reaches_from_any_batch_to_the_end_of_its_segment() {
     let dir = open(temp.path(), &tiny());
     let log = filled(&dir);
     let upload = log.next_upload(12).unwrap().unwrap();
-    assert_eq!((upload.base_offset, upload.end.offset, upload.last_epoch(), upload.end.epochs.len()), (12, 15, 1, 2));
+    assert_eq!(
+        (upload.base_offset, upload.end.offset, log.certain_epoch_before(15), upload.end.epochs.len()),
+        (12, 15, 1, 2)
+    );
     assert_eq!(log.untiered_bytes(12).unwrap(), upload.size + log.untiered_bytes(15).unwrap());
     log.delete_local_before(15).unwrap();
     assert_eq!(offsets(upload), [12, 13, 14]);
     assert!(matches!(log.next_upload(12), Err(ReadError::NotLocal { .. })));
     assert!(log.next_upload(35).unwrap().is_none(), "the active segment");
     assert_eq!(log.local_segments().unwrap().iter().map(|s| s.base_offset).collect::<Vec<_>>(), [15, 20, 25, 30, 35]);
+}
+
+#[test]
+fn no_epoch_is_certain_where_compaction_has_removed_the_end_of_a_segment() {
+    struct Unthrottled;
+    impl CompactionHooks for Unthrottled {
+        fn throttle(&mut self, _: u64) -> Pace {
+            Pace::Go
+        }
+    }
+    let temp = fast_temp();
+    let config = LogConfig { compact: true, segment_bytes: 800, min_cleanable_dirty_ratio: 0.0, ..tiny() };
+    let dir = open(temp.path(), &config);
+    let log = create(&dir, &config);
+    for (key, epoch) in [("a", 3), ("b", 4), ("b", 4), ("c", 4), ("d", 4)] {
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.push(NOW, Some(key.as_bytes()), Some(&[0; 300]), &[]);
+        append_all(&log, &[Batch::check(batch.build()).unwrap()], epoch, NOW).remove(0).unwrap();
+    }
+    log.set_high_watermark(5);
+    assert_eq!(log.certain_epoch_before(2), 4);
+    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Unthrottled, NOW).unwrap();
+    assert_eq!(log.next_upload(0).unwrap().unwrap().end.offset, 2);
+    assert_eq!((log.epoch_at(1), log.certain_epoch_before(2)), (Some(4), -1));
 }
 
 #[test]

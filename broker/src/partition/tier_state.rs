@@ -11,6 +11,8 @@ pub(super) struct TierState {
     pub(super) deferred: Option<PartitionImage>,
     /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE.
     pub(super) moved_in: Option<i32>,
+    /// The log's remote part reaches up to this offset, and its objects were deleted when tiering was disabled; else 0.
+    pub(super) disabled_until: i64,
     /// A task is running the steps, or will be.
     pub(super) has_task: bool,
     /// Something changed since that task last chose a step.

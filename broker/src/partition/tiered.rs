@@ -9,7 +9,7 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, Tiering};
 
-use super::head_check::{HeadCheck, check_head};
+use super::head_check::{HeadCheck, check_head, missed_disabling};
 use super::tier_state::TierState;
 use super::{Partition, View};
 
@@ -78,8 +78,14 @@ impl Partition {
             return;
         }
         let tier = self.tier.get_or_init(Box::default);
-        // First, so that a reader finds the head of every record that has left the disk.
-        tier.lock().head = head.cloned();
+        let (start, local_start) = self.on_log(|log| (log.log_start_offset(), log.local_start_offset()));
+        // Before the log's limits, so that a reader finds the head of every record that has left the disk.
+        let mut state = tier.lock();
+        state.head = head.cloned();
+        if head.is_some_and(|head| missed_disabling(head, start, local_start)) {
+            state.disabled_until = local_start;
+        }
+        drop(state);
         self.on_log(|log| log.set_tiering(remote));
         self.check_log_start(view);
     }
@@ -92,14 +98,14 @@ impl Partition {
     }
 
     fn start_to_raise(&self) -> Option<i64> {
-        self.tier.get()?;
+        let disabled_until = self.tier.get()?.lock().disabled_until;
         let log = self.log();
         // Before the head: segments that are deleted under a later head stay readable.
         let local_start = log.local_start_offset();
         let head = self.head().unwrap_or_default();
         // A follower takes its log start offset from the leader, once it knows that their logs agree.
         let committed = if self.is_leader() { head.log_start } else { 0 };
-        let start = if head.is_empty() { committed.max(local_start) } else { committed };
+        let start = committed.max(if head.is_empty() { local_start } else { disabled_until.min(local_start) });
         Some(start.min(log.high_watermark())).filter(|start| *start > log.log_start_offset())
     }
 
@@ -182,6 +188,11 @@ impl Partition {
         let (log, topic, partition) = (self.log(), &*self.topic, self.index);
         if let TierStep::RaiseStart(offset) = step {
             let raised = log.follow_log_start(*offset);
+            let mut state = tier.lock();
+            if log.log_start_offset() >= state.disabled_until {
+                state.disabled_until = 0;
+            }
+            drop(state);
             self.wake_fetches();
             self.notify_fetcher();
             return Ok(raised.map(drop)?);

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jackdaw_protocol::records::{HEADER_LEN, Header};
+
 use super::Log;
 use crate::disk::DataFile;
 use crate::epochs::EpochStart;
@@ -77,6 +79,14 @@ impl Log {
             position,
             end_position,
         }))
+    }
+
+    /// The leader epoch just below `end`, if every replica with these records has the same one there; otherwise -1. Where
+    /// compaction has removed the last batch, replicas that copied the log before and after that differ. Blocks.
+    pub fn certain_epoch_before(&self, end: i64) -> i32 {
+        let stored = self.read(end - 1, 1, true, end).ok();
+        let stored = stored.and_then(|slice| Some(Header::parse(slice.bytes.get(..HEADER_LEN)?).ok()?.leader_epoch()));
+        self.epoch_at(end - 1).filter(|epoch| stored == Some(*epoch)).unwrap_or(-1)
     }
 
     /// The bytes of the local batches from offset `tiered_end` on. Reads the disk only if that is within a segment.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jackdaw_broker::partition::follower::{Answer, NextStep, Refusal, judge};
-use jackdaw_broker::partition::head_check::{HeadCheck, check_head};
+use jackdaw_broker::partition::head_check::{HeadCheck, check_head, missed_disabling};
 use jackdaw_broker_core::controller::tiered::{Advance, Change, decide};
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::image::PartitionImage;
@@ -414,4 +414,12 @@ fn a_new_leader_that_ignores_the_head_is_found() {
 #[test]
 fn a_leader_that_deletes_segments_before_their_upload_is_committed_is_found() {
     is_found(Mistake::DeletesUncommitted);
+}
+
+#[test]
+fn only_a_replica_that_missed_the_disabling_gives_up_a_remote_part_that_the_head_does_not_reach() {
+    let head = Head { log_start: 800, end: 900, manifest: Some("manifest".into()), ..Head::default() };
+    assert!(missed_disabling(&head, 0, 5000));
+    assert!(!missed_disabling(&head, 0, 900), "the objects reach its local start");
+    assert!(!missed_disabling(&head, 800, 5000), "the metadata has gone back");
 }

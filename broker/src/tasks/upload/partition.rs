@@ -141,7 +141,10 @@ impl PartitionUploader {
             generation: manifest.generation,
             first_offset: from,
             end: last.end_offset,
-            last_epoch: last.last_epoch,
+            last_epoch: base
+                .partition
+                .on_disk_thread(|| base.partition.log().certain_epoch_before(last.end_offset))
+                .await,
             bytes: base.head.bytes + bytes,
             manifest: manifest.to_string().into(),
             uploaded_ms: self.shared.broker.clock.now_ms(),

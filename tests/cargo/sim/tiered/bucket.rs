@@ -52,7 +52,7 @@ impl Bucket {
         upload: Upload,
         seems_to_fail: bool,
     ) -> Option<tiered::Upload> {
-        let (id, last_epoch) = (ObjectId::new(self.owner, epoch, head.generation + 1), upload.last_epoch());
+        let id = ObjectId::new(self.owner, epoch, head.generation + 1);
         let (first_offset, end) = (upload.base_offset, upload.end.offset);
         let segment = NewSegment {
             base_offset: first_offset,
@@ -66,7 +66,7 @@ impl Bucket {
         if seems_to_fail || !(head.is_empty() || self.has(head)) {
             return None;
         }
-        let (previous, added) = (view(head).map(|view| view.manifest), [segment]);
+        let (previous, last_epoch, added) = (view(head).map(|view| view.manifest), segment.last_epoch, [segment]);
         let start = if head.is_empty() { first_offset } else { head.log_start };
         let bytes = self.runtime.block_on(self.remote.publish(PARTITION, previous, id, start, &added)).unwrap().bytes();
         let (generation, manifest) = (id.generation, id.to_string().into());
