@@ -229,15 +229,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The controller cannot write checkpoints to the object store
-          description: A restore from the bucket would lack everything since the last checkpoint.
+          summary: A checkpoint, an upload of group offsets or a sweep of the object store fails
+          description: A restore from the bucket would have outdated data, or unused objects remain.
 
       - alert: JackdawTieredFenced
         expr: max by (job) (jackdaw_tiered_fenced) > 0
         labels:
           severity: critical
         annotations:
-          summary: Another cluster owns the object store
+          summary: This cluster is fenced from the object store
           description: This cluster uploads nothing, so its disks fill up.
 
       - alert: JackdawCertificateExpiresSoon

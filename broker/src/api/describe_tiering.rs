@@ -51,13 +51,13 @@ fn describe(ctx: &Context<'_>, names: &[TopicName]) -> Result<DescribeTieringRes
             .with_is_copy_disabled(topic.config.remote.copy_disabled)
             .with_partitions(led.map(|led| partition(tiering, image, led, now_ms)).collect())
     });
-    let checkpoints = Some(&tiering.checkpoints).filter(|_| ctx.broker.cluster.is_active_controller());
+    let checkpoint_age_ms = tiering.checkpoints.age_ms(now_ms).filter(|_| ctx.broker.cluster.is_active_controller());
     Ok(DescribeTieringResponse::default()
         .with_is_enabled(true)
         .with_is_fenced(image.tiered.owner.fenced)
         .with_store_error(tiering.remote.store().stats().last_error.as_deref().map(wire))
-        .with_checkpoint_age_ms(checkpoints.and_then(|status| status.age_ms(now_ms)).unwrap_or(-1))
-        .with_checkpoint_error(checkpoints.and_then(|status| status.error()).as_deref().map(wire))
+        .with_checkpoint_age_ms(checkpoint_age_ms.unwrap_or(-1))
+        .with_checkpoint_error(tiering.checkpoints.error().as_deref().map(wire))
         .with_topics(ResponseLimit::new(ctx).collect(topics)?))
 }
 

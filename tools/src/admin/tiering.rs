@@ -6,20 +6,24 @@ use jackdaw_protocol::messages::describe_tiering_response::DescribedTieredPartit
 use jackdaw_protocol::messages::{DescribeTieringRequest, DescribeTieringResponse};
 use serde::Serialize;
 
-use super::survey::{Survey, Unknown};
+use super::survey::{Cause, Survey, Unknown};
 use crate::client::{Client, ClientError, Topic, topic_name};
 
 /// What the brokers report.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct Tiering {
-    /// Whether another cluster owns the store.
+    /// Whether the cluster is fenced from the store.
     pub(crate) fenced: bool,
     /// Why the last request of a broker to the store failed.
     pub(crate) store_errors: BTreeMap<i32, String>,
+    /// Whether any broker has a store.
+    #[serde(skip)]
+    pub(crate) has_store: bool,
     /// The brokers that have no store.
     pub(crate) without_store: Vec<i32>,
     /// The time since the checkpoint was last current. A controller without the broker role does not report it.
     pub(crate) checkpoint_age_seconds: Option<f64>,
+    /// Why a checkpoint, an upload of group offsets or a sweep fails.
     pub(crate) checkpoint_error: Option<String>,
     pub(crate) topics: BTreeMap<String, TieredTopic>,
     pub(crate) unknown: Vec<Unknown>,
@@ -115,13 +119,21 @@ fn seconds(ms: i64) -> Option<f64> {
 }
 
 impl Tiering {
+    /// Set if the cluster has a store, but no broker has reported the state of its checkpoints.
+    pub(super) fn unknown_checkpoint(&self) -> Option<Unknown> {
+        let is_unknown = self.has_store && self.checkpoint_age_seconds.is_none() && self.checkpoint_error.is_none();
+        let reason = "the active controller is not a broker, or has not written one yet: see its metrics";
+        is_unknown.then(|| Unknown::because("the state of the checkpoints", Cause::Unsupported, reason))
+    }
+
     fn add(&mut self, node: i32, response: &DescribeTieringResponse) {
         self.fenced |= response.is_fenced;
+        self.has_store |= response.is_enabled;
         self.without_store.extend((!response.is_enabled).then_some(node));
         self.store_errors.extend(response.store_error.as_ref().map(|error| (node, error.to_string())));
         self.checkpoint_age_seconds = self.checkpoint_age_seconds.or(seconds(response.checkpoint_age_ms));
         if let Some(error) = &response.checkpoint_error {
-            self.checkpoint_error = Some(error.to_string());
+            self.checkpoint_error = Some(format!("broker {node}: {}", error.as_str()));
         }
         for reported in &response.topics {
             let topic = self.topics.entry(reported.name.to_string()).or_default();

@@ -4,6 +4,7 @@ mod legacy;
 mod target;
 mod transactions;
 
+use std::collections::BTreeMap;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -214,11 +215,7 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
 /// Settings that this broker does not have are named and left out: the data matters more.
 fn leave_out_refused_configs(plan: &mut Plan<'_>) {
     for topic in &mut plan.topics {
-        let (accepted, refused) = accepted_configs(&topic.name, &topic.configs);
-        for (key, reason) in refused {
-            plan.notes.push(format!("config {key} of topic {} is not imported: {reason}", topic.name));
-        }
-        topic.configs = accepted;
+        plan.notes.extend(keep_accepted_configs(&topic.name, &mut topic.configs));
     }
     // The broker's bounds are not checked: they are unknown here, and the coordinator clamps values to them.
     for (name, configs) in &mut plan.group_configs {
@@ -228,6 +225,22 @@ fn leave_out_refused_configs(plan: &mut Plan<'_>) {
         });
     }
     plan.group_configs.retain(|_, configs| !configs.is_empty());
+}
+
+/// Removes the configs that a topic cannot have here, and returns a note for each.
+fn keep_accepted_configs(topic: &str, configs: &mut BTreeMap<String, String>) -> Vec<String> {
+    let mut notes = Vec::new();
+    if configs.remove("remote.storage.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
+        notes.push(format!(
+            "only the local records of the tiered topic {topic} are imported: use a mirror to copy its whole history, and \
+             enable tiering afterwards"
+        ));
+    }
+    let (accepted, refused) = accepted_configs(topic, configs);
+    notes
+        .extend(refused.iter().map(|(key, reason)| format!("config {key} of topic {topic} is not imported: {reason}")));
+    *configs = accepted;
+    notes
 }
 
 /// A new cluster enables all features, except those that an operator has downgraded in Kafka. An existing one keeps its levels.
@@ -323,3 +336,6 @@ fn new_topic_id() -> Uuid {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -30,7 +30,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, hosted: &Registry) {
     scrape.gauge_rows("jackdaw_tiered_upload_failing", "Whether the last upload failed", &led, |it| it.is_failing);
     collect_totals(scrape, tiering);
     collect_store(scrape, tiering);
-    collect_controller(scrape, broker, &hosted.image);
+    collect_checkpoints(scrape, broker, &hosted.image);
 }
 
 fn seconds(ms: i64) -> f64 {
@@ -90,13 +90,15 @@ fn collect_store(scrape: &mut Scrape, tiering: Option<&Tiering>) {
     scrape.counter("jackdaw_tiered_cache_misses_total", "Lookups that needed a download", cache.map(|it| it.misses));
 }
 
-fn collect_controller(scrape: &mut Scrape, broker: &Broker, image: &Image) {
+fn collect_checkpoints(scrape: &mut Scrape, broker: &Broker, image: &Image) {
     let tiering = broker.tiering.as_deref().filter(|_| broker.cluster.is_active_controller());
     let age = tiering.and_then(|tiering| tiering.checkpoints.age_ms(broker.clock.now_ms()));
     let help = "Time since the store's checkpoint was last current";
     scrape.gauge("jackdaw_tiered_checkpoint_age_seconds", help, age.map(seconds));
-    let is_failing = tiering.map(|tiering| tiering.checkpoints.error().is_some());
-    scrape.gauge("jackdaw_tiered_checkpoint_failing", "Whether the last checkpoint failed", is_failing);
+    // Every coordinator uploads group offsets.
+    let is_failing = broker.tiering.as_deref().map(|tiering| tiering.checkpoints.error().is_some());
+    let help = "Whether this node's last checkpoint, upload of group offsets or sweep failed";
+    scrape.gauge("jackdaw_tiered_checkpoint_failing", help, is_failing);
     let is_fenced = tiering.map(|_| image.tiered.owner.fenced);
-    scrape.gauge("jackdaw_tiered_fenced", "Whether another cluster owns the store", is_fenced);
+    scrape.gauge("jackdaw_tiered_fenced", "Whether the cluster is fenced from the store", is_fenced);
 }

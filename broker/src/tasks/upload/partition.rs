@@ -47,8 +47,14 @@ enum Failure {
          remote.log.storage.url and can write to it"
     )]
     Unclaimed,
-    #[error("another cluster owns the object store, so this one no longer uploads")]
+    #[error("this cluster is fenced from the object store, so it uploads nothing: the active controller logs why")]
     Fenced,
+    #[error(
+        "the tiered records end at offset {end}, but the local log starts at {local_start}, as after `jackdaw cluster \
+         recover`: restore the cluster from the bucket, or run `jackdaw topic trim` up to offset {local_start}, which \
+         deletes all tiered records of this partition"
+    )]
+    Gap { end: i64, local_start: i64 },
     #[error("the manifest id '{0}' in the metadata is not of this release's format")]
     ManifestId(Arc<str>),
     #[error("cannot read the local log: {0}")]
@@ -133,7 +139,13 @@ impl PartitionUploader {
             return self.commit(&base, change).await.map(|()| true);
         }
         let from = if base.head.is_empty() { log_start.max(base.head.log_start) } else { base.head.end };
-        let added = self.upload_segments(&base, from).await?;
+        let added = self.upload_segments(&base, from).await.map_err(|failure| match failure {
+            // A commit since the start of this step would explain it too.
+            Failure::Log(ReadError::NotLocal { local_start, .. }) if self.is_current(&base) => {
+                Failure::Gap { end: from, local_start }
+            }
+            failure => failure,
+        })?;
         let Some(last) = added.last() else { return Ok(false) };
         let manifest = self.publish_with_retries(&base, &added, slot).await?;
         let bytes: u64 = added.iter().map(|segment| segment.bytes).sum();
@@ -249,9 +261,23 @@ impl PartitionUploader {
         {
             self.report(failure);
             self.back_off(&mut failures).await;
+            self.check_not_missing(added).await?;
             published = self.publish(base, added).await;
         }
         published
+    }
+
+    /// Fails if an uploaded segment is missing, as when a directory that is mounted again hides it.
+    async fn check_not_missing(&self, added: &[SegmentRef]) -> Result<(), Failure> {
+        for segment in added {
+            match self.shared.tiering.remote.verify(self.id, segment, false).await {
+                Ok(()) => {}
+                Err(error @ jackdaw_tiered::Error::NotFound { .. }) => return Err(error.into()),
+                // The store is failing, so each further request would wait for its timeout.
+                Err(_) => break,
+            }
+        }
+        Ok(())
     }
 
     fn is_current(&self, base: &Base) -> bool {

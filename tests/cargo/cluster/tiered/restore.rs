@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::commands::{self, Ended};
@@ -11,7 +12,9 @@ use jackdaw_test_support::{Broker, Client, Options, requests, transactions};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::support::{Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_tiered};
+use super::support::{
+    Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_local_start, wait_tiered,
+};
 
 const CHECKPOINTS: (&str, &str) = ("remote.log.checkpoint.interval.ms", "20");
 const LATEST: i64 = -1;
@@ -255,6 +258,12 @@ fn a_store_that_has_lost_the_records_is_not_claimed_again() {
     assert!(broker.stop().success());
     broker.start_again_with(options(&elsewhere));
     broker.wait_for_log("the store lacks the object owners/");
+    broker.wait_for("the doctor to report the cause", || {
+        let mut doctor = Command::new(binary());
+        doctor.args(["doctor", "--json", "-b", &broker.address().to_string()]);
+        let report = commands::run(&mut doctor, "").out;
+        report.contains("fenced from the object store") && report.contains("the store lacks the object owners/")
+    });
     fill(&mut broker.client(), "orders", 0, 30..60);
     assert!(broker.stop().success());
     assert!(!elsewhere.objects().iter().any(|path| path.ends_with("owners/0000000000")));
@@ -282,4 +291,42 @@ fn a_recovered_quorum_is_fenced_until_the_owner_object_is_deleted() {
     fill(client, "orders", 0, 30..60);
     wait_tiered(client, "orders", 0, 45);
     assert_history(client, "orders", 0, 0..60);
+}
+
+#[test]
+fn a_recovered_head_below_the_local_start_names_the_trim_that_resumes_uploads() {
+    let (bucket, backup) = (Bucket::new(), TempDir::new().unwrap());
+    let mut broker = options(&bucket).start();
+    tiered_topic(&mut broker.client(), "orders", 30);
+    assert!(broker.stop().success());
+    let (quorum, older) = (broker.data_dir().join("quorum"), backup.path().join("quorum"));
+    commands::run(Command::new("cp").arg("-R").arg(&quorum).arg(&older), "").expect(0);
+    broker.start_again();
+    wait_served(&mut broker.client(), "orders");
+    fill(&mut broker.client(), "orders", 0, 30..70);
+    wait_local_start(&mut broker.client(), "orders", 0, 55);
+    assert!(broker.stop().success());
+
+    std::fs::remove_dir_all(&quorum).unwrap();
+    std::fs::rename(older, quorum).unwrap();
+    let mut recover = Command::new(binary());
+    recover.args(["cluster", "recover", "--yes", "--force", "--data-dir"]).arg(broker.data_dir());
+    assert!(commands::run(&mut recover, "").expect(0).out.contains("restore instead"));
+    broker.start_again();
+    broker.wait_for_log("before `jackdaw cluster recover`");
+    std::fs::remove_file(bucket.cluster_dir().join("owners/0000000000")).unwrap();
+    let client = &mut broker.client();
+    wait_served(client, "orders");
+    let local_start = wait_local_start(client, "orders", 0, 55);
+    fill(client, "orders", 0, 70..100);
+    let advice = format!("`jackdaw topic trim` up to offset {local_start},");
+    broker.wait_for("the advice to trim", || {
+        let response = client.call(0, &DescribeTieringRequest::default());
+        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.any(|partition| partition.error.as_ref().is_some_and(|error| error.contains(advice.as_str())))
+    });
+
+    requests::delete_records(client, "orders", 0, local_start);
+    wait_local_start(client, "orders", 0, 85);
+    assert_history(client, "orders", 0, local_start..100);
 }

@@ -44,6 +44,11 @@ impl Bucket {
         self.0.path()
     }
 
+    /// The directory of the only cluster in the bucket.
+    pub(crate) fn cluster_dir(&self) -> PathBuf {
+        std::fs::read_dir(self.path()).unwrap().next().unwrap().unwrap().path()
+    }
+
     pub(crate) fn url(&self) -> String {
         format!("file://{}", self.path().display())
     }

@@ -1,5 +1,6 @@
 //! The leader's uploads, retention over both tiers, DeleteRecords, and the settings that disable tiering.
 
+use jackdaw_protocol::messages::{DescribeTieringRequest, FindCoordinatorRequest};
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Broker, Client, Options, requests};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
@@ -249,4 +250,40 @@ fn a_broker_without_the_url_keeps_the_records_of_a_tiered_topic_and_logs_the_fix
     fill(&mut client, "t", 0, 0..40);
     broker.wait_for_log("set remote.log.storage.url, and restart the broker");
     assert_history(&mut client, "t", 0, 0..40);
+}
+
+#[test]
+fn segments_that_a_returning_mount_hides_are_uploaded_again() {
+    let (bucket, unmounted) = (Bucket::new(), Bucket::new());
+    let broker = bucket.broker().start();
+    let mut client = broker.client();
+    tiered_topic(&mut client, "t", 30);
+    let (mount, aside) = (bucket.cluster_dir(), unmounted.path().join("cluster"));
+    std::fs::rename(&mount, &aside).unwrap();
+    fill(&mut client, "t", 0, 30..60);
+    broker.wait_for_log("check that the store's directory is mounted");
+    until("the mount to return", || {
+        // A retry may create the directory again in between.
+        let _ = std::fs::remove_dir_all(&mount);
+        std::fs::rename(&aside, &mount).ok()
+    });
+    wait_local_start(&mut client, "t", 0, 45);
+    assert_history(&mut client, "t", 0, 0..60);
+}
+
+#[test]
+fn a_broker_that_is_not_the_controller_reports_failed_uploads_of_group_offsets() {
+    let bucket = Bucket::new();
+    let cluster = bucket.cluster(3).set(LISTENER.0, LISTENER.1).set("remote.log.checkpoint.interval.ms", 20).start();
+    until("the claim", || bucket.objects().pop());
+    // A file in place of the directory fails these uploads alone.
+    std::fs::write(bucket.cluster_dir().join("offsets"), "").unwrap();
+    let find = FindCoordinatorRequest::default().with_key(requests::text("group"));
+    until("a coordinator", || (cluster.client(1).call(3, &find).error_code == 0).then_some(()));
+    // Each node leads a partition of `__consumer_offsets`.
+    let node = cluster.controller() % 3 + 1;
+    let failing = || Scrape::of(&cluster.said(node)).all("jackdaw_tiered_checkpoint_failing").iter().sum::<f64>();
+    until("the metric", || (failing() > 0.0).then_some(()));
+    let response = cluster.client(node).call(0, &DescribeTieringRequest::default());
+    assert!(response.checkpoint_error.unwrap().starts_with("cannot upload group offsets"));
 }

@@ -180,7 +180,8 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     let is_active = |node: &&Node| node.broker == Some("active");
     let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
     facts.tiering = tiering::gather(&survey, &active, None).await;
-    let unknown = std::mem::take(&mut facts.tiering.unknown);
+    let mut unknown = std::mem::take(&mut facts.tiering.unknown);
+    unknown.extend(facts.tiering.unknown_checkpoint());
     facts.add_unknown(Source::Tiering, unknown);
 
     facts.growth = growth(&survey, &facts).await;

@@ -213,6 +213,16 @@ fn the_disk_of_a_tiered_topic_is_judged_and_limited_by_its_local_retention() {
 }
 
 #[test]
+fn checkpoints_that_no_broker_reports_are_unknown() {
+    let mut tiering = healthy().tiering;
+    assert!(tiering.unknown_checkpoint().is_none());
+    tiering.has_store = true;
+    assert!(tiering.unknown_checkpoint().is_some());
+    tiering.checkpoint_age_seconds = Some(1.0);
+    assert!(tiering.unknown_checkpoint().is_none());
+}
+
+#[test]
 fn a_restart_names_its_host() {
     let mut facts = healthy();
     (disk(&mut facts).offline, disk(&mut facts).error) = (true, Some("error".to_owned()));

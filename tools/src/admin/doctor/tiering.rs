@@ -40,10 +40,13 @@ fn describe(topic: &str) -> String {
 }
 
 fn fenced(tiering: &Tiering) -> Option<Finding> {
-    let finding = Finding::new(Severity::Critical, "tiering-fenced", "another cluster owns the object store")
-        .with_evidence("the bucket has another owner, such as a cluster that was restored from it")
+    let finding = Finding::new(Severity::Critical, "tiering-fenced", "this cluster is fenced from the object store")
+        .with_evidence(tiering.checkpoint_error.as_deref().unwrap_or("the active controller's log has the reason"))
         .with_consequence(format!("This cluster uploads nothing. {DISK_FILLS}"))
-        .with_fix("Move the clients to the cluster that owns the bucket, and copy the newer records to it.")
+        .with_fix(
+            "The cause is a restored cluster, a wrong URL, a lost mount or a recovered quorum. See \
+             docs/restore.md#fencing for the fix of each.",
+        )
         .with_command(SHOW_LOG);
     tiering.fenced.then_some(finding)
 }
@@ -86,10 +89,12 @@ fn lagging(tiering: &Tiering) -> Option<Finding> {
 }
 
 fn checkpoint(tiering: &Tiering) -> Option<Finding> {
-    let summary = "the controller cannot write checkpoints to the object store";
+    let summary = "a checkpoint, an upload of group offsets or a sweep of the object store fails";
     let finding = Finding::new(Severity::Warning, "tiering-checkpoint-failing", summary)
         .with_evidence(tiering.checkpoint_error.as_ref()?)
-        .with_consequence("A restore lacks everything since the last checkpoint, and expired objects are not deleted.")
+        .with_consequence(
+            "After a failed upload, a restore has outdated data. After a failed sweep, unused objects remain.",
+        )
         .with_fix(CHECK_STORE)
         .with_command(SHOW_LOG);
     Some(finding)

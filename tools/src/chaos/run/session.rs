@@ -125,6 +125,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
     ended.complaints.append(&mut replayed.judge(&read));
     if let Some(config) = nemesis.store.as_ref().map(|store| store.s3.config()) {
         bar.set_message("checking the bucket");
+        ended.left_out.extend(bucket::not_exercised(&mut nemesis.admin, &load.keys).await);
         let ends = tiered_ends(&load, &ended);
         ended.bucket = Some(bucket::check(&config, &ends, &mut ended.complaints).await);
     }
