@@ -19,8 +19,8 @@ enum Rule {
     /// The name as it is.
     Default,
     Rewrite {
-        whole: Regex,
-        pattern: Regex,
+        whole: Box<Regex>,
+        pattern: Box<Regex>,
         /// The name of each group, by its number.
         groups: Vec<Option<String>>,
         replacement: String,
@@ -107,7 +107,7 @@ fn rule(text: &str) -> Result<(Option<Rule>, &str), String> {
     let invalid = |reason: String| format!("the pattern {pattern:?} is invalid: {reason}");
     let Translated { pattern, groups } = java_regex::translate(pattern).map_err(invalid)?;
     let regex = |text: &str| Regex::new(text).map_err(|error| invalid(error.to_string()));
-    let (whole, pattern) = (regex(&format!("^(?:{pattern})$"))?, regex(&pattern)?);
+    let (whole, pattern) = (Box::new(regex(&format!("^(?:{pattern})$"))?), Box::new(regex(&pattern)?));
     Ok((Some(Rule::Rewrite { whole, pattern, groups, replacement: replacement.to_owned(), case }), behind))
 }
 
