@@ -3,7 +3,7 @@
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log.
 //! - `tiered`, `tier_state`, `head_check` (pure): the head, and what a replica does if its log lacks tiered records.
-//! - `mirror`: a leader that appends the batches of another cluster.
+//! - `mirror`: a leader that appends the batches of another cluster. `mirror_gate`: whether it does.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `tiered_reads`: reads of the records that only the object store has.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
@@ -37,7 +37,8 @@ pub mod head_check;
 mod lag_watch;
 pub mod leader;
 mod location;
-mod mirror;
+pub(crate) mod mirror;
+mod mirror_gate;
 pub(crate) mod read;
 mod removal;
 pub(crate) mod retained_sets;
@@ -74,8 +75,7 @@ use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
-pub(crate) use mirror::MirrorError;
-use mirror::MirrorGate;
+use mirror_gate::MirrorGate;
 pub(crate) use removal::RemovalLimits;
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};

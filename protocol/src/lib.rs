@@ -16,7 +16,8 @@
 //! 8. [`extensions`]: Jackdaw's additions to Kafka's protocol, used between its nodes and tools.
 //! 9. [`login`]: the client side of SASL authentication, independent of the transport.
 //! 10. [`crc`]: the batch checksum. [`log_facts`]: the log statistics that Jackdaw's tools can request.
-//!     [`misuse`]: the kinds of client misuse that a node reports.
+//!     [`misuse`]: the kinds of client misuse that a node reports. [`mirror_state`], [`pattern`]: the states and the
+//!     name patterns of mirrors.
 //!
 //! Request handling is in `jackdaw-broker`, and record storage in `jackdaw-storage`.
 
@@ -32,7 +33,9 @@ pub mod guard;
 pub mod log_facts;
 pub mod login;
 pub mod messages;
+pub mod mirror_state;
 pub mod misuse;
+pub mod pattern;
 pub mod produce;
 pub mod records;
 pub mod splice;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-pub(crate) use jackdaw_broker_core::pattern::matches;
+pub(crate) use jackdaw_protocol::pattern::matches;
 
 use crate::client::Topic;
 

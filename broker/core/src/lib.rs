@@ -3,7 +3,7 @@
 //! This crate has no async code, so it compiles quickly and its tests need no runtime. The second layer may import the
 //! first, and not the reverse.
 //!
-//! 1. [`limits`], [`budget`], [`clock`], [`latency`], [`pattern`], [`config`], [`metadata`], [`TopicPartition`], and the state machines [`group`], [`txn`],
+//! 1. [`limits`], [`budget`], [`clock`], [`latency`], [`config`], [`metadata`], [`TopicPartition`], and the state machines [`group`], [`txn`],
 //!    [`fetch`], [`mirroring`] and [`quota`]
 //! 2. [`controller`]: the active controller's decisions about the metadata
 //!
@@ -20,7 +20,6 @@ pub mod latency;
 pub mod limits;
 pub mod metadata;
 pub mod mirroring;
-pub mod pattern;
 pub mod quota;
 pub mod share;
 mod topic_partition;

@@ -4,7 +4,6 @@
 //! the late work of a fetcher is rejected. All of them may wait for the disk.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 
 use jackdaw_broker_core::config::MirrorMode;
 use jackdaw_broker_core::controller::mirrors::EPOCH_MARGIN;
@@ -12,40 +11,13 @@ use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::mirroring::progress::{MirrorProgress, Tracker};
 use jackdaw_protocol::records::{Batch, EndTransactionMarker, producer_reset};
 use jackdaw_storage::{AppendError, Log, Origin, StorageError, TxnCheck};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::MutexGuard;
 
 use super::blocking::tend;
 use super::fetch_waiters::UNKNOWN_BYTES;
 use super::leader::Leader;
 use super::traffic::Flow;
 use super::{Divergence, Partition};
-
-/// The mirror mode of one partition.
-pub(super) struct MirrorGate {
-    mode: AtomicU8,
-    /// Held by each operation of a mirror, and while the mode changes.
-    lock: Mutex<()>,
-    /// Allocated once this broker leads the partition as a mirror. Never locked during IO.
-    tracker: Mutex<Option<Box<Tracker>>>,
-}
-
-impl MirrorGate {
-    pub(super) fn new(mode: MirrorMode) -> MirrorGate {
-        MirrorGate { mode: AtomicU8::new(mode as u8), lock: Mutex::new(()), tracker: Mutex::new(None) }
-    }
-
-    pub(super) fn is(&self, mode: MirrorMode) -> bool {
-        self.mode.load(Ordering::Acquire) == mode as u8
-    }
-
-    /// A change waits for the operation in flight, so that a stop never aborts the transaction of a local producer.
-    pub(super) fn set(&self, mode: MirrorMode) {
-        if !self.is(mode) {
-            let _idle = self.lock.lock();
-            self.mode.store(mode as u8, Ordering::Release);
-        }
-    }
-}
 
 /// Why an operation of a mirror did not happen.
 #[derive(Clone, Debug, thiserror::Error)]

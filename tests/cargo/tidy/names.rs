@@ -62,8 +62,11 @@ const RULES: &[Rule] = &[
         words: &["jackdaw_broker", "jackdaw_broker_core"],
         within: &["tools/src/"],
         // The import, the recovery and the restore change metadata where no broker runs that could be asked to.
+        // `kafka-storage format` reads the configuration of the broker that it prepares for `serve`.
         except: &[
             "tools/src/serve.rs",
+            "tools/src/serve/formatted.rs",
+            "tools/src/kafka_tools/storage.rs",
             "tools/src/log/import.rs",
             "tools/src/log/import/",
             "tools/src/cluster/recover.rs",

@@ -7,11 +7,11 @@ pub(crate) mod verify;
 
 use std::collections::BTreeMap;
 
-use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_protocol::messages::describe_mirrors_response::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, SkippedResource,
 };
 use jackdaw_protocol::messages::{DescribeMirrorsRequest, DescribeMirrorsResponse, StrBytes};
+use jackdaw_protocol::mirror_state::MirrorState;
 use serde::Serialize;
 
 use super::survey::{Survey, Unknown};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jackdaw_broker_core::metadata::mirrors::{Cause, MirrorState};
+use jackdaw_protocol::mirror_state::{Cause, MirrorState};
 use serde::Serialize;
 use tokio::time::Instant;
 

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use indicatif::HumanBytes;
-use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_protocol::messages::MetadataRequest;
+use jackdaw_protocol::mirror_state::MirrorState;
 
 use super::{Selection, counted, find, select};
 use crate::admin::mirrors::Mirror;

@@ -77,8 +77,8 @@ pub enum Rejection {
     /// Another broker leads the partition, or this one in another epoch.
     #[error("the broker does not lead the partition in that epoch")]
     NotLeader,
-    /// The store belongs to a cluster that was restored from it.
-    #[error("another cluster owns the object store")]
+    /// The store belongs to another cluster, or does not match the metadata.
+    #[error("this cluster is fenced from the object store")]
     Fenced,
     /// The head has changed since the upload began.
     #[error("the upload does not extend the current head")]

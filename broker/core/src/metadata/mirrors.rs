@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
+pub use jackdaw_protocol::mirror_state::{Cause, MirrorState};
+use jackdaw_protocol::pattern;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -13,7 +15,6 @@ use super::footprint::Footprint;
 use super::names;
 use super::persistent_map::PersistentMap;
 use super::record::uuid_text;
-use crate::pattern;
 
 /// Once a cluster has had a mirror, it allocates only producer ids from here on. Other clusters count from 0.
 pub const FIRST_SEPARATE_PRODUCER_ID: i64 = 1 << 44;
@@ -63,25 +64,6 @@ impl fmt::Debug for Properties {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.0.keys()).finish()
     }
-}
-
-/// The state of a mirror topic. Every change raises the leader epochs of its partitions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum MirrorState {
-    /// The leaders fetch from the source.
-    #[default]
-    Mirroring,
-    /// An operator has suspended the fetches.
-    Paused,
-    /// The fetches are suspended because of a [`Problem`].
-    Failed,
-    /// Each leader truncates what the source does not have. The topic is `Mirroring` again when all are done.
-    Rewinding,
-    /// Each leader aborts open transactions and resets the producer state. The topic is `Stopped` when all are done.
-    Stopping,
-    /// An ordinary, writable topic.
-    Stopped,
 }
 
 /// A topic that is, or was, copied from a source.
@@ -136,28 +118,6 @@ pub struct Problem {
     pub cause: Cause,
     /// The details and the fix, for an operator.
     pub reason: String,
-}
-
-/// The kinds of [`Problem`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Cause {
-    /// The local log has records that the source does not have.
-    Diverged,
-    /// A compacted topic lagged for longer than `delete.retention.ms`, so it may lack tombstones and markers.
-    TombstonesExpired,
-    /// The source no longer has the topic.
-    SourceDeleted,
-    /// The source has another topic of that name.
-    SourceRecreated,
-    /// The source's addresses lead to another cluster.
-    OtherCluster,
-    /// The source sent a batch that cannot be stored: it is corrupt, or in an old format.
-    BadBatch,
-    /// The local leader epochs cannot stay above those of the source.
-    LeaderEpochs,
-    /// The source received records after the topic was promoted.
-    SourceMoved,
 }
 
 impl Mirrors {
@@ -234,47 +194,6 @@ impl MirrorTopic {
     /// What is stored for the partition of that index.
     pub fn partition(&self, index: i32) -> MirrorPartition {
         usize::try_from(index).ok().and_then(|index| self.partitions.get(index)).copied().unwrap_or_default()
-    }
-}
-
-impl MirrorState {
-    /// Its name in responses, metrics and logs.
-    pub fn name(self) -> &'static str {
-        match self {
-            MirrorState::Mirroring => "mirroring",
-            MirrorState::Paused => "paused",
-            MirrorState::Failed => "failed",
-            MirrorState::Rewinding => "rewinding",
-            MirrorState::Stopping => "stopping",
-            MirrorState::Stopped => "stopped",
-        }
-    }
-
-    /// Whether the topic is stopping or stopped, so that nothing is copied to it any more.
-    pub fn is_final(self) -> bool {
-        matches!(self, MirrorState::Stopping | MirrorState::Stopped)
-    }
-}
-
-impl fmt::Display for MirrorState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl Cause {
-    /// Its name in responses, metrics and logs.
-    pub fn name(self) -> &'static str {
-        match self {
-            Cause::Diverged => "diverged",
-            Cause::TombstonesExpired => "tombstones_expired",
-            Cause::SourceDeleted => "source_deleted",
-            Cause::SourceRecreated => "source_recreated",
-            Cause::OtherCluster => "other_cluster",
-            Cause::BadBatch => "bad_batch",
-            Cause::LeaderEpochs => "leader_epochs",
-            Cause::SourceMoved => "source_moved",
-        }
     }
 }
 

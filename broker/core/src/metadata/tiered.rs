@@ -66,7 +66,7 @@ pub struct Owner {
     /// Distinguishes this cluster from another with the same cluster id; nil before the claim.
     #[serde(with = "uuid_text")]
     pub token: Uuid,
-    /// Whether another cluster owns the store now. No head changes then.
+    /// Whether the store belongs to another cluster, or does not match the metadata. No head changes then.
     pub fenced: bool,
 }
 

@@ -157,7 +157,9 @@ fn options_that_sentences_name_exist() {
     let help: String = help_texts(&[]).into_iter().map(|(_, text)| text).collect();
     let known: BTreeSet<&str> = help.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').collect();
     assert!(known.contains("--data-dir") && known.contains("--overlap"), "{known:?}");
-    for page in pages().into_iter().filter(|page| !ON_BENCHMARKS.contains(&page.as_str())) {
+    // That page names the options of Kafka's tools, including unsupported ones.
+    let is_on_jackdaw = |page: &String| !ON_BENCHMARKS.contains(&page.as_str()) && page != "docs/kafka-tools.md";
+    for page in pages().into_iter().filter(is_on_jackdaw) {
         let text = read(&page);
         for (line, option) in code(&text).into_iter().filter(|(_, text)| text.starts_with("--")) {
             let name = option.split(' ').next().unwrap_or_default();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use jackdaw_broker_core::metadata::mirrors::MirrorState;
+use jackdaw_protocol::mirror_state::MirrorState;
 
 use crate::admin::clients::{self, Misused};
 use crate::admin::groups::lag::GroupLag;

@@ -1,6 +1,6 @@
 //! The check for mirrors that have failed, lag, or leave something out.
 
-use jackdaw_broker_core::metadata::mirrors::MirrorState;
+use jackdaw_protocol::mirror_state::MirrorState;
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
