@@ -128,7 +128,7 @@ impl Topics {
         if count > 0 {
             tracing::info!(
                 records = count,
-                "migrated the metadata log of an earlier release; the old log is no longer written"
+                "moved the metadata of an import, a restore or an earlier release into the quorum; the old log is no longer written"
             );
         }
         Ok(())

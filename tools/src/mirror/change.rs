@@ -268,6 +268,13 @@ fn show(action: Action, effect: &Effect, mirror: &Mirror, report: &Report) -> Re
     for (warning, topics) in warned {
         output::complain(&output::visible(&format!("{}: {warning}", pattern::some(&topics))));
     }
+    if matches!(action, Action::Promote | Action::Failover) && !mirror.skipped_groups.is_empty() {
+        let groups: Vec<&str> = mirror.skipped_groups.keys().map(String::as_str).collect();
+        let (groups, name) = (pattern::some(&groups), &mirror.name);
+        let warning =
+            format!("the offsets of these groups are not copied: {groups}; see `jackdaw mirror describe {name}`");
+        output::complain(&output::visible(&warning));
+    }
     let rows: Vec<Vec<String>> = effect.changed().map(row).collect();
     if rows.is_empty() { Ok(()) } else { report.table(&headings, &rows) }
 }

@@ -123,6 +123,20 @@ fn a_consumers_permissions_suffice_and_create_warns_that_settings_are_not_copied
 }
 
 #[test]
+fn promote_warns_about_a_group_whose_offsets_are_not_copied() {
+    let source = cluster(with_authorizer().set("super.users", "").set("allow.everyone.if.no.acl.found", true));
+    source.ok(&["topic", "create", "orders", "-p", "1"]);
+    source.write(&["produce", "orders"], "a\n");
+    source.line("consume orders --group denied --from-beginning --exit").expect(0);
+    source.line("acl add --allow-principal User:other --operation read --group denied").expect(0);
+    let local = cluster(Options::new());
+    local.mirror(&source);
+    local.broker.wait_for("the skipped group", || local.line("mirror describe old").out.contains("group denied"));
+    let promoted = local.line("mirror promote old --yes").expect(0);
+    assert!(promoted.err.contains("the offsets of these groups are not copied: denied"), "{promoted:?}");
+}
+
+#[test]
 fn promote_fails_while_a_producer_writes_to_the_source() {
     let (source, local) = mirrored(Options::new());
     let is_done = AtomicBool::new(false);
