@@ -23,7 +23,7 @@ use crate::stop::Stop;
 const FILLING_BYTES: usize = 16 << 20;
 /// Batches that are being sent.
 const SENDING_BYTES: usize = 32 << 20;
-/// What a record takes beside key, value and headers, at most.
+/// The most bytes that a record takes in addition to its key, value and headers.
 const RECORD_OVERHEAD: usize = 32;
 /// How often it is looked whether the topic has other partitions or leaders.
 const REFRESH: Duration = Duration::from_secs(5);
@@ -131,7 +131,7 @@ pub(crate) async fn write(
     Ok(Written { count: written, stopped_after })
 }
 
-/// The topic as it changes, until nobody listens.
+/// Publishes the topic as it changes, until the receiver is dropped.
 fn follow(client: &Arc<Client>, topic: Topic) -> watch::Receiver<Topic> {
     let client = Arc::clone(client);
     let (sender, receiver) = watch::channel(topic);

@@ -62,7 +62,7 @@ pub(super) fn audit(url: &str, args: &RemoteArgs, depth: Depth) -> Result<Audit,
     runtime.block_on(bucket::audit(&store, args.cluster_id.as_deref(), depth))
 }
 
-/// The numbers of problems that are damage, and of those that prevented a check.
+/// The numbers of problems that are corruption, and of those that prevented a check.
 pub(super) fn count(partitions: &[RemotePartition]) -> (usize, usize) {
     let problems = || partitions.iter().flat_map(|partition| &partition.problems);
     let damages = problems().filter(|problem| bucket::is_damage(problem)).count();
