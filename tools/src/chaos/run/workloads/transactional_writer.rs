@@ -20,6 +20,8 @@ const KEYS_MAX: usize = 3;
 const RECORDS_MAX: i64 = 4;
 /// So often a transaction reads where it wrote, before it ends.
 const POLL_EVERY: Duration = Duration::from_secs(3);
+/// A fetch returns at most one segment, and a tiered topic rolls every two seconds. Slower polls would never catch up.
+const POLL_EVERY_IF_TIERED: Duration = Duration::from_millis(500);
 
 /// How a transaction is to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -136,7 +138,8 @@ impl Writer<'_> {
             refused = refused.or(sent.err());
         }
         let before = self.consumer.positions.clone();
-        if refused.is_none() && self.polled.is_none_or(|polled| polled.elapsed() > POLL_EVERY) {
+        let interval = if self.load.drawn.tiered { POLL_EVERY_IF_TIERED } else { POLL_EVERY };
+        if refused.is_none() && self.polled.is_none_or(|polled| polled.elapsed() > interval) {
             let (read, errors) = self.consumer.poll().await;
             // A key that cannot be read now is read by the next one.
             let _ = consumer::why(&self.process, &errors);
