@@ -11,6 +11,7 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{BackoffConfig, ClientConfigKey, ObjectStore, RetryConfig, StaticCredentialProvider};
 
+use super::stats::describe;
 use crate::error::{Error, Result};
 
 /// The location of a store and its credentials. Values that are not set come from the provider's usual environment variables
@@ -108,6 +109,14 @@ impl StoreConfig {
         Error::Config(format!("cannot use the object store {}: {reason}", self.url))
     }
 
+    /// The client's own message omits the cause, such as a container image without CA certificates.
+    fn build_error(&self, error: &object_store::Error) -> Error {
+        let reason = describe(error);
+        let fix =
+            if reason.contains("CA certificates") { "; install them, or name a bundle in SSL_CERT_FILE" } else { "" };
+        self.unusable(format!("{reason}{fix}"))
+    }
+
     fn s3(&self, bucket: &str) -> Result<Arc<dyn ObjectStore>> {
         // Not every S3-compatible server has bulk deletion.
         let mut builder = AmazonS3Builder::from_env()
@@ -130,7 +139,7 @@ impl StoreConfig {
             builder = builder.with_config(AmazonS3ConfigKey::Client(key), value);
         }
         check_s3_variables(&builder, self.access_key.is_some())?;
-        Ok(Arc::new(builder.build().map_err(|error| self.unusable(error))?))
+        Ok(Arc::new(builder.build().map_err(|error| self.build_error(&error))?))
     }
 
     fn google(&self, bucket: &str) -> Result<Arc<dyn ObjectStore>> {
@@ -150,7 +159,7 @@ impl StoreConfig {
             Err(error) if error.to_string().contains("invalid type") => {
                 Err(self.unusable("the credentials are not the JSON key of a service account"))
             }
-            Err(error) => Err(self.unusable(error)),
+            Err(error) => Err(self.build_error(&error)),
         }
     }
 
@@ -171,7 +180,7 @@ impl StoreConfig {
         for (key, value) in self.http_options() {
             builder = builder.with_config(AzureConfigKey::Client(key), value);
         }
-        Ok(Arc::new(builder.build().map_err(|error| self.unusable(error))?))
+        Ok(Arc::new(builder.build().map_err(|error| self.build_error(&error))?))
     }
 
     /// Retries end well before the deadline, so that the error names the cause instead of the deadline.

@@ -287,3 +287,17 @@ fn a_broker_that_is_not_the_controller_reports_failed_uploads_of_group_offsets()
     let response = cluster.client(node).call(0, &DescribeTieringRequest::default());
     assert!(response.checkpoint_error.unwrap().starts_with("cannot upload group offsets"));
 }
+
+#[test]
+fn an_https_store_fails_startup_with_the_fix_on_a_machine_without_ca_certificates() {
+    let (s3, empty) = (MockS3::start().unwrap(), tempfile::tempdir().unwrap());
+    let bundle = empty.path().join("bundle.pem");
+    std::fs::write(&bundle, "").unwrap();
+    let output = with_store(Options::new(), &s3)
+        .set("remote.log.storage.endpoint", s3.endpoint().replace("http:", "https:"))
+        .environment("SSL_CERT_FILE", bundle.to_str().unwrap())
+        .environment("SSL_CERT_DIR", empty.path().to_str().unwrap())
+        .refused();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("No CA certificates") && error.contains("SSL_CERT_FILE"), "{error}");
+}
