@@ -1,6 +1,7 @@
 //! `kafka-configs --describe` for config resources.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -13,7 +14,7 @@ use crate::client::{
     Client, ClientError, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
     RESOURCE_TOPIC, text,
 };
-use crate::kafka_tools::options::usage;
+use crate::kafka_tools::options::{retry, usage};
 use crate::kafka_tools::{joined, print};
 use crate::output::CliError;
 
@@ -103,7 +104,9 @@ fn cannot_list(error: &ClientError) -> bool {
 }
 
 /// The configs of a resource with their synonyms, by name.
-async fn configs(client: &Client, code: i8, name: &str) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
+async fn configs(client: &Client, code: i8, name: &str) -> Result<Vec<DescribeConfigsResourceResult>, CliError> {
+    /// A broker that has just started is missing from the metadata until it is unfenced.
+    const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
     let resource = DescribeConfigsResource::default()
         .with_resource_type(code)
         .with_resource_name(text(name))
@@ -111,7 +114,7 @@ async fn configs(client: &Client, code: i8, name: &str) -> Result<Vec<DescribeCo
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true);
     let response = match name.parse() {
         Ok(node) if matches!(code, RESOURCE_BROKER | RESOURCE_BROKER_LOGGER) => {
-            client.broker(node).await?.send(&request).await?
+            retry(Some(BROKER_TIMEOUT), async || Ok(client.broker(node).await?)).await?.send(&request).await?
         }
         _ => client.ask(&request).await?,
     };
