@@ -86,6 +86,9 @@ scenario_installers() { # NAME
     producer-per-message) installers clients kafka-python-1.3.1 ;;
     emulated-tools | tiered-history) echo 'tests/clients/java/tool 4.3.1 install' ;;
     group-tools) printf '%s\n' 'tests/clients/java/tool 4.3.1 install' 'benches/peers/kafka install 4.3.1' ;;
+    rolling-upgrade)
+      echo tests/scenarios/released-build
+      printf 'tests/clients/%s/workload install\n' java-4.3.1 confluent-kafka franz-go ;;
     group-failover)
       printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;
     *)

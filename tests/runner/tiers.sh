@@ -18,7 +18,7 @@ soak_old_clients=(java-0.9.0.1 pykafka-2.8.0 sarama-1.29.1)
 # shellcheck disable=SC2034 # for ../run and install.sh
 old_clients=("${extended_old_clients[@]}" "${soak_old_clients[@]}")
 soak_clients=("${soak_old_clients[@]}" java-4.4.0)
-soak_scenarios=(cross-read first-mirror-maker migration-from-2.8 producer-per-message group-failover group-tools)
+soak_scenarios=(cross-read first-mirror-maker migration-from-2.8 producer-per-message group-failover group-tools rolling-upgrade)
 soak_examples=(storm storm-zookeeper java go)
 
 lanes() { # FUNCTION...
@@ -52,7 +52,7 @@ Not run in this tier:
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
                        chaos with 1,000 partitions and with tiering, trial runs of the benchmarks, the other build profiles,
                        the remaining old clients, Java 4.4, failover of all group types, Storm, the first MirrorMaker,
-                       a migration from Kafka 2.8, the Java and Go test suites under `jackdaw dev`
+                       a migration from Kafka 2.8, a rolling upgrade from the released build, the Java and Go test suites under `jackdaw dev`
 TEXT
 }
 
