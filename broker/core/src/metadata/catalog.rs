@@ -401,8 +401,9 @@ impl Catalog {
             given if given <= 0 => return Err(CreateTopicError::InvalidPartitions),
             given => given,
         };
+        let start = self.image.partition_count() + batch.partitions;
         batch.count(partitions as usize)?;
-        Ok(place(rules, self.image.partition_count(), partitions as usize, factor as usize)?)
+        Ok(place(rules, &[], start, partitions as usize, factor as usize)?)
     }
 
     /// The records that add these partitions, or why not, one by one.
@@ -447,9 +448,10 @@ impl Catalog {
         }
         let added = command.count - current;
         let factor = topic.partitions.first().map_or(1, PartitionImage::replication_factor);
+        let start = self.image.partition_count() + batch.partitions;
         batch.count(added as usize)?;
         let assignments = match &command.assignments {
-            None => place(rules, current as usize, added as usize, factor)?,
+            None => place(rules, &topic.partitions, start, added as usize, factor)?,
             Some(given) => {
                 if given.len() != added as usize {
                     return Err(AssignmentError::WrongCount { added, given: given.len() }.into());
@@ -559,12 +561,13 @@ fn check_active(partition: i32, replicas: &[i32], brokers: &[placement::Broker<'
 
 fn place(
     rules: &Rules<'_>,
+    existing: &[PartitionImage],
     start: usize,
     count: usize,
     factor: usize,
 ) -> Result<Vec<Vec<i32>>, ReplicationFactorError> {
     let unreachable = |reason| ReplicationFactorError::Unreachable { wanted: factor, reason };
-    placement::place(&rules.brokers, start, count, factor).map_err(unreachable)
+    placement::place_beside(&rules.brokers, existing, start, count, factor).map_err(unreachable)
 }
 
 /// Partitions as they begin: the replicas that are active are in sync, the first of them leads. Where brokers do not

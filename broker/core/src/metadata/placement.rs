@@ -2,10 +2,10 @@
 //!
 //! As in Kafka, the replicas of a partition are spread over the racks first, then over the brokers; the first replica, which
 //! leads, is never fenced, and the others are only where nobody else can take them. Where Kafka starts at random and
-//! shuffles, we count: the number of replicas that this call has given to each broker decides, and `start` where the turn
+//! shuffles, we count: the number of replicas that each broker has of the topic decides, and `start` where the turn
 //! begins.
 
-use super::image::{BrokerImage, Image};
+use super::image::{BrokerImage, Image, PartitionImage};
 
 /// A registered broker, as placement sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +59,24 @@ pub fn place(
     count: usize,
     factor: usize,
 ) -> Result<Vec<Vec<i32>>, PlacementError> {
+    place_beside(brokers, &[], start, count, factor)
+}
+
+/// Like [`place`], for a topic that has `existing` partitions: brokers with few of its leaders and replicas come first.
+pub(super) fn place_beside(
+    brokers: &[Broker<'_>],
+    existing: &[PartitionImage],
+    start: usize,
+    count: usize,
+    factor: usize,
+) -> Result<Vec<Vec<i32>>, PlacementError> {
     let mut seats = seats(brokers);
+    for (position, id) in existing.iter().flat_map(|partition| partition.replicas.iter().enumerate()) {
+        if let Some(seat) = seats.iter_mut().find(|seat| seat.id == *id) {
+            seat.replicas += 1;
+            seat.leaders += usize::from(position == 0);
+        }
+    }
     if !seats.iter().any(|seat| seat.active) {
         return Err(if seats.is_empty() && brokers.is_empty() {
             PlacementError::TooFewBrokers { wanted: factor, brokers: 0 }

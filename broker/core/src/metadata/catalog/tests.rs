@@ -355,3 +355,33 @@ fn a_replica_on_a_broker_that_is_fenced_is_not_in_sync_at_first() {
     assert_eq!((&*added.isr, added.leader), ([3].as_slice(), 3));
     assert_eq!(check_active(0, &[1], &placement::brokers(cluster.image())), Err(AssignmentError::NobodyActive(0)));
 }
+
+/// How many of these partitions each of the three brokers leads.
+fn leader_counts(world: &World, names: &[String], index: usize) -> [usize; 3] {
+    let leader = |name: &String| world.catalog.image().topic(name).unwrap().partitions[index].replicas[0];
+    [1, 2, 3].map(|broker| names.iter().filter(|name| leader(name) == broker).count())
+}
+
+#[test]
+fn topics_of_one_request_are_spread_over_the_brokers() {
+    let mut world = World::new();
+    let names: Vec<String> = (0..30).map(|number| format!("t{number}")).collect();
+    let commands: Vec<_> = names.iter().map(|name| CreateTopic { partitions: 1, ..named(name) }).collect();
+    world.try_create(&commands);
+    assert_eq!(leader_counts(&world, &names, 0), [10, 10, 10]);
+}
+
+#[test]
+fn added_partitions_are_spread_over_the_brokers_and_avoid_the_leaders_of_their_topic() {
+    let mut world = World::new();
+    let names: Vec<String> = (0..30).map(|number| format!("t{number}")).collect();
+    for name in &names {
+        world.create(CreateTopic { partitions: 1, ..named(name) }).unwrap();
+    }
+    for name in &names {
+        world.add(name, 2, None).unwrap();
+        let partitions = &world.catalog.image().topic(name).unwrap().partitions;
+        assert_ne!(partitions[0].replicas, partitions[1].replicas);
+    }
+    assert_eq!(leader_counts(&world, &names, 1), [10, 10, 10]);
+}
