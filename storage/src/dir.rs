@@ -13,6 +13,7 @@ mod recovery_point;
 mod retention_schedule;
 mod shared;
 mod startup;
+mod strays;
 mod uploads;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ use crate::journal::Journal;
 use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
+use crate::suspects::Suspects;
 
 use closed::{take_closed_index, write_closed_index};
 pub use corruption::{DAMAGE_REPORT, DamagedRange};
@@ -46,6 +48,7 @@ use retention_schedule::Agenda;
 pub(crate) use shared::Shared;
 pub use startup::{LoadedLog, RecoveryProgress};
 use startup::{load_all, read_meta};
+pub use strays::StrayReach;
 
 /// A log directory, locked against other brokers while it is open.
 ///
@@ -62,7 +65,9 @@ pub struct LogDir {
     closed: AtomicBool,
     /// Moves into this directory that the last broker did not finish.
     interrupted: Vec<(String, i32)>,
-    has_quarantined: bool,
+    has_quarantined: AtomicBool,
+    /// The stray directories that may be taken back, by topic id and partition.
+    strays: Mutex<BTreeMap<(Uuid, i32), Vec<PathBuf>>>,
     has_warned_of_files: AtomicBool,
     _lock: DirLock,
 }
@@ -86,7 +91,8 @@ impl LogDir {
         let previous_epoch = disk.read_file(&clean_marker)?.map_or(-1, |mark| decode_clean_shutdown(&mark));
         let closed = take_closed_index(&disk, clean)?;
         let known_times = read_known_times(&disk)?;
-        startup::replay_journal(&disk, clean)?;
+        let suspects = Suspects::read(&disk)?;
+        startup::replay_journal(&disk, clean, &suspects)?;
         if clean {
             // Before anything is loaded: a crash from here on must not look like a clean stop (KAFKA-10471).
             disk.remove_file(&clean_marker)?;
@@ -103,9 +109,11 @@ impl LogDir {
             agenda: Agenda::default(),
             cleaned: Default::default(),
             found_damage: Default::default(),
+            suspects,
         });
         let interrupted = future::remove_unfinished(&shared.disk)?;
-        load_all(&shared, &options, clean, closed, config_for, progress)?;
+        let stray_paths = load_all(&shared, &options, clean, closed, config_for, progress)?;
+        shared.store_suspects()?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
@@ -118,7 +126,7 @@ impl LogDir {
         let has_quarantined = shared.logs.lock().values().any(|log| log.quarantine().is_some());
         let threads = options.recovery_threads;
         let (broker_epoch, closed) = (AtomicI64::new(-1), AtomicBool::new(false));
-        Ok(LogDir {
+        let dir = LogDir {
             shared,
             meta,
             is_fresh,
@@ -127,10 +135,13 @@ impl LogDir {
             threads,
             closed,
             interrupted,
-            has_quarantined,
+            has_quarantined: AtomicBool::new(has_quarantined),
+            strays: Mutex::default(),
             has_warned_of_files: AtomicBool::new(false),
             _lock: lock,
-        })
+        };
+        stray_paths.into_iter().for_each(|path| dir.note_stray(path));
+        Ok(dir)
     }
 
     /// Syncs what a start after a crash has found above the recovery points, with one sync of the file system, so that the
@@ -181,7 +192,20 @@ impl LogDir {
 
     /// Whether the start has found damage in a log that takes no records since.
     pub fn has_quarantined_logs(&self) -> bool {
-        self.has_quarantined
+        self.has_quarantined.load(Ordering::Relaxed)
+    }
+
+    /// Whether this startup, or an earlier one, has found that the log of this name may lack records that were durable.
+    /// Quarantine is a separate state. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn is_suspect(&self, topic: &str, partition: i32) -> bool {
+        self.shared.suspects.contains(topic, partition)
+    }
+
+    /// Forgets all suspect logs, once the cluster counts on none of them. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn clear_suspects(&self) -> Result<(), StorageError> {
+        self.shared.suspects.clear(&self.shared.disk)
     }
 
     /// What is known to be damaged: what the start found, and what reads have met since.
@@ -250,7 +274,7 @@ impl LogDir {
     /// Takes a log out of service and renames its directory to one that no start loads again; answers the new path. Its
     /// files stay on the disk for a person to look at.
     pub fn set_aside(&self, log: &Arc<Log>) -> Result<PathBuf, StorageError> {
-        self.shared.set_aside(log)
+        self.shared.set_aside(log).inspect(|path| self.note_stray(path.clone()))
     }
 
     /// Flushes several logs: one by one, or, if many are dirty, with one sync of the file system. Answers, for each

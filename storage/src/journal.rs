@@ -39,6 +39,9 @@ pub(crate) use scan::{Scanned, scan};
 
 /// The names of the files.
 pub(crate) const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
+/// An empty file of such a name exists while that journal file may hold frames, so that startup can tell a deleted journal
+/// from one that was never created.
+pub(crate) const JOURNAL_MARKS: [&str; 2] = [".has-journal-a", ".has-journal-b"];
 /// The names under which replay keeps a file with a corrupt frame.
 pub(crate) const CORRUPT_JOURNALS: [&str; 2] = ["journal-a.corrupt", "journal-b.corrupt"];
 /// The names under which replay keeps a file with a frame that may only be torn by a crash.
@@ -273,6 +276,7 @@ impl Journal {
         file.sync(disk, file.write(disk, &encode_head(salt), 0)?)?;
         file.grow(disk, len.max(BLOCK as u64), new_len)?;
         if len == 0 {
+            disk.write_file(&disk.root().join(JOURNAL_MARKS[at]), &[])?;
             disk.sync_dir(disk.root())?;
         }
         self.state.lock().halves[at] =
@@ -283,6 +287,7 @@ impl Journal {
     /// Its logs count as being in it until the removal is on the disk.
     fn remove(&self, disk: &Disk, at: usize) -> Result<(), StorageError> {
         if self.state.lock().halves[at].has_traces() {
+            disk.remove_file(&disk.root().join(JOURNAL_MARKS[at]))?;
             let file = self.state.lock().halves[at].file.clone();
             file.map_or_else(|| disk.remove_file(&path(disk, at)), |file| file.remove(disk))?;
             let mut state = self.state.lock();

@@ -17,6 +17,7 @@
 //! - `journal`: one sync for small appends to many logs. `log/journaled` and `dir/journal` decide which appends use it.
 //! - `recovery`: validates and repairs a partition directory. The only other repair is that of a segment's indexes when they
 //!   are read. `walk`: reads batches with `pread`.
+//! - `suspects`: the logs that may have lost records, kept across restarts. `dir/strays` takes stray partitions back.
 //! - [`inspect`]: parses Jackdaw's and Kafka's files for tools. It changes nothing and opens nothing.
 //! - `disk`: the only interface to the file system, with the fail-stop latch, the budgets, delayed deletion and the handling
 //!   of a full disk. Tests replace the [`FileSystem`] trait below it to inject failures.
@@ -69,6 +70,7 @@ mod recovery;
 mod retention;
 mod segment;
 mod sketch;
+mod suspects;
 mod swap;
 mod tiering;
 mod times;
@@ -78,6 +80,8 @@ pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Di
 #[doc(hidden)]
 pub use compat::*;
 pub use config::{LogConfig, LogDirOptions, TimestampType};
+#[doc(hidden)]
+pub use dir::StrayReach;
 pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,

@@ -32,6 +32,7 @@ use crate::producers::Producers;
 use crate::segment::scan::Replay;
 use crate::segment::snapshots::{load_producers, remove_snapshots_above, remove_stray_snapshots};
 use crate::segment::{End, Segment};
+use crate::suspects::Suspects;
 use crate::walk::{Walker, Want};
 
 pub(crate) use closed::{Shares, from_closed};
@@ -46,6 +47,7 @@ use remote::{RemotePart, restore_snapshot};
 pub(crate) struct LoadRequest<'a> {
     pub(crate) disk: &'a Arc<Disk>,
     pub(crate) shared: Weak<dyn Directory>,
+    pub(crate) suspects: &'a Suspects,
     pub(crate) path: Arc<Path>,
     pub(crate) topic: Arc<str>,
     pub(crate) partition: i32,
@@ -73,6 +75,9 @@ pub(crate) struct Loaded {
 pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let disk = request.disk;
     let mut listing = list(disk, &request.path)?;
+    if listing.logs.is_empty() {
+        request.suspects.add(disk, &request.topic, request.partition, "its directory has no segment")?;
+    }
     if listing.was_quarantined {
         quarantine::look_again(&mut request)?;
     }
@@ -266,6 +271,10 @@ impl Loader<'_> {
             (self.replay.epochs, self.replay.producers) = (state.epochs, state.producers);
         }
         let end = last_end(&self.segments);
+        let LoadRequest { disk, topic, partition, high_watermark, suspects, .. } = &self.request;
+        if end < *high_watermark && self.damage.is_none() {
+            suspects.add(disk, topic, *partition, "it ends below its high watermark")?;
+        }
         let mut epochs = self.replay.epochs;
         epochs.truncate_end(end);
         if !self.request.clean && self.damage.is_none() {

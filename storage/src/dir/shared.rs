@@ -24,6 +24,8 @@ use crate::journal::{Journal, Key};
 use crate::log::{Directory, Log, LogParts, Writer};
 use crate::producers::Producers;
 use crate::segment::{End, Segment};
+use crate::suspects::Suspects;
+
 /// Longest name of a file on Linux.
 pub(super) const NAME_MAX: usize = 255;
 
@@ -46,9 +48,16 @@ pub(crate) struct Shared {
     pub(super) cleaned: Cleaned,
     pub(crate) agenda: Agenda,
     pub(super) found_damage: FoundDamage,
+    pub(super) suspects: Suspects,
 }
 
 impl Shared {
+    /// Stores exactly which logs are suspect, once all are loaded.
+    pub(super) fn store_suspects(&self) -> Result<(), StorageError> {
+        let line = |log: &Arc<Log>| (log.topic().to_owned(), log.partition(), log.log_end_offset());
+        self.suspects.store(&self.disk, || self.logs.lock().values().map(line).collect())
+    }
+
     /// The logs that a compaction may find something in. Of the others nobody hears before something happens to them, so
     /// that they cost nothing.
     pub(super) fn logs_to_compact(&self) -> Vec<Arc<Log>> {

@@ -23,6 +23,7 @@ use crate::error::{OpenError, StorageError};
 use crate::journal::{Place, replay};
 use crate::log::Directory;
 use crate::recovery::{LoadRequest, Loaded, Watch, load, unchecked_bytes};
+use crate::suspects::Suspects;
 
 /// Told after each partition that was loaded, and now and then within one that takes long.
 #[derive(Debug, Clone)]
@@ -135,23 +136,32 @@ pub(super) fn checkpointed_logs(disk: &Disk) -> Result<Vec<(Arc<str>, i32)>, Ope
 
 /// Brings to the segments what a crash has left in the journal alone. Not what is known to be synced there: a program that knows
 /// no journal may have gone on with the log since.
-pub(super) fn replay_journal(disk: &Disk, clean: bool) -> Result<(), OpenError> {
+pub(super) fn replay_journal(disk: &Disk, clean: bool, suspects: &Suspects) -> Result<(), OpenError> {
     let stored = if clean { None } else { disk.read_file(&disk.root().join(RECOVERY_POINT))? };
     // A corrupt file is reported when the logs are loaded.
     let recovery_points = LazyCell::new(|| stored.and_then(|bytes| decode_offsets(&bytes).ok()).unwrap_or_default());
-    replay(disk, &|Place { folder, end_offset, .. }| {
+    let lost = |directory: Option<&str>| match directory.map(partition_of) {
+        // A clean shutdown has synced the segments.
+        _ if clean => Ok(()),
+        None => suspects.add_all(disk),
+        Some(Some((topic, partition))) => suspects.add(disk, topic, partition, "its last segment is missing"),
+        Some(None) => Ok(()),
+    };
+    replay(disk, &lost, &|Place { folder, end_offset, .. }| {
         let Some((topic, partition)) = partition_of(folder).filter(|_| !folder.contains('/')) else { return false };
         !clean && recovery_points.get(&(topic.to_owned(), partition)).is_none_or(|point| *point < end_offset)
     })
 }
 
-/// Topic and partition of every log in the directory; logs that were being deleted when the broker stopped go now.
-fn stored_logs(disk: &Disk) -> Result<Vec<(String, i32)>, OpenError> {
+/// Topic and partition of every log in the directory. Strays are added to `strays`; logs that were being deleted when the broker stopped go now.
+fn stored_logs(disk: &Disk, strays: &mut Vec<PathBuf>) -> Result<Vec<(String, i32)>, OpenError> {
     let mut found = Vec::new();
     for name in disk.directories()? {
         if name.ends_with("-delete") {
             // At the first purge, so that the start does not wait for it.
             disk.trash.add(What::Directory(disk.root().join(&name)), 0);
+        } else if name.ends_with("-stray") {
+            strays.push(disk.root().join(&name));
         } else if let Some((topic, partition)) = partition_of(&name) {
             found.push((topic.to_owned(), partition));
         }
@@ -233,7 +243,7 @@ impl Policies<'_> {
     }
 }
 
-/// Loads every partition directory.
+/// Loads every partition directory, and returns the paths of the strays.
 pub(super) fn load_all(
     shared: &Arc<Shared>,
     options: &LogDirOptions,
@@ -241,9 +251,9 @@ pub(super) fn load_all(
     closed: Option<(Stamp, Vec<u8>)>,
     config_for: &(dyn Fn(&str) -> LogConfig + Sync),
     progress: &(dyn Fn(RecoveryProgress) + Sync),
-) -> Result<(), OpenError> {
-    let disk = &shared.disk;
-    let mut found = stored_logs(disk)?;
+) -> Result<Vec<PathBuf>, OpenError> {
+    let (disk, mut strays) = (&shared.disk, Vec::new());
+    let mut found = stored_logs(disk, &mut strays)?;
     let total = found.len();
     let known = load_closed(shared, closed, options.recovery_threads, config_for);
     found.retain(|(topic, partition)| !known.contains(topic, *partition));
@@ -252,7 +262,7 @@ pub(super) fn load_all(
         // The checkpoint files say what the last stop left.
         shared.logs.lock().values().for_each(|log| log.checkpointed.store(log.flushed_offset(), Ordering::Release));
         disk.checkpoint_due.store(false, Ordering::SeqCst);
-        return Ok(());
+        return Ok(strays);
     }
     let checkpoints = Checkpoints::read(disk)?;
     let bytes_total = if clean { 0 } else { big_ones_first(disk, options.recovery_threads, &checkpoints, &mut found)? };
@@ -293,7 +303,7 @@ pub(super) fn load_all(
     });
     match failure.into_inner() {
         Some(error) => Err(error),
-        None => Ok(()),
+        None => Ok(strays),
     }
 }
 
@@ -323,6 +333,7 @@ impl Loading<'_> {
         let loaded = load(LoadRequest {
             disk: &self.shared.disk,
             shared,
+            suspects: &self.shared.suspects,
             path: Arc::from(self.shared.disk.root().join(format!("{}-{}", key.0, key.1))),
             topic: Arc::clone(&topic),
             partition: key.1,

@@ -6,10 +6,11 @@ use crate::checkpoint::{
 };
 use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
-use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, TORN_JOURNALS};
+use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
+use crate::suspects::SUSPECT_LOGS;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
 const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
@@ -105,7 +106,7 @@ impl FileKind {
             LOCAL_START => return FileKind::LocalStart,
             CLOSED_INDEX | KNOWN_TIMES => return FileKind::ClosedIndex,
             UNFINISHED_IMPORT => return FileKind::UnfinishedImport,
-            DAMAGE_REPORT | QUARANTINED => return FileKind::DamageReport,
+            DAMAGE_REPORT | QUARANTINED | SUSPECT_LOGS => return FileKind::DamageReport,
             "quorum-state" => return FileKind::QuorumState,
             ".lock" => return FileKind::Lock,
             "bootstrap.checkpoint" => return FileKind::MetadataSnapshot { end_offset: 0, epoch: 0 },
@@ -158,6 +159,13 @@ pub fn abort_flag_name(base: i64) -> String {
 #[must_use]
 pub fn abort_flag_base(name: &str) -> Option<i64> {
     base_of(name, ABORT_FLAG)
+}
+
+/// Whether this is the empty file that marks a journal file as existing. Its [`FileKind`] is `Unknown`. Internal to Jackdaw.
+#[doc(hidden)]
+#[must_use]
+pub fn is_journal_mark(name: &str) -> bool {
+    JOURNAL_MARKS.contains(&name)
 }
 
 /// Topic and partition of a partition's directory, by its name; `None` for any other directory, those set aside or

@@ -1,15 +1,15 @@
 //! After a crash: what the journal holds goes to its places in the segments, before any log is loaded.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
-use super::frame::{FORMAT, Place};
+use super::frame::{BLOCK, FORMAT, Place};
 use super::scan::{JournalFlaw, Scanned, scan};
-use super::{CORRUPT_JOURNALS, JOURNAL_FILES, TORN_JOURNALS};
+use super::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::disk::{DataFile, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
-use crate::names::file_name;
+use crate::names::{base_of, file_name};
 
 /// From so many segments on, syncing the file system is cheaper, though a killed broker may have left much more in it.
 const SYNC_TOGETHER_MIN: usize = 128;
@@ -22,22 +22,32 @@ struct Restored {
     bytes: u64,
     /// Entries of segments or partitions that were deleted.
     deleted_entries: u64,
+    /// The base offset of the last such segment of each partition directory.
+    missing: BTreeMap<String, i64>,
 }
+
+/// Durably records that acknowledged records may be lost: in this partition directory, or with `None` in any.
+type Lost<'a> = &'a dyn Fn(Option<&str>) -> Result<(), StorageError>;
 
 /// Writes the entries whose place `is_wanted` to their segments, syncs these, and removes the journal. A file with an
 /// unreadable frame is reported and renamed instead. After a crash or an error the journal still exists, and the next
-/// startup writes the same bytes again.
-pub(crate) fn replay(disk: &Disk, is_wanted: &dyn Fn(Place<'_>) -> bool) -> Result<(), OpenError> {
+/// startup writes the same bytes again. `lost` is called before the evidence is removed.
+pub(crate) fn replay(disk: &Disk, lost: Lost<'_>, is_wanted: &dyn Fn(Place<'_>) -> bool) -> Result<(), OpenError> {
     let (mut restored, mut files) = (Restored::default(), Vec::new());
     for (at, name) in JOURNAL_FILES.iter().enumerate() {
         let path = disk.root().join(name);
-        if !disk.exists(&path)? {
-            continue;
+        let file = disk.exists(&path)?.then(|| disk.open_read(&path)).transpose()?;
+        let len = file.as_ref().map_or(Ok(0), DataFile::len)?;
+        let mark = disk.root().join(JOURNAL_MARKS[at]);
+        if len <= BLOCK as u64 && disk.exists(&mark)? {
+            tracing::error!(path = %path.display(), "the journal file is missing or empty; acknowledged records may be lost");
+            lost(None)?;
+            disk.remove_file(&mark)?;
         }
-        let file = disk.open_read(&path)?;
+        let Some(file) = file else { continue };
         let take =
             |place: Place<'_>, bytes: &[u8]| if is_wanted(place) { restored.add(disk, place, bytes) } else { Ok(()) };
-        let flaw = match scan(file.len()?, |buffer, position| file.read_at(buffer, position), take)? {
+        let flaw = match scan(len, |buffer, position| file.read_at(buffer, position), take)? {
             Scanned::Intact => None,
             Scanned::Flawed(flaw) => Some(flaw),
             Scanned::OtherFormat(found) => return Err(OpenError::OtherFormat { path, found, known: FORMAT }),
@@ -48,11 +58,23 @@ pub(crate) fn replay(disk: &Disk, is_wanted: &dyn Fn(Place<'_>) -> bool) -> Resu
         return Ok(());
     }
     sync(disk, &restored.segments)?;
-    let Restored { segments, entries, bytes, deleted_entries } = restored;
+    let Restored { segments, entries, bytes, deleted_entries, missing } = restored;
     tracing::info!(
         dir = %disk.root().display(), entries, bytes, segments = segments.len(), deleted_entries, "replayed the journal"
     );
+    for (directory, base) in missing {
+        if lacks_last_segment(disk, &disk.root().join(&directory), base)? {
+            lost(Some(&directory))?;
+        }
+    }
     for (at, path, flaw) in files {
+        if flaw.is_some_and(|flaw| flaw.is_corrupt) {
+            lost(None)?;
+        }
+        let mark = disk.root().join(JOURNAL_MARKS[at]);
+        if disk.exists(&mark)? {
+            disk.remove_file(&mark)?;
+        }
         match flaw {
             Some(flaw) => keep(disk, at, &path, flaw)?,
             None => disk.remove_file(&path)?,
@@ -70,6 +92,8 @@ impl Restored {
         if !self.segments.contains(&segment) && !disk.exists(&segment)? {
             disk.check_link(&partition)?;
             self.deleted_entries += 1;
+            let last = self.missing.entry(place.folder.to_owned()).or_default();
+            *last = place.base.max(*last);
             return Ok(());
         }
         restore(disk, &disk.open_data(&segment, false)?, place, bytes)?;
@@ -78,6 +102,15 @@ impl Restored {
         self.bytes += bytes.len() as u64;
         Ok(())
     }
+}
+
+/// Whether the directory exists and has no segment after the missing one at `base`. Retention leaves a later segment, and a
+/// truncated log has left the journal.
+fn lacks_last_segment(disk: &Disk, directory: &Path, base: i64) -> Result<bool, StorageError> {
+    if !disk.exists(directory)? {
+        return Ok(false);
+    }
+    Ok(disk.list(directory)?.iter().all(|file| base_of(&file.name, "log").is_none_or(|other| other < base)))
 }
 
 /// Reports a file with an unreadable frame, and gives it a name that no startup replays.

@@ -6,7 +6,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use jackdaw_storage::inspect::{FileKind, checkpoint_entries, directory_meta, journal_flaw, partition_dir};
+use jackdaw_storage::inspect::{
+    FileKind, checkpoint_entries, directory_meta, is_journal_mark, journal_flaw, partition_dir,
+};
 use uuid::Uuid;
 
 use super::partition::{self, Context};
@@ -107,7 +109,7 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
                 report.found(Kind::Note, &entry.path, "a journal file with an unreadable frame, kept for inspection");
             }
             FileKind::DamageReport => report.found(Kind::Note, &entry.path, "reports corruption found at startup"),
-            FileKind::Unknown => report.found(Kind::Note, &entry.path, FOREIGN),
+            FileKind::Unknown if !is_journal_mark(&entry.name) => report.found(Kind::Note, &entry.path, FOREIGN),
             _ => {}
         }
     }

@@ -1,0 +1,185 @@
+//! Stray partitions: directories named `TOPIC-PARTITION.ID-stray`, which no startup loads unless it takes them back.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use uuid::Uuid;
+
+use super::LogDir;
+use super::flush::flush_many;
+use super::startup::partition_of;
+use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epoch_lines, decode_partition_metadata};
+use crate::config::LogConfig;
+use crate::disk::Disk;
+use crate::error::{OpenError, StorageError};
+use crate::log::{Directory, Log};
+use crate::names::base_of;
+use crate::recovery::{LoadRequest, Watch, load};
+
+/// An empty file in a stray: a later log of its partition was created, so it must not be taken back.
+const SUPERSEDED: &str = "superseded";
+
+/// How far a stray's log reaches; the greater one was written last. Internal to Jackdaw.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StrayReach {
+    /// The last leader epoch, if it is known.
+    pub leader_epoch: Option<i32>,
+    /// The base offset and the size of the last segment.
+    last_segment: Option<(i64, u64)>,
+}
+
+/// Topic id and partition of a stray directory; `None` if it has no id, or is superseded.
+fn identify(disk: &Disk, path: &Path) -> Result<Option<(Uuid, i32)>, StorageError> {
+    // The topic in the name may be shortened.
+    let name = path.file_name().and_then(|name| name.to_str()?.rsplit_once('.'));
+    let Some((_, partition)) = name.and_then(|(name, _)| partition_of(name)) else { return Ok(None) };
+    if disk.exists(&path.join(SUPERSEDED))? {
+        return Ok(None);
+    }
+    let id = disk.read_file(&path.join(PARTITION_METADATA))?.and_then(|bytes| decode_partition_metadata(&bytes).ok());
+    Ok(id.map(|id| (id, partition)))
+}
+
+impl LogDir {
+    /// Remembers a stray directory. An unreadable one does not keep the other partitions from being served.
+    pub(super) fn note_stray(&self, path: PathBuf) {
+        match identify(&self.shared.disk, &path) {
+            Ok(Some(key)) => self.strays.lock().entry(key).or_default().push(path),
+            Ok(None) => {}
+            Err(error) => tracing::error!(path = %path.display(), %error, "cannot read a stray partition"),
+        }
+    }
+
+    /// The strays of a partition that are not superseded. Costs no IO if there are none. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn strays_of(&self, topic_id: Uuid, partition: i32) -> Result<Vec<(StrayReach, PathBuf)>, StorageError> {
+        let disk = &self.shared.disk;
+        let reach = |path: PathBuf| -> Result<_, StorageError> {
+            let epochs = disk.read_file(&path.join(LEADER_EPOCHS))?.and_then(|bytes| decode_epoch_lines(&bytes).ok());
+            let leader_epoch = epochs.and_then(|epochs| epochs.last().map(|last| last.epoch));
+            let files = disk.list(&path)?;
+            let last_segment = files.iter().filter_map(|file| Some((base_of(&file.name, "log")?, file.len))).max();
+            Ok((StrayReach { leader_epoch, last_segment }, path))
+        };
+        let mut found = Vec::new();
+        for path in self.stray_paths(topic_id, partition) {
+            // The operator may have deleted it.
+            if disk.exists(&path)? {
+                found.push(reach(path)?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Marks the strays of a partition as superseded, before it gets a new log. Costs no IO if there are none. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn supersede_strays(&self, topic_id: Uuid, partition: i32) -> Result<(), StorageError> {
+        let disk = &self.shared.disk;
+        for path in self.stray_paths(topic_id, partition) {
+            // The operator may have deleted it, and a failed write would take the directory offline.
+            if disk.exists(&path)? {
+                disk.write_file(&path.join(SUPERSEDED), &[])?;
+                disk.sync_dir(&path)?;
+            }
+        }
+        self.strays.lock().remove(&(topic_id, partition));
+        Ok(())
+    }
+
+    /// Whether [`LogDir::strays_of`] would return any. Costs no IO. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_strays_of(&self, topic_id: Uuid, partition: i32) -> bool {
+        !self.stray_paths(topic_id, partition).is_empty()
+    }
+
+    /// Renames strays to the given topics and partitions, and returns their logs, which are suspect. Like a creation, it must not
+    /// run concurrently with another creation or deletion of those names. After an error, the next startup loads the
+    /// directories that were renamed. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn take_back(
+        &self,
+        strays: &[(PathBuf, Arc<str>, i32)],
+        config: &Arc<LogConfig>,
+    ) -> Result<Vec<Arc<Log>>, StorageError> {
+        let (shared, disk) = (&self.shared, &self.shared.disk);
+        disk.check_open()?;
+        shared.settle_cleaned()?;
+        let mut checked = Vec::with_capacity(strays.len());
+        for (path, topic, partition) in strays {
+            let target = disk.root().join(format!("{topic}-{partition}"));
+            if disk.exists(&target)? {
+                return Err(StorageError::Exists { path: target.into() });
+            }
+            shared.suspects.add(disk, topic, *partition, "it is taken back from a stray directory")?;
+            shared.leave_journal(&(Arc::clone(topic), *partition))?;
+            checked.push(self.load_stray(path, (topic, *partition), config, None)?);
+        }
+        let intact: Vec<_> = checked.iter().filter(|log| log.quarantine().is_none()).cloned().collect();
+        flush_many(disk, &intact).into_iter().try_for_each(|(_, result)| result.map(drop))?;
+        // The checkpoints must list them before the renames: without a recovery point, recovery takes the gaps of a compacted
+        // log for a lost tail.
+        shared.logs.lock().extend(checked.iter().map(|log| (log.key(), Arc::clone(log))));
+        let rename_all = |()| checked.iter().map(|log| self.rename_back(log, config)).collect::<Result<Vec<_>, _>>();
+        let logs = shared.checkpoint().and_then(rename_all).inspect_err(|_| {
+            for log in &checked {
+                shared.checkpointing.lock().insert(log.key());
+                shared.logs.lock().remove(&log.key());
+            }
+        })?;
+        disk.sync_dir(disk.root())?;
+        shared.report_damage()?;
+        shared.store_suspects()?;
+        Ok(logs)
+    }
+
+    fn rename_back(&self, stray: &Arc<Log>, config: &Arc<LogConfig>) -> Result<Arc<Log>, StorageError> {
+        let (topic, partition) = stray.key();
+        let target = self.path().join(format!("{topic}-{partition}"));
+        self.shared.disk.rename_dir(stray.path(), &target)?;
+        let log = self.load_stray(&target, (&topic, partition), config, Some(stray))?;
+        // So that a truncation lowers the stored recovery point.
+        log.checkpointed.store(stray.flushed_offset(), Ordering::Release);
+        self.has_quarantined.fetch_or(log.quarantine().is_some(), Ordering::Relaxed);
+        self.shared.logs.lock().insert(log.key(), Arc::clone(&log));
+        if let Some(paths) = self.strays.lock().get_mut(&(log.topic_id(), partition)) {
+            paths.retain(|path| path != stray.path());
+        }
+        Ok(log)
+    }
+
+    fn stray_paths(&self, topic_id: Uuid, partition: i32) -> Vec<PathBuf> {
+        self.strays.lock().get(&(topic_id, partition)).cloned().unwrap_or_default()
+    }
+
+    /// Without `before`, the same log under its stray name, every batch is checked.
+    fn load_stray(
+        &self,
+        path: &Path,
+        (topic, partition): (&Arc<str>, i32),
+        config: &Arc<LogConfig>,
+        before: Option<&Arc<Log>>,
+    ) -> Result<Arc<Log>, StorageError> {
+        let shared = Arc::downgrade(&self.shared);
+        let loaded = load(LoadRequest {
+            disk: &self.shared.disk,
+            shared,
+            suspects: &self.shared.suspects,
+            path: Arc::from(path),
+            topic: Arc::clone(topic),
+            partition,
+            config: Arc::clone(config),
+            recovery_point: before.map(|log| log.flushed_offset()),
+            cleaned: 0,
+            log_start: before.map(|log| log.log_start_offset()).filter(|start| *start > 0),
+            high_watermark: 0,
+            clean: false,
+            watch: &Watch::new(&|_| {}),
+        });
+        loaded.map(|loaded| Arc::new(loaded.log)).map_err(|error| match error {
+            OpenError::Storage(error) => error,
+            error => StorageError::io("load", path, std::io::Error::other(error.to_string())),
+        })
+    }
+}

@@ -1,0 +1,111 @@
+//! The suspect logs of a directory: those for which startup has found that they may lack records which were once durable.
+//!
+//! Recovery destroys the evidence: it renames a corrupt journal, creates a missing segment and rewrites the checkpoints. So the
+//! file [`SUSPECT_LOGS`] is made durable first, and stays until the cluster no longer counts on those logs. It has the format
+//! of an offset checkpoint, with the log end offsets. If it is empty or corrupt, every log of the directory is suspect.
+
+use std::collections::BTreeSet;
+
+use parking_lot::Mutex;
+
+use crate::checkpoint::{decode_offset_lines, encode_offsets};
+use crate::disk::{Disk, unless_full};
+use crate::error::StorageError;
+
+/// The file, in the root of the directory. Apache Kafka and earlier releases ignore it.
+pub(crate) const SUSPECT_LOGS: &str = "suspect-logs";
+
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+enum Stored {
+    #[default]
+    Nothing,
+    Listed,
+    All,
+}
+
+#[derive(Default)]
+struct State {
+    stored: Stored,
+    all: bool,
+    logs: BTreeSet<(String, i32)>,
+}
+
+/// The content of the file, and what startup adds to it.
+pub(crate) struct Suspects(Mutex<State>);
+
+impl Suspects {
+    pub(crate) fn read(disk: &Disk) -> Result<Suspects, StorageError> {
+        let state = match disk.read_file(&disk.root().join(SUSPECT_LOGS))?.map(|bytes| decode_offset_lines(&bytes)) {
+            None => State::default(),
+            Some(Err(_)) => State { stored: Stored::All, all: true, logs: BTreeSet::new() },
+            Some(Ok(lines)) => {
+                let logs = lines.into_iter().map(|(topic, partition, _)| (topic, partition)).collect();
+                State { stored: Stored::Listed, all: false, logs }
+            }
+        };
+        Ok(Suspects(Mutex::new(state)))
+    }
+
+    /// Adds a log durably. Until [`Suspects::store`], the file covers all logs, so that any number of calls costs one write.
+    pub(crate) fn add(&self, disk: &Disk, topic: &str, partition: i32, reason: &str) -> Result<(), StorageError> {
+        let mut state = self.0.lock();
+        state.store_all(disk)?;
+        if state.logs.insert((topic.to_owned(), partition)) {
+            let dir = disk.root().display();
+            tracing::warn!(topic, partition, %dir, reason, "the log may have lost records");
+        }
+        Ok(())
+    }
+
+    /// Adds every log durably.
+    pub(crate) fn add_all(&self, disk: &Disk) -> Result<(), StorageError> {
+        let mut state = self.0.lock();
+        state.all = true;
+        state.store_all(disk)
+    }
+
+    /// Narrows the file to the suspect ones of `present`, which are all logs of the directory with their end offsets.
+    pub(crate) fn store(
+        &self,
+        disk: &Disk,
+        present: impl FnOnce() -> Vec<(String, i32, i64)>,
+    ) -> Result<(), StorageError> {
+        let mut state = self.0.lock();
+        if state.stored == Stored::Nothing && !state.all && state.logs.is_empty() {
+            return Ok(());
+        }
+        let mut lines = present();
+        lines.retain(|(topic, partition, _)| state.all || state.logs.contains(&(topic.clone(), *partition)));
+        state.logs = lines.iter().map(|(topic, partition, _)| (topic.clone(), *partition)).collect();
+        state.all = false;
+        let bytes = encode_offsets(lines.iter().map(|(topic, partition, end)| (topic.as_str(), *partition, *end)));
+        // On a full disk the file stays as it is, which covers at least these logs.
+        if state.stored == Stored::All && unless_full(disk.replace_file(&disk.root().join(SUSPECT_LOGS), &bytes))? {
+            state.stored = Stored::Listed;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn contains(&self, topic: &str, partition: i32) -> bool {
+        let state = self.0.lock();
+        !state.logs.is_empty() && state.logs.contains(&(topic.to_owned(), partition))
+    }
+
+    /// Removes the file. It needs no sync: a file that returns only makes intact replicas rejoin the ISR.
+    pub(crate) fn clear(&self, disk: &Disk) -> Result<(), StorageError> {
+        let stored = std::mem::take(&mut *self.0.lock()).stored;
+        if stored == Stored::Nothing { Ok(()) } else { disk.remove_file(&disk.root().join(SUSPECT_LOGS)) }
+    }
+}
+
+impl State {
+    /// An empty file needs no block. A disk that is too full even for that cannot rewrite a checkpoint or create a segment
+    /// either, so the evidence stays, and startup continues.
+    fn store_all(&mut self, disk: &Disk) -> Result<(), StorageError> {
+        if self.stored != Stored::All && unless_full(disk.replace_file(&disk.root().join(SUSPECT_LOGS), &[]))? {
+            disk.sync_dir(disk.root())?;
+            self.stored = Stored::All;
+        }
+        Ok(())
+    }
+}

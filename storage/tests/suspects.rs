@@ -1,0 +1,111 @@
+//! Startup reports the logs that may have lost records, and keeps reporting them until the report is cleared.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use jackdaw_storage::{LogDir, LogDirOptions};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use uuid::Uuid;
+
+use crate::support::faulty::Faulty;
+use crate::support::*;
+
+/// A crashed directory with partitions 0 and 1. Each has several segments, and its last record is in the journal.
+fn crashed() -> tempfile::TempDir {
+    let temp = fast_temp();
+    let dir = open_with(temp.path(), &tiny(), |options| options.journal_bytes = 64 << 10);
+    dir.tend_journal().unwrap();
+    for partition in 0..2 {
+        let log = dir.create(TOPIC, Uuid::from_u128(7), partition, tiny()).unwrap();
+        while log.segment_count() < 3 {
+            append(&log, &batch(&["flushed"])).unwrap();
+        }
+        log.flush().unwrap();
+        append(&log, &batch(&["journaled"])).unwrap();
+        assert!(dir.journal(&[log]).left.is_empty());
+    }
+    temp
+}
+
+fn suspects(dir: &LogDir) -> Vec<i32> {
+    (0..2).filter(|partition| dir.is_suspect(TOPIC, *partition)).collect()
+}
+
+fn flip_first_bit(path: &Path) {
+    let mut bytes = fs::read(path).unwrap();
+    bytes[0] ^= 1;
+    fs::write(path, bytes).unwrap();
+}
+
+type Loss = (&'static str, fn(&Path), &'static [i32]);
+
+const LOSSES: [Loss; 6] = [
+    ("corrupt journal", |root| flip_first_bit(&root.join("journal-a")), &[0, 1]),
+    ("deleted journal", |root| fs::remove_file(root.join("journal-a")).unwrap(), &[0, 1]),
+    ("emptied journal", |root| fs::write(root.join("journal-b"), b"").unwrap(), &[0, 1]),
+    ("no segment", |root| data_files(&partition_path(root)).iter().for_each(|it| fs::remove_file(it).unwrap()), &[0]),
+    ("no last segment", |root| fs::remove_file(data_files(&partition_path(root)).pop().unwrap()).unwrap(), &[0]),
+    (
+        "end below the high watermark",
+        |root| {
+            fs::write(root.join("recovery-point-offset-checkpoint"), "0\n0\n").unwrap();
+            fs::write(root.join("replication-offset-checkpoint"), "0\n1\norders 1 500\n").unwrap();
+        },
+        &[1],
+    ),
+];
+
+#[test]
+fn crash_or_clean_shutdown_alone_makes_no_log_suspect() {
+    let temp = crashed();
+    for is_clean in [false, true, false] {
+        let dir = open(temp.path(), &tiny());
+        assert_eq!(suspects(&dir), [] as [i32; 0]);
+        dir.tend_journal().unwrap();
+        if is_clean {
+            dir.close().unwrap();
+        }
+    }
+    assert!(!temp.path().join("suspect-logs").exists());
+}
+
+#[test]
+fn suspect_logs_are_reported_at_each_startup_until_cleared() {
+    for (name, lose, expected) in LOSSES {
+        let temp = crashed();
+        lose(temp.path());
+        for is_clean in [false, true, false] {
+            let dir = open(temp.path(), &tiny());
+            assert_eq!(suspects(&dir), expected, "[DATA_LOSS] {name}");
+            if is_clean {
+                dir.close().unwrap();
+            }
+        }
+        open(temp.path(), &tiny()).clear_suspects().unwrap();
+        assert_eq!(suspects(&open(temp.path(), &tiny())), [] as [i32; 0], "{name}");
+    }
+}
+
+#[test]
+fn power_failure_during_startup_keeps_a_log_suspect() {
+    for (name, lose, expected) in LOSSES {
+        for operations in 0.. {
+            let temp = crashed();
+            lose(temp.path());
+            let disk = Arc::new(Faulty::new(temp.path()));
+            disk.cut_power_after(operations);
+            let mut options = LogDirOptions::new(1);
+            options.faults = Some(disk.clone());
+            drop(LogDir::open(temp.path(), options, &|_| tiny(), &|_| {}));
+            let left = fast_temp();
+            disk.materialize(left.path(), &mut StdRng::seed_from_u64(operations));
+            let found = suspects(&open(left.path(), &tiny()));
+            assert!(expected.iter().all(|it| found.contains(it)), "[DATA_LOSS] {name}, after {operations} operations");
+            if !disk.is_off() {
+                break;
+            }
+        }
+    }
+}
