@@ -30,6 +30,7 @@ use crate::metrics::requests::RequestMetrics;
 use crate::metrics::workers::WorkerLoad;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
 use crate::partition::cold_reads::ColdReads;
+use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
 use crate::partition::{Flusher, Reader};
 use crate::share_leader::ShareLeader;
@@ -92,6 +93,7 @@ pub struct Broker {
     pub(crate) share_calls: ShareCalls,
     pub(crate) clients: Arc<Clients>,
     pub(crate) cold_reads: ColdReads,
+    pub(crate) new_producers: NewProducers,
     pub(crate) retained_fetches: RetainedSets,
     pub(crate) config: Arc<ArcSwap<Config>>,
     pub(crate) flushers: Vec<Arc<Flusher>>,

@@ -14,6 +14,7 @@
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
 //! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
+//! - `new_producers`: the broker's state for producers that their log does not know.
 //! - `traffic`: the bytes, records and requests of a topic, for metrics.
 //! - `view`: the cluster state that partitions read, and the queues for the work that they request.
 //!
@@ -39,6 +40,7 @@ pub mod leader;
 mod location;
 pub(crate) mod mirror;
 mod mirror_gate;
+pub(crate) mod new_producers;
 pub(crate) mod read;
 mod removal;
 pub(crate) mod retained_sets;
@@ -64,7 +66,7 @@ use uuid::Uuid;
 
 use ack_waiters::Waits;
 pub(crate) use blocking::Records;
-use blocking::tend;
+use blocking::{Gate, tend};
 use disk_queue::Appending;
 use fetch_waiters::FetchWaiters;
 pub use fetch_waiters::{FetchWaiter, Reader, Watch};
@@ -84,7 +86,6 @@ use tier_state::TierState;
 use traffic::{Flow, Traffic};
 pub use view::{BrokerView, Brokers, IsrRequest, View};
 pub(crate) use workers::Workers;
-use workers::off_worker;
 
 #[doc(hidden)]
 pub use crate::compat::partition::*;
@@ -353,9 +354,7 @@ impl Partition {
         now_ms: i64,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) -> i32 {
-        let records = Records { batches, origin, check };
-        self.try_append(records, now_ms, results)
-            .unwrap_or_else(|| off_worker(|| self.append_blocking(records, now_ms, results)))
+        self.append_now(Records { batches, origin, check }, None, now_ms, results)
     }
 
     /// Appends on this thread. `appending` ends with the write.
@@ -363,7 +362,8 @@ impl Partition {
         self: &Arc<Self>,
         location: &Arc<LogLocation>,
         appending: Appending<'_>,
-        Records { batches, origin, check }: Records<'_>,
+        records @ Records { batches, origin, .. }: Records<'_>,
+        gate: Gate<'_>,
         now_ms: i64,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) -> i32 {
@@ -378,7 +378,7 @@ impl Partition {
             results.resize(first + batches.len(), Err(rejected));
             return role.epoch;
         }
-        self.append_to(location, role.epoch, batches, (origin, check), now_ms, results);
+        self.append_to(location, role.epoch, records, gate, now_ms, results);
         drop(appending);
         // If the log was moved or the epoch changed since they were loaded, nothing was appended.
         let has_changed = matches!(
@@ -387,7 +387,7 @@ impl Partition {
         );
         if has_changed && !(Arc::ptr_eq(&self.location.load(), location) && Arc::ptr_eq(&self.role.load(), &role)) {
             results.truncate(first);
-            return self.append_checked(batches, origin, check, now_ms, results);
+            return self.append_now(records, gate, now_ms, results);
         }
         let appended = results[first..].iter().zip(batches).filter_map(|(result, batch)| match result {
             Ok(appended) if !appended.duplicate => Some((appended, batch.bytes().len())),
@@ -433,16 +433,16 @@ impl Partition {
         &self,
         location: &LogLocation,
         leader_epoch: i32,
-        batches: &[Batch],
-        (origin, check): (Origin, TxnCheck),
+        Records { batches, origin, check }: Records<'_>,
+        gate: Gate<'_>,
         now_ms: i64,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) {
         if let [batch] = batches {
-            location.log.append_checked(&[Append { batch, leader_epoch, origin }], check, now_ms, results);
+            location.log.append_gated(&[Append { batch, leader_epoch, origin }], check, gate, now_ms, results);
         } else {
             let appends: Vec<_> = batches.iter().map(|batch| Append { batch, leader_epoch, origin }).collect();
-            location.log.append_checked(&appends, check, now_ms, results);
+            location.log.append_gated(&appends, check, gate, now_ms, results);
         }
         if location.log.needs_tending() {
             tend(location);

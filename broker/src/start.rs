@@ -41,6 +41,7 @@ use crate::metrics::workers::WorkerLoad;
 use crate::net::bind::{Bound, ListenError, Reserved, bind, reserve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls};
 use crate::partition::cold_reads::ColdReads;
+use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
 use crate::partition::tiered_reads::TieredReads;
 use crate::replication;
@@ -258,6 +259,7 @@ impl Broker {
             ask_here: local_dispatch::answer,
             clients: Arc::new(Clients::new(&config.load(), clock.clone())),
             cold_reads: ColdReads::new(&flushers, tiered_reads),
+            new_producers: NewProducers::default(),
             retained_fetches: RetainedSets::default(),
             share_leader: ShareLeader::default(),
             connections: Registry::default(),

@@ -127,6 +127,8 @@ pub(crate) struct Marker {
 pub(crate) enum Admission {
     /// It is new.
     New,
+    /// It is the first that the log sees of a client's producer, so its sequence number cannot be checked.
+    First,
     /// It is in the log already, as this batch.
     Duplicate(BatchMeta),
 }
@@ -196,8 +198,9 @@ impl Producers {
         if header.is_transactional() {
             self.check_transaction(known, header, origin, check)?;
         }
-        let Some(known) = known else { return Ok(Admission::New) };
-        if is_data && origin == Origin::Client {
+        let is_sequenced = is_data && origin == Origin::Client;
+        let Some(known) = known else { return Ok(if is_sequenced { Admission::First } else { Admission::New }) };
+        if is_sequenced {
             check_sequence(known, header)?;
         }
         if is_data && known.txn_first_offset.is_some() && !header.is_transactional() {
@@ -355,6 +358,10 @@ impl Producers {
         let ongoing = self.ongoing.keys().next().copied();
         let unreplicated = self.unreplicated.keys().next().copied();
         ongoing.into_iter().chain(unreplicated).min()
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {

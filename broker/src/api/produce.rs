@@ -21,7 +21,7 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_protocol::produce::{self, BATCHES_SINCE, Data, Leaders, PartitionResponse, Request, Topic, write_answer};
 use jackdaw_protocol::records::legacy::is_message_set;
-use jackdaw_protocol::records::{Batch, Codec};
+use jackdaw_protocol::records::{Batch, Codec, Header};
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::{AppendError, Appended, Origin, Ticket, TxnCheck};
 
@@ -39,10 +39,12 @@ use crate::partition::traffic::Flow;
 use crate::partition::{NotDurable, Partition, Records, validation};
 
 mod deferred;
+mod first_batch;
 mod legacy;
 mod transactions;
 
 use deferred::Unfinished;
+use first_batch::{Rejections, Sequenced};
 use transactions::{ADDS_SINCE, InTransaction};
 
 /// API key.
@@ -118,6 +120,7 @@ pub struct ProduceRun {
     queued: Vec<Turn>,
     /// The previous run, while it waits for a disk or a coordinator.
     before: Option<Unfinished>,
+    rejections: Rejections,
 }
 
 impl ProduceRun {
@@ -171,6 +174,8 @@ impl ProduceRun {
             let refused = refused.clone().or_else(|| denied(ctx, &topic.name, topic.id));
             for data in data.by_ref().take(topic.partitions) {
                 let mut outcome = not_appended(data.index);
+                let header = data.records.as_ref().and_then(|records| Header::parse(records).ok());
+                let sequenced = header.map(|header| Sequenced::of(&header));
                 let admitted = match &refused {
                     Some(failure) => Err(failure.clone()),
                     None => find(ctx, &topic.name, topic.id, data.index).and_then(|partition| {
@@ -198,7 +203,12 @@ impl ProduceRun {
                         self.batches.push(batch);
                         self.items.push(Item { partition, outcome: self.outcomes.len() });
                     }
-                    Err(failure) => fail(&mut outcome, failure),
+                    Err(failure) => {
+                        if let Some(batch) = sequenced {
+                            self.rejections.add_unadmitted(ctx, (topic, data.index), batch, failure.error);
+                        }
+                        fail(&mut outcome, failure);
+                    }
                 }
                 self.outcomes.push(outcome);
             }
@@ -237,15 +247,16 @@ impl ProduceRun {
         if before.is_none() {
             // Others may have appended while several batches were checked, and a later record has no earlier time.
             let now_ms = self.now_ms.take().filter(|_| self.items.len() < 2);
-            self.append(now_ms.unwrap_or_else(|| broker.clock.now_ms()));
+            self.append(broker, now_ms.unwrap_or_else(|| broker.clock.now_ms()));
         }
         if before.is_some() || !self.unopened.is_empty() || !self.queued.is_empty() {
             self.finish_later(before, broker, connection, answers);
             return Ok(());
         }
+        self.rejections.end_run();
         let answered = self.answer(&Asker { broker, connection }, answers);
         if self.outcomes.capacity() > KEPT_OUTCOMES {
-            *self = ProduceRun::default();
+            *self = ProduceRun { rejections: std::mem::take(&mut self.rejections), ..ProduceRun::default() };
             return answered;
         }
         self.items.clear();
@@ -337,7 +348,7 @@ impl ProduceRun {
 
     /// Appends the items and records their results. Those that must wait for a disk are left in `queued`, and those whose
     /// transaction is not open in their partition in `unopened`.
-    fn append(&mut self, now_ms: i64) {
+    fn append(&mut self, broker: &Broker, now_ms: i64) {
         let check = self.txn_check();
         self.last_offsets.resize(self.items.len(), -1);
         self.epochs.resize(self.items.len(), -1);
@@ -346,22 +357,23 @@ impl ProduceRun {
         // Requests of one connection to one partition take effect in their order.
         order.sort_unstable();
         for group in order.chunk_by(same_partition) {
-            self.append_together(group, check, now_ms);
+            self.append_together(broker, group, check, now_ms);
         }
         order.clear();
         self.order = order;
     }
 
     /// Appends the items of one partition.
-    fn append_together(&mut self, group: &[Turn], check: TxnCheck, now_ms: i64) {
+    fn append_together(&mut self, broker: &Broker, group: &[Turn], check: TxnCheck, now_ms: i64) {
         let Some(&(_, first)) = group.first() else { return };
         let mut results = std::mem::take(&mut self.results);
         let batches = self.batches_of(group);
         let records = Records { batches: &batches, origin: Origin::Client, check };
-        let epoch = self.items[first].partition.try_append(records, now_ms, &mut results);
+        let partition = &self.items[first].partition;
+        let epoch = partition.try_append(records, Some(&self.rejections.gate(broker, partition)), now_ms, &mut results);
         drop(batches);
         match epoch {
-            Some(epoch) => self.settle_together(group, epoch, &mut results),
+            Some(epoch) => self.settle_together(broker, group, epoch, &mut results),
             None => self.queued.extend_from_slice(group),
         }
         self.results = results;
@@ -377,15 +389,29 @@ impl ProduceRun {
     }
 
     /// Records the results of one partition's append, and empties `results`.
-    fn settle_together(&mut self, group: &[Turn], epoch: i32, results: &mut Vec<Result<Appended, AppendError>>) {
+    fn settle_together(
+        &mut self,
+        broker: &Broker,
+        group: &[Turn],
+        epoch: i32,
+        results: &mut Vec<Result<Appended, AppendError>>,
+    ) {
         debug_assert_eq!(results.len(), group.len());
         for (&(_, item), result) in group.iter().zip(results.drain(..)) {
             if matches!(result, Err(AppendError::NotInTransaction { .. })) {
                 self.unopened.extend(self.transactions.binary_search_by_key(&item, |begun| begun.item).ok());
             }
             self.epochs[item] = epoch;
-            self.settle(item, result.map_err(|error| errors::append(&error)));
+            self.settle_append(broker, item, result);
         }
+    }
+
+    /// Records what an item's partition has returned.
+    #[inline]
+    fn settle_append(&mut self, broker: &Broker, item: usize, result: Result<Appended, AppendError>) {
+        let failure =
+            |error| first_batch::failure(broker, &self.items[item].partition, &self.batches[item].header(), &error);
+        self.settle(item, result.map_err(failure));
     }
 
     /// Notes what became of an item.
@@ -399,7 +425,10 @@ impl ProduceRun {
                 outcome.log_start_offset = appended.log_start_offset;
                 self.last_offsets[item] = appended.last_offset;
             }
-            Err(failure) => fail(outcome, failure),
+            Err(failure) => {
+                self.rejections.add_failed(&self.items[item].partition, &self.batches[item].header(), failure.error);
+                fail(outcome, failure);
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use jackdaw_protocol::records::Batch;
+use jackdaw_protocol::records::{Batch, Header};
 use jackdaw_storage::{AppendError, Appended, Log, Origin, TxnCheck};
 
 use super::Partition;
@@ -18,6 +18,9 @@ pub(crate) struct Records<'a> {
     pub(crate) check: TxnCheck,
 }
 
+/// Decides on batches of producers that the log does not know: see [`Log::append_gated`].
+pub(super) type Gate<'a> = Option<&'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync)>;
+
 /// One result for each batch.
 type Results = Vec<Result<Appended, AppendError>>;
 
@@ -27,6 +30,7 @@ impl Partition {
     pub(crate) fn try_append(
         self: &Arc<Self>,
         records: Records<'_>,
+        gate: Gate<'_>,
         now_ms: i64,
         results: &mut Results,
     ) -> Option<i32> {
@@ -36,23 +40,51 @@ impl Partition {
             return None;
         }
         let appending = queue.begin_inline()?;
-        Some(self.append_at(&location, appending, records, now_ms, results))
+        Some(self.append_at(&location, appending, records, gate, now_ms, results))
     }
 
     /// Appends on a thread that may block.
-    pub(crate) fn append_blocking(self: &Arc<Self>, records: Records<'_>, now_ms: i64, results: &mut Results) -> i32 {
+    pub(crate) fn append_blocking(
+        self: &Arc<Self>,
+        records: Records<'_>,
+        gate: Gate<'_>,
+        now_ms: i64,
+        results: &mut Results,
+    ) -> i32 {
         let location = self.location.load_full();
-        self.append_at(&location, location.flusher.queue().begin_blocking(), records, now_ms, results)
+        self.append_at(&location, location.flusher.queue().begin_blocking(), records, gate, now_ms, results)
+    }
+
+    /// Appends on the calling worker, or off the workers if that may have to wait for the disk.
+    pub(super) fn append_now(
+        self: &Arc<Self>,
+        records: Records<'_>,
+        gate: Gate<'_>,
+        now_ms: i64,
+        results: &mut Results,
+    ) -> i32 {
+        self.try_append(records, gate, now_ms, results)
+            .unwrap_or_else(|| off_worker(|| self.append_blocking(records, gate, now_ms, results)))
     }
 
     /// Appends at once if that needs no wait, and otherwise through the queue of the log's directory. Must run on its own task.
     pub(crate) async fn append_queued(self: &Arc<Self>, records: Records<'_>, results: &mut Results) -> i32 {
+        self.append_gated(records, None, results).await
+    }
+
+    /// [`Partition::append_queued`] with a gate for unknown producers.
+    pub(crate) async fn append_gated(
+        self: &Arc<Self>,
+        records: Records<'_>,
+        gate: Gate<'_>,
+        results: &mut Results,
+    ) -> i32 {
         let flusher = self.flusher();
         let clock = flusher.queue().clock();
-        if let Some(epoch) = self.try_append(records, clock.now_ms(), results) {
+        if let Some(epoch) = self.try_append(records, gate, clock.now_ms(), results) {
             return epoch;
         }
-        self.in_append_queue(records, || self.append_blocking(records, clock.now_ms(), results)).await
+        self.in_append_queue(records, || self.append_blocking(records, gate, clock.now_ms(), results)).await
     }
 
     /// Runs `append` off the workers when it is the turn of `records`. Must run on its own task.

@@ -218,7 +218,8 @@ impl Partition {
             .map(|bytes| Batch::check(bytes).expect("the builder creates valid batches"))
             .collect();
         let mut results = Vec::with_capacity(batches.len());
-        self.append_to(&location, epoch, &batches, (Origin::Coordinator, TxnCheck::None), now_ms, &mut results);
+        let records = super::Records { batches: &batches, origin: Origin::Coordinator, check: TxnCheck::None };
+        self.append_to(&location, epoch, records, None, now_ms, &mut results);
         let end = location.log.log_end_offset();
         self.require_sync_of_markers(&batches, end);
         self.publish_mirrored(end, UNKNOWN_BYTES, UNKNOWN_BYTES);

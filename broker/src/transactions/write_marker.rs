@@ -151,8 +151,10 @@ fn write_one(
     let records = Records { batches: std::slice::from_ref(&batch), origin: Origin::Coordinator, check };
     // A marker is never queued: its retry could overtake it, and it would then end the producer's next transaction.
     let epoch = partition
-        .try_append(records, now_ms, &mut results)
-        .or_else(|| partition.flusher().queue().try_wait(|| partition.append_blocking(records, now_ms, &mut results)))
+        .try_append(records, None, now_ms, &mut results)
+        .or_else(|| {
+            partition.flusher().queue().try_wait(|| partition.append_blocking(records, None, now_ms, &mut results))
+        })
         .ok_or(ResponseError::RequestTimedOut)?;
     let appended = results.pop().ok_or(ResponseError::UnknownServerError)?;
     let end = appended.map_err(|error| errors::append(&error).error)?.last_offset + 1;

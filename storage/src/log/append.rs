@@ -22,6 +22,9 @@ const STACK_PARTS: usize = 32;
 /// The most parts the system takes at once.
 const PARTS_MAX: usize = 1024;
 
+/// See [`Log::append_gated`].
+type Gate<'a> = &'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync);
+
 /// The [`Buffers`] of a log, made when they are first written to: of many logs, most are idle.
 #[derive(Default)]
 pub(crate) struct Scratch(Option<Box<Buffers>>);
@@ -117,9 +120,25 @@ impl Log {
         now_ms: i64,
         out: &mut Vec<Result<Appended, AppendError>>,
     ) {
+        self.append_gated(batches, check, None, now_ms, out);
+    }
+
+    /// Internal: [`Log::append_checked`], where `gate` can reject a client's batch whose producer the log does not know.
+    ///
+    /// It is called under the append lock, with the batch's header, the number of the log's producers, and whether an earlier
+    /// batch of this call was rejected by the gate or for its size.
+    #[doc(hidden)]
+    pub fn append_gated(
+        &self,
+        batches: &[Append<'_>],
+        check: TxnCheck,
+        gate: Option<Gate<'_>>,
+        now_ms: i64,
+        out: &mut Vec<Result<Appended, AppendError>>,
+    ) {
         let first = out.len();
         let mut writer = self.writer.lock();
-        let result = self.append_locked(&mut writer, batches, check, now_ms, out);
+        let result = self.append_locked(&mut writer, batches, check, gate, now_ms, out);
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         if let Err((written, error)) = result {
@@ -139,6 +158,7 @@ impl Log {
         writer: &mut Writer,
         batches: &[Append<'_>],
         check: TxnCheck,
+        gate: Option<Gate<'_>>,
         now_ms: i64,
         out: &mut Vec<Result<Appended, AppendError>>,
     ) -> Result<(), (usize, StorageError)> {
@@ -151,11 +171,12 @@ impl Log {
         writer.producers.set_time(now_ms);
         let config = self.config.load();
         writer.scratch.clear();
-        let mut written = 0;
+        let (mut written, mut has_rejected) = (0, false);
         for (index, append) in batches.iter().enumerate() {
             let admitted = match self.admit(writer, &config, append, check, now_ms) {
                 Ok(admitted) => admitted,
                 Err(refused) => {
+                    has_rejected |= matches!(refused, AppendError::TooLarge { .. });
                     out.push(Err(refused));
                     continue;
                 }
@@ -164,6 +185,13 @@ impl Log {
             if let Admission::Duplicate(batch) = admission {
                 let appended = self.appended(batch.first_offset(), batch.last_offset, &config, batch.timestamp, true);
                 out.push(Ok(appended));
+                continue;
+            }
+            if let (Admission::First, Some(gate)) = (admission, gate)
+                && let Err(rejected) = gate(&append.batch.header(), writer.producers.len(), has_rejected)
+            {
+                has_rejected = true;
+                out.push(Err(rejected));
                 continue;
             }
             let must_roll = self.must_roll(writer, &config, append, now_ms);

@@ -78,7 +78,7 @@ impl Log {
             .map(|batch| Append { batch, leader_epoch: batch.header().leader_epoch(), origin: Origin::Leader })
             .collect();
         let mut results = Vec::with_capacity(appends.len());
-        let written = self.append_locked(&mut writer, &appends, TxnCheck::None, now_ms, &mut results);
+        let written = self.append_locked(&mut writer, &appends, TxnCheck::None, None, now_ms, &mut results);
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         written.map_err(|(_, error)| AppendError::Storage(error))?;

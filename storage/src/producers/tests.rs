@@ -20,7 +20,7 @@ fn marker_batch(id: i64, epoch: i16) -> Batch {
 
 fn append(p: &mut Producers, b: &Batch, at: i64) -> Result<Admission, AppendError> {
     let admission = p.admit(&b.header(), None, Origin::Client, TxnCheck::None)?;
-    if admission == Admission::New {
+    if matches!(admission, Admission::New | Admission::First) {
         p.apply(&b.header(), at, b.header().max_timestamp(), None);
     }
     Ok(admission)
@@ -30,7 +30,8 @@ fn append(p: &mut Producers, b: &Batch, at: i64) -> Result<Admission, AppendErro
 fn the_last_five_batches_are_known_again_and_older_ones_are_out_of_order() {
     let mut p = Producers::default();
     for i in 0..7 {
-        assert_eq!(append(&mut p, &batch(9, 0, i * 3, 3, false), i64::from(i) * 3).unwrap(), Admission::New);
+        let expected = if i == 0 { Admission::First } else { Admission::New };
+        assert_eq!(append(&mut p, &batch(9, 0, i * 3, 3, false), i64::from(i) * 3).unwrap(), expected);
     }
     for i in 2..7 {
         let Admission::Duplicate(found) = append(&mut p, &batch(9, 0, i * 3, 3, false), 99).unwrap() else { panic!() };
@@ -161,7 +162,7 @@ fn a_transaction_begins_once_its_coordinator_was_asked_and_not_after_its_end() {
     let ticket = p.ticket(&first.header(), false, Ticket::new(1)).unwrap();
     assert_eq!(p.ticket(&first.header(), false, Ticket::new(2)), Some(ticket), "one question for both");
     assert!(check(&p, &first, Ticket::new(2)).is_err());
-    assert_eq!(check(&p, &first, ticket).unwrap(), Admission::New);
+    assert_eq!(check(&p, &first, ticket).unwrap(), Admission::First);
     end(&mut p, 0, 0);
     assert!(check(&p, &first, ticket).is_err(), "the transaction ended while its coordinator was asked");
 
@@ -183,7 +184,7 @@ fn a_batch_waits_for_the_one_before_it_whose_coordinator_has_not_answered() {
     let ticket = p.ticket(&first.header(), false, Ticket::new(1)).unwrap();
     assert_eq!(p.ticket(&second.header(), false, Ticket::new(2)), Some(ticket));
     assert!(matches!(check(&p, &second, ticket), Err(AppendError::OutOfOrderSequence { sequence: 2, .. })));
-    assert_eq!(check(&p, &first, ticket).unwrap(), Admission::New);
+    assert_eq!(check(&p, &first, ticket).unwrap(), Admission::First);
     // Where each transaction has an epoch of its own, its first batch has sequence 0.
     let late = batch(2, 0, 5, 1, true);
     let ticket = p.ticket(&late.header(), true, Ticket::new(3)).unwrap();

@@ -2,16 +2,19 @@
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::describe_producers_request::TopicRequest;
-use jackdaw_test_support::messages::{DescribeProducersRequest, InitProducerIdRequest};
+use jackdaw_test_support::messages::{DescribeProducersRequest, InitProducerIdRequest, ProduceRequest};
 use jackdaw_test_support::requests::{self, produce_bytes, producer_id, texts, topic};
-use jackdaw_test_support::{Broker, Client, Options};
+use jackdaw_test_support::{Broker, Client, Options, wire};
 
 use crate::retention::until;
 use crate::{client, unique, with_topic};
 
 const OUT_OF_ORDER: i16 = 45;
 const INVALID_EPOCH: i16 = 47;
-const UNKNOWN_PRODUCER: i16 = 59;
+const UNKNOWN_TOPIC: i16 = 3;
+const MESSAGE_TOO_LARGE: i16 = 10;
+/// NOT_ENOUGH_REPLICAS
+const POSTPONED: i16 = 19;
 
 /// Error code and base offset of producing a batch of `count` records with this sequence.
 fn send(client: &mut Client, name: &str, producer: (i64, i16), sequence: i32, count: i32) -> (i16, i64) {
@@ -98,10 +101,65 @@ fn sequences_wrap_around_after_the_largest() {
         let batch = Batch::of(vec!["x"; count]).producer(id, epoch, sequence);
         produce_bytes(&mut client, &name, 0, batch.bytes()).error_code
     };
-    assert!([0, OUT_OF_ORDER, UNKNOWN_PRODUCER].contains(&at(i32::MAX - 1, 1)));
-    if at(i32::MAX, 1) == 0 {
-        assert_eq!(at(0, 1), 0, "the sequence after 2147483647 is 0");
+    assert_eq!([at(i32::MAX - 1, 1), at(i32::MAX - 1, 1), at(i32::MAX, 1)], [POSTPONED, 0, 0]);
+    assert_eq!(at(0, 1), 0, "the sequence after 2147483647 is 0");
+}
+
+#[test]
+fn a_new_log_does_not_accept_the_second_batch_before_the_first() {
+    let (mut client, name) = with_topic("second");
+    let me = producer_id(&mut client);
+    let errors = [1, 2, 0, 1, 2].map(|sequence| send(&mut client, &name, me, sequence, 1).0);
+    assert_eq!(errors, [POSTPONED, POSTPONED, 0, 0, 0], "[DATA_LOSS] the first batch was overtaken");
+    assert_eq!(texts(&mut client, &name, 0), ["0", "1", "2"]);
+}
+
+#[test]
+fn a_running_producer_continues_in_a_new_log_with_its_oldest_batch() {
+    for reconnects in [false, true] {
+        let (mut connection, name) = with_topic("continues");
+        let me = producer_id(&mut connection);
+        assert_eq!([70, 71].map(|sequence| send(&mut connection, &name, me, sequence, 1).0), [POSTPONED; 2]);
+        if reconnects {
+            connection = client();
+        }
+        assert_eq!([70, 71].map(|sequence| send(&mut connection, &name, me, sequence, 1).0), [0; 2]);
     }
+}
+
+#[test]
+fn a_batch_does_not_overtake_one_that_was_rejected_before_the_topic_existed() {
+    let (mut client, name) = (client(), unique("late"));
+    let me = producer_id(&mut client);
+    assert_eq!([5, 6].map(|sequence| send(&mut client, &name, me, sequence, 1).0), [UNKNOWN_TOPIC; 2]);
+    assert_eq!(send(&mut client, &name, me, 5, 1).0, UNKNOWN_TOPIC);
+    requests::create_topic(&mut client, &name, 1);
+    requests::produce(&mut client, &name, 0, &Batch::of(["other"]));
+    let errors = [6, 5, 6].map(|sequence| send(&mut client, &name, me, sequence, 1).0);
+    assert_eq!(errors, [POSTPONED, 0, 0], "[DATA_LOSS] the rejected batch was overtaken");
+}
+
+#[test]
+fn pipelined_batches_wait_for_one_that_is_split_and_not_for_one_that_is_dropped() {
+    let (mut client, name) = (client(), unique("split"));
+    requests::create_topic_with(&mut client, &name, 1, &[("max.message.bytes", "1000")]);
+    requests::produce(&mut client, &name, 0, &Batch::of(["other"]));
+    // Sends a batch that is too large together with the two after it.
+    let mut pipeline = |(id, epoch), records: i32| {
+        let large = Batch::of((0..records).map(|_| [0; 1000])).producer(id, epoch, 0);
+        let batches =
+            [large, Batch::of(["a"]).producer(id, epoch, records), Batch::of(["b"]).producer(id, epoch, records + 1)];
+        let frames = batches.map(|batch| wire::encode(9, 1, &requests::produce_request(&name, 0, -1, batch.bytes())));
+        client.send_bytes(&frames.map(|frame| wire::framed(&frame)).concat());
+        [(); 3].map(|()| client.recv::<ProduceRequest>(9, 1).responses[0].partition_responses[0].error_code)
+    };
+    assert_eq!(pipeline((900_001, 0), 1), [MESSAGE_TOO_LARGE, 0, 0]);
+    for id in [900_002, 900_003] {
+        assert_eq!(pipeline((id, 0), 2), [MESSAGE_TOO_LARGE, POSTPONED, POSTPONED], "[DATA_LOSS] it was overtaken");
+    }
+    assert_eq!([0, 1, 2, 3].map(|sequence| send(&mut client, &name, (900_002, 0), sequence, 1).0), [0; 4]);
+    assert_eq!([2, 3].map(|sequence| send(&mut client, &name, (900_003, 0), sequence, 1).0), [0; 2], "it gave up");
+    assert_eq!(send(&mut client, &name, (900_004, 0), 70, 1).0, 0, "nothing of this producer was rejected");
 }
 
 #[test]

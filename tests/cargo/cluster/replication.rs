@@ -37,6 +37,20 @@ fn below_the_minimum_of_replicas_in_sync_nothing_is_acknowledged_until_they_are_
     assert_eq!(found, expected(20));
 }
 
+#[test]
+fn the_leader_does_not_accept_a_batch_whose_predecessor_went_to_another_broker() {
+    let cluster = Cluster::start(2);
+    cluster.create_topic("ordered", 1, 2, &[]);
+    cluster.produce("ordered", 0, &numbered(900, 1));
+    let (producer, leader) = (Producer::new(&cluster), cluster.leader("ordered", 0));
+    let send = |node, from| {
+        requests::produce_bytes(&mut cluster.client(node), "ordered", 0, producer.batch(from, 1).bytes()).error_code
+    };
+    assert_ne!(send(crate::another(&cluster, leader), 0), 0);
+    assert_eq!(send(leader, 1), NOT_ENOUGH_REPLICAS, "[DATA_LOSS] the first batch was overtaken");
+    assert_eq!([send(leader, 0), send(leader, 1)], [0, 0]);
+}
+
 /// Apache Kafka 4.3.1, asked the same (librdkafka; three nodes, one frozen, broker.session.timeout.ms=2000): the write that waits
 /// ends with REQUEST_TIMED_OUT, as the high watermark stays where it is below the minimum; the next one is refused with
 /// NOT_ENOUGH_REPLICAS; neither is read before the frozen replica is back, and then the first one is.

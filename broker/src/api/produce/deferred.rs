@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use jackdaw_broker_core::clock::Clock;
 use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::records::Header;
 use jackdaw_storage::Origin;
 use tokio::sync::oneshot;
 
@@ -59,6 +59,7 @@ impl ProduceRun {
     ) {
         let (appending, appended) = oneshot::channel::<()>();
         let mut run = std::mem::take(self);
+        self.rejections = run.rejections.for_next_run();
         let waits_for_disk = !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
         self.before = Some(Unfinished { appended, waits_for_disk });
         let (bytes, broker, connection) = (run.bytes, broker.clone(), connection.clone());
@@ -67,10 +68,11 @@ impl ProduceRun {
             if let Some(before) = before {
                 // It ends by being dropped.
                 let _ = before.appended.await;
-                run.append(broker.clock.now_ms());
+                run.append(&broker, broker.clock.now_ms());
             }
-            run.append_queued(&broker.clock, deferred_at).await;
+            run.append_queued(&broker, deferred_at).await;
             run.begin_transactions(&broker).await;
+            run.rejections.end_run();
             // The response may wait for long, and does not need them.
             run.batches.clear();
             drop(appending);
@@ -88,26 +90,32 @@ impl ProduceRun {
 
     /// Appends the items that wait for a disk. One whose request has timed out by its turn, counted from `deferred_at`, gets
     /// REQUEST_TIMED_OUT instead.
-    pub(super) async fn append_queued(&mut self, clock: &Clock, deferred_at: Duration) {
+    pub(super) async fn append_queued(&mut self, broker: &Broker, deferred_at: Duration) {
+        let clock = &broker.clock;
         let (queued, mut results) = (std::mem::take(&mut self.queued), Vec::new());
         let deadlines = self.deadlines(deferred_at);
         for group in queued.chunk_by(same_partition) {
             let (partition, batches) = (&self.items[group[0].1].partition, self.batches_of(group));
             let records = Records { batches: &batches, origin: Origin::Client, check: self.txn_check() };
             let is_overdue = |turn: &Turn| deadlines[self.items[turn.1].outcome] <= clock.monotonic();
+            let gate = self.rejections.gate(broker, partition);
             let at_once = if group.iter().any(is_overdue) {
                 None
             } else {
-                partition.try_append(records, clock.now_ms(), &mut results)
+                partition.try_append(records, Some(&gate), clock.now_ms(), &mut results)
             };
             let append = || {
-                let (expired, due): (Vec<Turn>, Vec<Turn>) =
-                    group.iter().partition(|turn| is_overdue(turn) && self.may_be_skipped(turn.1));
+                let (expired, due): (Vec<Turn>, Vec<Turn>) = group.iter().partition(|turn| is_overdue(turn));
                 if due.is_empty() {
                     return (-1, due, expired);
                 }
+                // The expired batches are not recorded as rejected yet.
+                let gate = |header: &Header<'_>, producers, follows_rejection: bool| {
+                    gate(header, producers, follows_rejection || !expired.is_empty())
+                };
                 let epoch = partition.append_blocking(
                     Records { batches: &self.batches_of(&due), ..records },
+                    Some(&gate),
                     clock.now_ms(),
                     &mut results,
                 );
@@ -117,8 +125,8 @@ impl ProduceRun {
                 Some(epoch) => (epoch, group.to_vec(), Vec::new()),
                 None => partition.in_append_queue(records, append).await,
             };
-            drop(batches);
-            self.settle_together(&due, epoch, &mut results);
+            drop((batches, gate));
+            self.settle_together(broker, &due, epoch, &mut results);
             for (_, item) in expired {
                 self.settle(item, Err(ResponseError::RequestTimedOut.into()));
             }
@@ -136,12 +144,5 @@ impl ProduceRun {
             deadlines.extend(std::iter::repeat_n(deadline, request.outcomes));
         }
         deadlines
-    }
-
-    /// Whether skipping an item cannot reorder an idempotent producer's batches. A log accepts any sequence number from a
-    /// producer that it does not know, so the next batch would overtake the retry. May wait for the disk.
-    fn may_be_skipped(&self, item: usize) -> bool {
-        let producer_id = self.batches[item].header().producer_id();
-        producer_id < 0 || self.items[item].partition.log().knows_producer(producer_id)
     }
 }

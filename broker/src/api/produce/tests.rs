@@ -29,7 +29,7 @@ async fn batches_of_a_run_come_to_their_partitions_in_their_order_however_they_a
     for (size, index) in [1, 0, 0, 7, 2, 1, 2, 1].into_iter().enumerate() {
         run.add(&ctx, 1, request_to(index, size)).unwrap();
     }
-    run.append(0);
+    run.append(test.broker(), 0);
     let offsets: Vec<i64> = run.outcomes.iter().map(|outcome| outcome.base_offset).collect();
     assert_eq!(offsets, [0, 0, 1, -1, 0, 1, 1, 2]);
     for (index, sizes) in [(0, &[1, 2][..]), (1, &[0, 5, 7]), (2, &[4, 6])] {
@@ -87,11 +87,11 @@ async fn append_late(test: &TestBroker, requests: &[(i16, i32, i64, i32)]) -> Ve
         request.encode(&mut body, 9).unwrap();
         run.add(&ctx, 1, body.freeze()).unwrap();
     }
-    run.append(clock.now_ms());
+    run.append(test.broker(), clock.now_ms());
     assert_eq!(run.queued.len(), requests.len());
     let deferred_at = clock.monotonic();
     tokio::time::sleep(Duration::from_millis(2)).await;
-    run.append_queued(clock, deferred_at).await;
+    run.append_queued(test.broker(), deferred_at).await;
     run.outcomes.iter().map(|outcome| outcome.error_code).collect()
 }
 
@@ -103,7 +103,9 @@ async fn a_queued_batch_times_out_without_an_append_and_is_not_overtaken() {
     let (timed_out, out_of_order) = (ResponseError::RequestTimedOut, ResponseError::OutOfOrderSequenceNumber);
     let plain = [(1, 1, -1, -1), (0, 1, -1, -1), (1, 0, -1, -1), (ALL, 60_000, -1, -1)];
     assert_eq!(append_late(&test, &plain).await, [timed_out.code(), 0, 0, 0]);
-    assert_eq!(append_late(&test, &[(ALL, 1, 7, 0), (ALL, 60_000, 7, 1)]).await, [0, 0], "an unknown producer");
+    let unknown = append_late(&test, &[(ALL, 1, 7, 0), (ALL, 60_000, 7, 1)]).await;
+    assert_eq!(unknown, [timed_out.code(), ResponseError::NotEnoughReplicas.code()]);
+    assert_eq!(append_late(&test, &[(ALL, 60_000, 7, 0), (ALL, 60_000, 7, 1)]).await, [0, 0]);
     assert_eq!(append_late(&test, &[(ALL, 1, 7, 2)]).await, [timed_out.code()]);
     assert_eq!(append_late(&test, &[(ALL, 60_000, 7, 3)]).await, [out_of_order.code()]);
     assert_eq!(test.broker().topics.find("t", 0).unwrap().log().log_end_offset(), 5);

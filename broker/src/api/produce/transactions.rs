@@ -10,7 +10,7 @@ use jackdaw_broker_core::TopicPartition;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_storage::{Origin, Ticket, TxnCheck};
 
-use super::{ProduceRun, errors};
+use super::ProduceRun;
 use crate::broker::Broker;
 use crate::coordinator::verification_state::Question;
 use crate::errors::Failure;
@@ -66,7 +66,7 @@ impl ProduceRun {
             let verdict = ticket.and_then(|_| asked.get(&producer)?.get(&place).copied()).unwrap_or(Ok(()));
             let (item, version) = (begun.item, begun.version);
             match verdict {
-                Ok(()) => self.append_one(item, TxnCheck::Open(ticket.unwrap_or(Ticket::NONE))).await,
+                Ok(()) => self.append_one(broker, item, TxnCheck::Open(ticket.unwrap_or(Ticket::NONE))).await,
                 Err(error) => self.settle(item, Err(refusal(error, version))),
             }
         }
@@ -80,12 +80,14 @@ impl ProduceRun {
         (producer, TopicPartition::new(partition.topic().clone(), partition.index()))
     }
 
-    async fn append_one(&mut self, item: usize, check: TxnCheck) {
+    async fn append_one(&mut self, broker: &Broker, item: usize, check: TxnCheck) {
         let records = Records { batches: &self.batches[item..=item], origin: Origin::Client, check };
         let mut results = Vec::with_capacity(1);
-        self.epochs[item] = self.items[item].partition.append_queued(records, &mut results).await;
+        let partition = &self.items[item].partition;
+        self.epochs[item] =
+            partition.append_gated(records, Some(&self.rejections.gate(broker, partition)), &mut results).await;
         if let Some(result) = results.pop() {
-            self.settle(item, result.map_err(|error| errors::append(&error)));
+            self.settle_append(broker, item, result);
         }
     }
 }

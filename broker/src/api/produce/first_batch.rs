@@ -1,0 +1,246 @@
+//! Keeps a producer's batches in order where the log does not know the producer, and so cannot check its sequence numbers.
+//!
+//! If a batch were accepted there while its predecessor awaits a retry, that retry would be out of order for good, and
+//! librdkafka would report it as delivered. But a producer may also continue at any sequence number: its state has expired,
+//! its topic was recreated, or it has moved from another cluster. The two cases differ in one way: clients retry their oldest
+//! batch first. So a batch that may have a predecessor is *postponed* with a retriable error, and accepted when its client
+//! returns to it. It may have one if
+//!
+//! - its connection's last rejected batch of that producer and partition has a lower sequence number; or
+//! - its sequence number is not 0, and the predecessor may have gone elsewhere: the log was never written, or the cluster has
+//!   other brokers.
+//!
+//! The error is NOT_ENOUGH_REPLICAS, which every client retries. OUT_OF_ORDER_SEQUENCE_NUMBER, which Kafka returns for an empty
+//! log (KAFKA-15591), is fatal for a librdkafka producer whose topic was recreated, and so is UNKNOWN_PRODUCER_ID on a retry.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, LazyLock};
+
+use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::produce::Topic;
+use jackdaw_protocol::records::Header;
+use jackdaw_storage::AppendError;
+use parking_lot::Mutex;
+
+use super::{Context, Failure, TOPIC_ID_SINCE, errors};
+use crate::broker::Broker;
+use crate::partition::Partition;
+use crate::partition::new_producers::RecentMap;
+
+/// For how many producers and partitions a connection remembers the last rejected batch at least.
+const REJECTED_BATCHES: usize = 2048;
+/// A connection forgets its rejections after this many runs without one. A client has at most five requests in flight.
+const REMEMBERED_RUNS: u32 = 1024;
+
+/// The `last_sequence` of an [`AppendError::OutOfOrderSequence`] for a postponed batch. No log reports it.
+const POSTPONED: i32 = -2;
+/// The same, for a batch whose producer does not fit into memory.
+const NO_MEMORY: i32 = -3;
+
+static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+/// The place of a batch among those of its producer.
+#[derive(Clone, Copy)]
+pub(super) struct Sequenced {
+    producer_id: i64,
+    epoch: i16,
+    sequence: i32,
+    records: i32,
+}
+
+impl Sequenced {
+    #[inline]
+    pub(super) fn of(header: &Header<'_>) -> Sequenced {
+        Sequenced {
+            producer_id: header.producer_id(),
+            epoch: header.producer_epoch(),
+            sequence: header.base_sequence(),
+            records: header.record_count(),
+        }
+    }
+
+    /// Identifies the producer and the partition. A name of any length takes eight bytes.
+    fn key(&self, topic: &str, index: i32) -> u64 {
+        HASHER.hash_one((self.producer_id, topic, index))
+    }
+
+    /// Identifies the batch.
+    fn id(&self, partition: &Partition) -> u64 {
+        HASHER.hash_one((self.producer_id, self.epoch, self.sequence, partition.topic_id(), partition.index()))
+    }
+
+    /// Whether its client sends it again after this error. Java splits a batch that is too large, and keeps its sequence numbers.
+    fn is_retried_after(&self, error: ResponseError) -> bool {
+        self.producer_id >= 0 && (error.is_retriable() || (error == ResponseError::MessageTooLarge && self.records > 1))
+    }
+}
+
+/// Whether sequence number `a` comes after `b`. They wrap from 2^31-1 to 0.
+fn is_after(a: i32, b: i32) -> bool {
+    (1..1 << 30).contains(&(a.wrapping_sub(b) & i32::MAX))
+}
+
+/// The batches of one producer and partition that a run has rejected.
+#[derive(Clone, Copy)]
+struct Rejected {
+    epoch: i16,
+    first: i32,
+    last: i32,
+}
+
+/// The rejections of a connection's finished runs.
+#[derive(Default)]
+struct Earlier {
+    /// From the latest run that rejected a batch of the producer and partition.
+    rejected: RecentMap<Rejected, REJECTED_BATCHES>,
+    /// Some rejections are missing here.
+    is_incomplete: bool,
+    /// How many more runs need this.
+    runs_left: u32,
+}
+
+/// The rejected batches of one connection that its client will retry.
+#[derive(Default)]
+pub(super) struct Rejections {
+    /// Those of this run. They are not found in the order of the requests, and none is a retry of another.
+    in_run: BTreeMap<u64, Rejected>,
+    /// This run has rejected a batch for an unknown topic id.
+    has_unnamed: bool,
+    /// Shared by the runs of the connection, which append one after the other.
+    earlier: Option<Arc<Mutex<Earlier>>>,
+}
+
+impl Rejections {
+    /// Records a batch that was rejected before it reached a log.
+    #[cold]
+    pub(super) fn add_unadmitted(
+        &mut self,
+        ctx: &Context<'_>,
+        (topic, index): (&Topic, i32),
+        batch: Sequenced,
+        error: ResponseError,
+    ) {
+        if !batch.is_retried_after(error) {
+            return;
+        }
+        if ctx.api_version < TOPIC_ID_SINCE {
+            return self.add(batch.key(&topic.name, index), batch);
+        }
+        match ctx.broker.topics.glance().topic_by_id(topic.id) {
+            Some(topic) => self.add(batch.key(topic.name(), index), batch),
+            None => self.has_unnamed = true,
+        }
+    }
+
+    /// Records a batch that its partition has not appended.
+    #[cold]
+    pub(super) fn add_failed(&mut self, partition: &Partition, header: &Header<'_>, error: ResponseError) {
+        let batch = Sequenced::of(header);
+        if batch.is_retried_after(error) {
+            self.add(batch.key(partition.topic(), partition.index()), batch);
+        }
+    }
+
+    fn add(&mut self, key: u64, Sequenced { epoch, sequence, .. }: Sequenced) {
+        let only = Rejected { epoch, first: sequence, last: sequence };
+        let rejected = self.in_run.entry(key).or_insert(only);
+        if epoch > rejected.epoch {
+            *rejected = only;
+        } else if epoch == rejected.epoch && is_after(sequence, rejected.last) {
+            rejected.last = sequence;
+        } else if epoch == rejected.epoch && is_after(rejected.first, sequence) {
+            rejected.first = sequence;
+        }
+    }
+
+    /// The rejections for the connection's next run, which may begin before this one ends.
+    pub(super) fn for_next_run(&mut self) -> Rejections {
+        Rejections { earlier: Some(self.earlier.get_or_insert_default().clone()), ..Rejections::default() }
+    }
+
+    /// Passes this run's rejections on, after its last append.
+    #[inline]
+    pub(super) fn end_run(&mut self) {
+        if self.earlier.is_some() || !self.in_run.is_empty() || self.has_unnamed {
+            self.update_earlier();
+        }
+    }
+
+    #[cold]
+    fn update_earlier(&mut self) {
+        let shared = self.earlier.get_or_insert_default();
+        let mut earlier = shared.lock();
+        let has_rejected = self.has_unnamed || !self.in_run.is_empty();
+        earlier.runs_left = if has_rejected { REMEMBERED_RUNS } else { earlier.runs_left.saturating_sub(1) };
+        earlier.is_incomplete |= std::mem::take(&mut self.has_unnamed);
+        for (key, rejected) in std::mem::take(&mut self.in_run) {
+            earlier.is_incomplete |= earlier.rejected.insert(key, rejected);
+        }
+        if earlier.runs_left == 0 {
+            *earlier = Earlier::default();
+            drop(earlier);
+            self.earlier.take_if(|shared| Arc::strong_count(shared) == 1);
+        }
+    }
+
+    /// The gate for an append to `partition`: see [`jackdaw_storage::Log::append_gated`].
+    pub(super) fn gate<'a>(
+        &'a self,
+        broker: &'a Broker,
+        partition: &'a Partition,
+    ) -> impl Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync + 'a {
+        move |header, producers_in_log, follows_rejection| {
+            let batch @ Sequenced { producer_id, epoch, sequence, .. } = Sequenced::of(header);
+            let last_sequence = if (follows_rejection && sequence != 0) || self.may_overtake(broker, partition, batch) {
+                POSTPONED
+            } else if !broker.new_producers.admit(producers_in_log) {
+                NO_MEMORY
+            } else {
+                return Ok(());
+            };
+            Err(AppendError::OutOfOrderSequence { producer_id, epoch, sequence, last_sequence })
+        }
+    }
+
+    /// Whether an earlier batch of the producer may await its retry.
+    fn may_overtake(&self, broker: &Broker, partition: &Partition, batch: Sequenced) -> bool {
+        let Sequenced { epoch, sequence, .. } = batch;
+        let key = batch.key(partition.topic(), partition.index());
+        if self.in_run.get(&key).is_some_and(|rejected| rejected.epoch == epoch && is_after(sequence, rejected.first)) {
+            return true;
+        }
+        let earlier = self.earlier.as_ref().map(|earlier| earlier.lock());
+        let rejected = earlier.as_ref().and_then(|earlier| earlier.rejected.get(key));
+        if let Some(rejected) = rejected.filter(|rejected| rejected.epoch == epoch) {
+            // Otherwise the client has returned to its oldest batch.
+            return is_after(sequence, rejected.last);
+        }
+        let may_be_elsewhere = self.has_unnamed
+            || earlier.is_some_and(|earlier| earlier.is_incomplete)
+            || partition.log().log_end_offset() == 0
+            || broker.topics.image().brokers.len() > 1;
+        sequence != 0 && may_be_elsewhere && broker.new_producers.postponed.lock().get(batch.id(partition)).is_none()
+    }
+}
+
+/// The response for a batch that `partition` has rejected. Remembers a postponed one, to recognize its retry.
+#[cold]
+pub(super) fn failure(broker: &Broker, partition: &Partition, header: &Header<'_>, error: &AppendError) -> Failure {
+    let batch @ Sequenced { producer_id, sequence, .. } = Sequenced::of(header);
+    let reason = match error {
+        AppendError::OutOfOrderSequence { last_sequence: POSTPONED, .. } => {
+            broker.new_producers.postponed.lock().insert(batch.id(partition), ());
+            format!(
+                "the partition has no state for producer {producer_id}, and a batch before sequence {sequence} may be \
+                 missing: retry, beginning with the oldest unacknowledged batch"
+            )
+        }
+        AppendError::OutOfOrderSequence { last_sequence: NO_MEMORY, .. } => format!(
+            "the broker has no memory for new producer {producer_id}: retry, reuse producers, or raise \
+             producer.state.max.bytes"
+        ),
+        _ => return errors::append(error),
+    };
+    Failure::with(ResponseError::NotEnoughReplicas, reason)
+}
