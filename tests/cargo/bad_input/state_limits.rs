@@ -16,6 +16,7 @@ pub(crate) const MIB: usize = 1 << 20;
 pub(crate) const POLICY_VIOLATION: i16 = 44;
 const COORDINATOR_LOAD_IN_PROGRESS: i16 = 14;
 const COORDINATOR_NOT_AVAILABLE: i16 = 15;
+const NOT_ENOUGH_REPLICAS: i16 = 19;
 const INVALID_COMMIT_OFFSET_SIZE: i16 = 28;
 const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
 
@@ -280,34 +281,55 @@ fn describe_transactions_and_describe_log_dirs_are_limited_in_bytes() {
     assert_eq!(client.call(2, &all).results[0].error_code, POLICY_VIOLATION);
 }
 
+/// The producer ids that the first partitions of these topics know.
+fn producer_ids(client: &mut Client, topics: &[&str]) -> Vec<i64> {
+    let topic = |name| describe_producers_request::TopicRequest::default().with_name(requests::topic(name));
+    let topics = topics.iter().map(|name| topic(name).with_partition_indexes(vec![0])).collect();
+    let described = client.call(0, &DescribeProducersRequest::default().with_topics(topics));
+    let producers = described.topics.iter().flat_map(|topic| &topic.partitions[0].active_producers);
+    producers.map(|producer| producer.producer_id.0).collect()
+}
+
 #[test]
-fn the_oldest_producers_are_evicted_and_open_transactions_are_not() {
+fn a_flood_of_producers_is_rejected_and_evicts_no_active_one() {
     // The limit holds 170 producers.
     let mut broker = start_capped(options().set("producer.state.max.bytes", 65_536));
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "flooded", 1);
+    requests::create_topic(&mut client, "quiet", 1);
+    let first = |id| Batch::of(["value"]).producer(id, 0, 0);
+    let offset = requests::produce(&mut client, "flooded", 0, &first(1));
+    let errors: Vec<i16> = (10_000..10_400)
+        .map(|id| requests::produce_bytes(&mut client, "flooded", 0, first(id).bytes()).error_code)
+        .collect();
+    broker.wait_for_log("raise producer.state.max.bytes");
+
+    assert_eq!(requests::produce(&mut client, "flooded", 0, &first(1)), offset, "[DATA_LOSS] a retry is written twice");
+    assert_eq!((errors[100], errors[399]), (0, NOT_ENOUGH_REPLICAS));
+    requests::produce(&mut client, "flooded", 0, &Batch::of(["value"]).producer(1, 0, 1));
+    requests::produce(&mut client, "quiet", 0, &first(2));
+    assert!(producer_ids(&mut client, &["flooded", "quiet"]).len() <= 170);
+    serves(&mut broker);
+}
+
+#[test]
+fn idle_producers_are_evicted_and_open_transactions_are_not() {
+    let mut broker = options().start();
     let mut client = group_client(&broker);
-    requests::create_topic(&mut client, "u", 1);
     let mut open = Producer::begin(&mut client, "open", Protocol::New, 600_000);
     assert_eq!(open.write(&mut client, "t", "value"), 0);
-    let future_ms = jackdaw_test_support::batch::now_ms() + 1_800_000;
+    // After a restart, the timestamps of its records show how long a producer has been idle.
+    let hour_ago_ms = jackdaw_test_support::batch::now_ms() - 3_600_000;
     for id in 10_000..10_400 {
-        let batch = Batch::of(["value"]).producer(id, 0, 0).timestamp(future_ms);
-        requests::produce(&mut client, if id % 2 == 0 { "t" } else { "u" }, 0, &batch);
+        requests::produce(&mut client, "t", 0, &Batch::of(["value"]).producer(id, 0, 0).timestamp(hour_ago_ms + id));
     }
-    let newest = Batch::of(["value"]).producer(20_000, 0, 0);
-    let offset = requests::produce(&mut client, "u", 0, &newest);
-
-    let topic = |name| describe_producers_request::TopicRequest::default().with_name(requests::topic(name));
-    let topics = ["t", "u"].map(|name| topic(name).with_partition_indexes(vec![0]));
-    let mut ids = Vec::new();
-    broker.wait_for("the eviction", || {
-        let described = client.call(0, &DescribeProducersRequest::default().with_topics(topics.to_vec()));
-        let producers = described.topics.iter().flat_map(|topic| &topic.partitions[0].active_producers);
-        ids = producers.map(|producer| producer.producer_id.0).collect();
-        ids.len() <= 170
-    });
-    assert!(ids.contains(&open.identity.0) && !ids.contains(&10_000) && !ids.contains(&10_001), "{ids:?}");
-    assert_eq!(requests::produce(&mut client, "u", 0, &newest), offset, "a retry is still recognized");
-    assert_eq!(open.end(&mut client, true), 0);
-    broker.wait_for_log("raise producer.state.max.bytes");
+    broker.stop();
+    // The limit holds 170 producers.
+    broker.start_again_with(options().set("producer.state.max.bytes", 65_536));
+    broker.wait_for_log("evicted idle producers");
+    let mut client = broker.client();
+    let ids = producer_ids(&mut client, &["t"]);
+    assert!(ids.len() <= 170 && ids.contains(&open.identity.0) && ids.contains(&10_399), "{ids:?}");
+    requests::produce(&mut client, "t", 0, &Batch::of(["value"]).producer(20_000, 0, 0));
     serves(&mut broker);
 }

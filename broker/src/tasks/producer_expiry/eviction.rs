@@ -1,8 +1,9 @@
 //! Keeps the producer state of all partitions within `producer.state.max.bytes`. A client can use a new producer id for
 //! each batch, and each would be kept for `producer.id.expiration.ms`.
 //!
-//! The oldest entries are evicted and new producers are never rejected: followers must accept every batch, and a rejected
-//! first batch could be overtaken by the second.
+//! Idle producers are evicted, the oldest first. An active one may still retry a batch, which would then be written twice, so
+//! leaders reject new producers instead. Followers and mirrors must accept every batch: if their logs exceed the limit, they
+//! lose active producers too.
 
 use std::sync::Arc;
 
@@ -14,49 +15,134 @@ use crate::broker::Broker;
 
 /// One producer in one partition, with the spare capacity of its hash map.
 const ENTRY_BYTES: usize = 384;
+/// A producer is active for this long after a write. By default, librdkafka retries a batch for five minutes, and Java for two.
+const ACTIVE_MS: i64 = 300_000;
 
-static LOG: LogThrottle = LogThrottle::new();
+static EVICTED_IDLE: LogThrottle = LogThrottle::new();
+static EVICTED_ACTIVE: LogThrottle = LogThrottle::new();
+static FULL: LogThrottle = LogThrottle::new();
+
+/// The state at a scan, from which the need for the next one follows.
+struct Scan {
+    limit: usize,
+    /// The entries that it left, and [`Log::producers_added`] before it.
+    entries: usize,
+    added: usize,
+    /// The number of admitted producers at which half of the free capacity is used.
+    half_full_at: usize,
+}
 
 /// Runs until its task is dropped. It scans the logs at startup, and then only when the limit may have been reached.
 pub(super) async fn run(broker: &Arc<Broker>) {
-    // The entries that the last scan left, and `Log::producers_added` before it.
-    let mut scanned: Option<(usize, usize)> = None;
+    let mut last: Option<Scan> = None;
     loop {
-        broker.pause(limits::CONNECTION_CHECK).await;
-        let (added, limit) = (Log::producers_added(), broker.config().memory.producer_bytes / ENTRY_BYTES);
-        if scanned.is_some_and(|(entries, added_before)| entries + added.wrapping_sub(added_before) <= limit) {
-            continue;
+        let limit = broker.config().memory.producer_bytes / ENTRY_BYTES;
+        let is_current = |scan: &Scan| {
+            scan.limit == limit
+                && scan.entries + Log::producers_added().wrapping_sub(scan.added) <= limit
+                && broker.new_producers.admitted() < scan.half_full_at
+        };
+        if !last.as_ref().is_some_and(is_current) {
+            let broker = broker.clone();
+            // After a panic, which the hook has logged, the next round scans again.
+            last = tokio::task::spawn_blocking(move || scan(&broker, limit)).await.ok();
         }
-        let broker = broker.clone();
-        // Evicting below the limit keeps scans rare. After a panic, which the hook has logged, the next round scans again.
-        let entries = tokio::task::spawn_blocking(move || evict_down_to(&broker, limit - limit / 8)).await;
-        scanned = entries.ok().map(|entries| (entries, added));
+        broker.pause(limits::CONNECTION_CHECK).await;
     }
 }
 
-/// Returns the number of entries that remain.
-fn evict_down_to(broker: &Broker, target: usize) -> usize {
-    let now_ms = broker.clock.now_ms();
-    let logs: Vec<_> = broker.flushers().iter().flat_map(|flusher| flusher.dir().logs()).collect();
-    let mut times_ms = Vec::new();
-    let entries: usize = logs.iter().map(|log| log.producer_last_writes(now_ms, &mut times_ms)).sum();
-    let excess = entries.saturating_sub(target).min(times_ms.len());
-    if excess == 0 {
-        return entries;
+fn scan(broker: &Broker, limit: usize) -> Scan {
+    let (added, admitted) = (Log::producers_added(), broker.new_producers.admitted());
+    let online = broker.flushers().iter().filter(|flusher| flusher.dir().is_online());
+    let logs: Vec<_> = online.flat_map(|flusher| flusher.dir().logs()).collect();
+    let (led, copied): (Vec<&Log>, Vec<&Log>) =
+        logs.iter().map(|log| &**log).partition(|log| accepts_writes(broker, log));
+    let usage = enforce(&led, &copied, limit, broker.clock.now_ms());
+    broker.new_producers.set_capacity(admitted + usage.free, limit / 8 / led.len().max(1));
+    report(&usage, broker.clock.coarse_ms());
+    Scan { limit, entries: usage.entries, added, half_full_at: admitted + usage.free / 2 }
+}
+
+fn accepts_writes(broker: &Broker, log: &Log) -> bool {
+    let partition = broker.topics.find(log.topic(), log.partition());
+    partition.is_ok_and(|partition| partition.check_leader(-1).is_ok() && !partition.is_mirror())
+}
+
+/// The result of [`enforce`], in producers.
+#[derive(Debug, PartialEq, Eq)]
+struct Usage {
+    entries: usize,
+    /// How many more may be admitted.
+    free: usize,
+    evicted_idle: usize,
+    evicted_active: usize,
+}
+
+/// Evicts producers until the logs that clients write to, and those that are copied from other brokers, have at most `limit`.
+fn enforce(led: &[&Log], copied: &[&Log], limit: usize, now_ms: i64) -> Usage {
+    // Evicting below the limit keeps scans rare, and leaves an eighth for logs with few producers.
+    let (target, idle_ms) = (limit - limit / 8, now_ms - ACTIVE_MS);
+    let (mut times_ms, all) = (Vec::new(), [led, copied].concat());
+    let [(led_entries, led_active), (copied_entries, copied_active)] = [led, copied].map(|logs| {
+        let (entries, times) = last_writes(logs, now_ms);
+        let before = times_ms.len();
+        times_ms.extend(times.into_iter().filter(|ms| *ms <= idle_ms));
+        (entries, entries - (times_ms.len() - before))
+    });
+    let entries = led_entries + copied_entries;
+    let evicted_idle = evict_oldest(&all, times_ms, entries.saturating_sub(target), now_ms);
+    let mut left = entries - evicted_idle;
+    // The led logs alone exceed the limit only after elections, by transaction markers, or if it was lowered.
+    for logs in [copied, led] {
+        if left > limit {
+            left -= evict_oldest(logs, last_writes(logs, now_ms).1, left - limit, now_ms);
+        }
     }
-    let cutoff_ms = *times_ms.select_nth_unstable(excess - 1).1;
+    // All producers look active to a follower that catches up, so copied logs cannot take the last quarter.
+    let free = target.saturating_sub(led_active + copied_active.min(target - target / 4));
+    Usage { entries: left, free, evicted_idle, evicted_active: entries - evicted_idle - left }
+}
+
+/// The number of producers, and when each one without an open transaction last wrote.
+fn last_writes(logs: &[&Log], now_ms: i64) -> (usize, Vec<i64>) {
+    let mut times_ms = Vec::new();
+    (logs.iter().map(|log| log.producer_last_writes(now_ms, &mut times_ms)).sum(), times_ms)
+}
+
+/// Evicts the producers with the `most` earliest of `times_ms`, and returns their number.
+fn evict_oldest(logs: &[&Log], mut times_ms: Vec<i64>, most: usize, now_ms: i64) -> usize {
+    let Some(last) = most.min(times_ms.len()).checked_sub(1) else { return 0 };
+    let cutoff_ms = *times_ms.select_nth_unstable(last).1;
     let mut evicted = 0;
     // Many entries can have the time of the cutoff, so the older ones go first.
     for cutoff_ms in [cutoff_ms.saturating_sub(1), cutoff_ms] {
-        logs.iter().for_each(|log| evicted += log.evict_producers(now_ms, cutoff_ms, excess - evicted));
+        logs.iter().for_each(|log| evicted += log.evict_producers(now_ms, cutoff_ms, last + 1 - evicted));
     }
-    if LOG.is_due(broker.clock.coarse_ms()) {
+    evicted
+}
+
+fn report(usage: &Usage, now_ms: u64) {
+    if usage.evicted_idle > 0 && EVICTED_IDLE.is_due(now_ms) {
         tracing::warn!(
-            evicted,
-            idle_ms = now_ms.saturating_sub(cutoff_ms),
-            "evicted idle producers before they expired, so a retry by one of them can be written twice: reuse producers, \
-             or raise producer.state.max.bytes"
+            evicted = usage.evicted_idle,
+            "evicted idle producers before they expired: reuse producers, or raise producer.state.max.bytes"
         );
     }
-    entries - evicted
+    if usage.evicted_active > 0 && EVICTED_ACTIVE.is_due(now_ms) {
+        tracing::warn!(
+            evicted = usage.evicted_active,
+            "evicted active producers, those of followers and mirrors first, so a retry by one of them can be written twice: \
+             reuse producers, or raise producer.state.max.bytes"
+        );
+    }
+    if usage.free == 0 && FULL.is_due(now_ms) {
+        tracing::warn!(
+            producers = usage.entries,
+            "rejecting new producers on partitions that have many, until others have been idle for five minutes: reuse \
+             producers, or raise producer.state.max.bytes"
+        );
+    }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,39 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_storage::Origin;
+
+use super::*;
+use crate::testing::TestBroker;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn idle_producers_are_evicted_first_and_active_ones_only_from_copied_logs() {
+    let test = TestBroker::start(&[]).await;
+    test.create("t", 2, &[]);
+    let now_ms = test.broker().clock.now_ms();
+    let partitions = [0, 1].map(|index| test.broker().topics.find("t", index).unwrap());
+    let write = |index: usize, ids: std::ops::Range<i64>, ago_ms: i64| {
+        for id in ids {
+            let mut batch = BatchBuilder::new(Codec::None).producer(id, 0, 0);
+            batch.push(now_ms - ago_ms, None, Some(b"v"), &[]);
+            let batch = jackdaw_protocol::records::Batch::check(batch.build()).unwrap();
+            partitions[index].append(&[batch], Origin::Client, now_ms - ago_ms, &mut Vec::new());
+        }
+    };
+    let logs = [0, 1].map(|index| partitions[index].log());
+    let (led, copied): (&Log, &Log) = (&logs[0], &logs[1]);
+
+    write(0, 0..10, ACTIVE_MS);
+    write(0, 10..70, ACTIVE_MS - 1);
+    write(1, 0..15, 0);
+    let usage = enforce(&[led], &[copied], 80, now_ms);
+    assert_eq!(usage, Usage { entries: 75, free: 0, evicted_idle: 10, evicted_active: 0 });
+
+    write(1, 15..100, 0);
+    let usage = enforce(&[led], &[copied], 80, now_ms);
+    assert_eq!(usage, Usage { entries: 80, free: 0, evicted_idle: 0, evicted_active: 80 });
+    assert!((10..70).all(|id| led.knows_producer(id)));
+
+    write(1, 100..200, 0);
+    assert_eq!(enforce(&[led], &[copied], 80, now_ms + 1).free, 17, "copied logs leave a quarter");
+}
