@@ -28,7 +28,7 @@ use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::mirror_status::MirrorStatuses;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{growth, join, lifecycle, members};
+use crate::control_plane::{growth, join, lifecycle, log_elections, log_reports, members};
 use crate::coordinator::share_calls::ShareCalls;
 use crate::coordinator::share_states::ShareStates;
 use crate::coordinator::verification_state::Verification;
@@ -368,6 +368,7 @@ impl Running {
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
+        let missing_logs = log_reports::missing_logs(&broker);
         tokio::task::block_in_place(|| broker.host(earlier.as_ref()))?;
         broker.set_metadata_state(MetadataState::Current);
         tokio::task::block_in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
@@ -399,6 +400,8 @@ impl Running {
         tasks.push(tokio::spawn(replication::run(broker.clone())));
         tasks.push(tokio::spawn(crate::mirror::leaders::run(broker.clone())));
         tasks.push(tokio::spawn(leader_balance::run(broker.clone())));
+        tasks.push(tokio::spawn(log_reports::run(broker.clone(), missing_logs)));
+        tasks.push(tokio::spawn(log_elections::run(broker.clone())));
         monitor.attach(broker.clone());
         tasks.push(self.liveness.spawn(members::run(broker.clone())));
         tasks.push(tokio::spawn(growth::run(broker.clone())));

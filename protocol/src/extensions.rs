@@ -49,6 +49,21 @@ pub const CONTROLLER_TAG: i32 = FIRST_TAG + 7;
 /// AlterPartition: the `min.insync.replicas` by which the leader acknowledges, 4 bytes. Kafka's brokers have it from the metadata
 /// alone.
 pub const MIN_ISR_TAG: i32 = FIRST_TAG;
+/// AlterPartition without topics: the broker's logs of partitions that have no leader. In the response: the term of the
+/// controller that has stored them, 8 bytes. Internal.
+#[doc(hidden)]
+pub const LOG_REPORTS_TAG: i32 = FIRST_TAG + 1;
+
+/// ElectLeaders: the election type that elects the replica in [`REPLICA_TAG`], uncleanly. It is a type of its own so that
+/// a controller that does not know the tag rejects the request. Internal.
+#[doc(hidden)]
+pub const ELECT_REPLICA: i8 = 0x4a;
+/// ElectLeaders: the broker to elect, 4 bytes. Internal.
+#[doc(hidden)]
+pub const REPLICA_TAG: i32 = FIRST_TAG;
+/// ListPartitionReassignments: empty. In the response: the pending elections of the requested partitions, as JSON. Internal.
+#[doc(hidden)]
+pub const ELECTIONS_TAG: i32 = FIRST_TAG;
 
 /// A partition in ListOffsets: offsets, 8 bytes each. In the response: for each of them, the timestamp of the first record
 /// from there on, 8 bytes; `i64::MAX` if there is none below the high watermark, and negative if it is unknown.

@@ -26,6 +26,7 @@
 pub(crate) mod clients;
 pub(crate) mod disks;
 pub(crate) mod doctor;
+pub(crate) mod elections;
 pub(crate) mod groups;
 pub(crate) mod health;
 pub(crate) mod liveness;

@@ -8,6 +8,7 @@
 //! - `size_rule`: every broker can fetch what any broker or topic accepts.
 //! - `reassign`: partitions move to other brokers, and back.
 //! - `leaders`: elections that were asked for, and preferred leaders.
+//! - `log_election`: elections that compare the logs of the replicas. Internal.
 //! - `internal_topics`: the coordinators' topics grow to their replication factor.
 //! - `features`: feature levels rise only when all nodes support them.
 //! - `mirrors`: topics that are copied from another cluster, and their states.
@@ -20,6 +21,8 @@ pub mod internal_topics;
 pub mod isr;
 pub mod leaders;
 pub mod liveness;
+#[doc(hidden)]
+pub mod log_election;
 pub mod mirrors;
 pub mod reassign;
 pub mod recovery;

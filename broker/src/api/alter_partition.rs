@@ -1,13 +1,16 @@
 //! AlterPartition, 2 and 3: a leader asks for a change of in-sync replicas. Served on the controller's listener only; version
 //! 3 tells the epochs of the brokers.
+//!
+//! With a tagged field of our own, the request instead reports a broker's logs of partitions that have no leader.
 
 use std::collections::HashSet;
 
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
+use jackdaw_broker_core::controller::log_election::decode_reports;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
-use jackdaw_protocol::extensions::MIN_ISR_TAG;
+use jackdaw_protocol::extensions::{LOG_REPORTS_TAG, MIN_ISR_TAG};
 use jackdaw_protocol::messages::alter_partition_request::PartitionData as Asked;
 use jackdaw_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId, ResponseError};
@@ -15,6 +18,7 @@ use jackdaw_security::acl::Operation;
 use uuid::Uuid;
 
 use super::{Context, Handler, Reply, errors};
+use crate::control_plane::log_elections;
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
 const UNKNOWN_EPOCH: i64 = -1;
@@ -23,6 +27,9 @@ impl Handler for AlterPartitionRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterPartitionResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::ClusterAction) {
             return Reply::Now(AlterPartitionResponse::default().with_error_code(denied.error.code()));
+        }
+        if let Some(reports) = self.unknown_tagged_fields.get(&LOG_REPORTS_TAG) {
+            return Reply::Now(report_logs(ctx, (self.broker_id.0, self.broker_epoch), reports));
         }
         let defaults = election_defaults(&ctx.broker.config());
         let version = ctx.api_version;
@@ -40,6 +47,15 @@ impl Handler for AlterPartitionRequest {
             }
             AlterPartitionResponse::default().with_error_code(code.code())
         }))
+    }
+}
+
+fn report_logs(ctx: &Context<'_>, sender: (i32, i64), reports: &[u8]) -> AlterPartitionResponse {
+    let response = AlterPartitionResponse::default();
+    match ctx.broker.blocking(|| log_elections::report(ctx.broker, sender, &decode_reports(reports))) {
+        Ok(Ok(term)) => response.with_unknown_tagged_field(LOG_REPORTS_TAG, term.to_be_bytes().to_vec().into()),
+        Ok(Err(stale)) => response.with_error_code(errors::broker_epoch(stale).error.code()),
+        Err(error) => response.with_error_code(errors::change(&error).error.code()),
     }
 }
 

@@ -1,13 +1,15 @@
-//! ElectLeaders, 0 to 2 (KIP-183, KIP-460): the preferred leader back, or any leader at all.
+//! ElectLeaders, 0 to 2 (KIP-183, KIP-460): the preferred leader back, or the replica with the best log.
 //!
 //! Version 1 adds the kind of election; before, it is that of the preferred leader. Where all partitions are asked for, those
 //! that have their leader already are not in the answer.
 
-use jackdaw_broker_core::controller::disks::Offline;
+mod unclean;
+
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::leaders::{ElectError, Wanted, elect};
-use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
+use jackdaw_broker_core::controller::log_election::OverrideError;
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_protocol::extensions::{ELECT_REPLICA, REPLICA_TAG, read_brokers};
 use jackdaw_protocol::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use jackdaw_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, ResponseError, StrBytes, TopicName};
@@ -16,6 +18,8 @@ use jackdaw_security::acl::Operation;
 use super::errors::{self, Failure};
 use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
+use crate::broker::Broker;
+use crate::topics::ChangeError;
 
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
@@ -25,27 +29,17 @@ impl Handler for ElectLeadersRequest {
         if let Err(denied) = ctx.check_cluster(Operation::Alter) {
             return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));
         }
-        let wanted = match self.election_type {
-            PREFERRED => Wanted::Preferred,
-            UNCLEAN => Wanted::Unclean,
-            unknown => {
-                let message = format!("Unknown election type {unknown}");
-                return Reply::Now(refused(
-                    self,
-                    ctx.api_version,
-                    &Failure::with(ResponseError::InvalidRequest, message),
-                ));
+        let (broker, asked) = (ctx.broker, self.topic_partitions.as_deref());
+        let named = self.unknown_tagged_fields.get(&REPLICA_TAG).and_then(|it| read_brokers(it).first().copied());
+        let changed = match (self.election_type, named) {
+            (PREFERRED, _) => broker.blocking(|| elect_preferred(broker, asked)),
+            (UNCLEAN, _) => broker.blocking(|| elect_unclean(broker, asked, None)),
+            (ELECT_REPLICA, Some(_)) => broker.blocking(|| elect_unclean(broker, asked, named)),
+            (unknown, _) => {
+                let failure = Failure::with(ResponseError::InvalidRequest, format!("Unknown election type {unknown}"));
+                return Reply::Now(refused(self, ctx.api_version, &failure));
             }
         };
-        let defaults = election_defaults(&ctx.broker.config());
-        let asked = self.topic_partitions.as_deref();
-        let changed = ctx.broker.blocking(|| {
-            ctx.broker.topics.change(|catalog| {
-                // As brokers say when its turn has come: it may have waited.
-                let offline = ctx.broker.members.offline();
-                elections(catalog.image(), &offline, asked, wanted, defaults)
-            })
-        });
         Reply::Now(match changed {
             Ok(results) => ElectLeadersResponse::default().with_replica_election_results(results),
             Err(error) => refused(self, ctx.api_version, &errors::change(&error)),
@@ -59,46 +53,87 @@ impl Forwarded for ElectLeadersRequest {
     }
 }
 
-fn elections(
-    image: &Image,
-    offline: &Offline,
+fn elect_preferred(
+    broker: &Broker,
     asked: Option<&[TopicPartitions]>,
-    wanted: Wanted,
-    defaults: ElectionDefaults,
-) -> (Vec<Record>, Vec<ReplicaElectionResult>) {
-    let mut records = Vec::new();
-    let mut one = |topic: &str, partition: i32| match elect(image, offline, topic, partition, wanted, defaults) {
-        Ok(record) => {
-            records.push(record);
-            None
+) -> Result<Vec<ReplicaElectionResult>, ChangeError> {
+    let defaults = election_defaults(&broker.config());
+    broker.topics.change(|catalog| {
+        let (image, offline, mut records) = (catalog.image(), broker.members.offline(), Vec::new());
+        let results = results(image, asked, |topic, index| {
+            records.push(elect(image, &offline, topic, index, Wanted::Preferred, defaults)?);
+            Ok(())
+        });
+        (records, results)
+    })
+}
+
+fn elect_unclean(
+    broker: &Broker,
+    asked: Option<&[TopicPartitions]>,
+    named: Option<i32>,
+) -> Result<Vec<ReplicaElectionResult>, ChangeError> {
+    let image = broker.topics.store().active_catalog()?.image().clone();
+    let mut partitions = std::collections::BTreeSet::new();
+    match asked {
+        Some(asked) => {
+            for topic in asked {
+                partitions.extend(topic.partitions.iter().map(|index| (topic.topic.0.clone(), *index)));
+            }
         }
-        Err(error) => Some(error),
-    };
+        None => {
+            for topic in image.topics() {
+                let name = StrBytes::from_string(topic.name.to_string());
+                partitions.extend((0..topic.partitions.len() as i32).map(|index| (name.clone(), index)));
+            }
+        }
+    }
+    // Unknown partitions need no state, however many a request names.
+    partitions.retain(|name| unclean::partition(&image, name).is_some());
+    let outcomes = unclean::run(broker, &partitions, named)?;
+    Ok(results(&image, asked, |topic, partition| {
+        let topic = topic.to_owned();
+        match outcomes.get(&(StrBytes::from_string(topic.clone()), partition)) {
+            Some(outcome) => outcome.clone(),
+            None if image.topic(&topic).is_some() => Err(ElectError::UnknownPartition { topic, partition }.into()),
+            None => Err(ElectError::UnknownTopic(topic).into()),
+        }
+    }))
+}
+
+/// The results of the requested partitions, or of all partitions that needed an election.
+fn results(
+    image: &Image,
+    asked: Option<&[TopicPartitions]>,
+    mut one: impl FnMut(&str, i32) -> Result<(), OverrideError>,
+) -> Vec<ReplicaElectionResult> {
     let mut room = Room::for_messages();
-    let mut result = |index, error: Option<&ElectError>| {
-        let failure = error.map(errors::elect);
+    let mut result = |index, outcome: Result<(), OverrideError>| {
+        let failure = outcome.err().map(|error| match &error {
+            OverrideError::Elect(error) => errors::elect(error),
+            _ => Failure::with(ResponseError::EligibleLeadersNotAvailable, error.to_string()),
+        });
         let message = failure.as_ref().and_then(|failure| room.message(failure));
         answered(index, failure.as_ref(), message)
     };
-    let results = match asked {
+    match asked {
         Some(asked) => {
             let mut answer = |asked: &TopicPartitions| {
-                let result = |index: &i32| result(*index, one(&asked.topic, *index).as_ref());
+                let result = |index: &i32| result(*index, one(&asked.topic, *index));
                 of_topic(asked.topic.clone(), asked.partitions.iter().map(result).collect())
             };
             asked.iter().map(&mut answer).collect()
         }
         None => {
-            let mut answer = |topic: &std::sync::Arc<jackdaw_broker_core::metadata::image::TopicImage>| {
+            let mut answer = |topic: &std::sync::Arc<TopicImage>| {
                 let outcomes = (0..topic.partitions.len() as i32).map(|index| (index, one(&topic.name, index)));
-                let told = outcomes.filter(|(_, error)| *error != Some(ElectError::NotNeeded));
-                let results = told.map(|(index, error)| result(index, error.as_ref())).collect();
+                let needed = outcomes.filter(|(_, outcome)| *outcome != Err(ElectError::NotNeeded.into()));
+                let results = needed.map(|(index, outcome)| result(index, outcome)).collect();
                 of_topic(TopicName(StrBytes::from_string(topic.name.to_string())), results)
             };
             image.topics().map(&mut answer).collect()
         }
-    };
-    (records, results)
+    }
 }
 
 fn of_topic(topic: TopicName, results: Vec<PartitionResult>) -> ReplicaElectionResult {

@@ -8,7 +8,7 @@ use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Setting
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, topic};
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
 use jackdaw_broker_core::controller::tiered;
-use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_broker_core::metadata::read_only;
 use jackdaw_broker_core::metadata::record::Record;
@@ -209,31 +209,18 @@ fn alter_all(
     let is_a = |kind: Resource, resource: &ResourceChanges| Resource::of(resource.resource_type) == Some(kind);
     let admitted = resources.iter().enumerate().filter(|(at, _)| results[*at].is_ok());
     let (topics, others): (Vec<_>, Vec<_>) = admitted.partition(|(_, resource)| is_a(Resource::Topic, resource));
-    let mut may_elect = false;
     if !topics.is_empty() {
         let altered = broker.blocking(|| alter_topics(broker, &topics, mode, validate_only));
         topics.iter().zip(altered).for_each(|((at, _), result)| results[*at] = result);
-        may_elect = topics.iter().any(|(_, topic)| lacks_leader(&broker.topics.image(), &topic.name));
     }
     for (at, resource) in others {
         let is_broker = is_a(Resource::Broker, resource);
-        may_elect |= is_broker;
         results[at] = broker.blocking(|| alter_one(broker, resource, mode, validate_only));
         if is_broker && !validate_only && results[at].is_ok() {
             tell(ctx, resource, mode);
         }
     }
-    if may_elect && !validate_only {
-        // Unclean elections may have been switched on, for partitions that wait for just that.
-        broker.blocking(|| crate::tasks::leader_balance::elect_where_allowed(broker));
-    }
     results
-}
-
-/// Whether a partition of the topic has no leader. An election pass visits all topics, so it runs only then.
-fn lacks_leader(image: &Image, topic: &str) -> bool {
-    let mut partitions = image.topic(topic).into_iter().flat_map(|topic| &topic.partitions);
-    partitions.any(|partition| partition.leader == PartitionImage::NO_LEADER)
 }
 
 /// The audit log has which settings of brokers changed: the right to do it is one on the cluster, and names no broker.

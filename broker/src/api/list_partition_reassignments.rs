@@ -1,9 +1,13 @@
 //! ListPartitionReassignments, 0 (KIP-455): the partitions whose replicas are coming and going, all or those named.
 //!
-//! A named partition that does not move, or does not exist, is not in the answer.
+//! A named partition that does not move, or does not exist, is not in the answer. With a tagged field of our own, the
+//! response also has the pending elections of those partitions.
+
+use std::collections::HashSet;
 
 use jackdaw_broker_core::controller::reassign::in_progress;
 use jackdaw_broker_core::metadata::image::{PartitionImage, TopicImage};
+use jackdaw_protocol::extensions::ELECTIONS_TAG;
 use jackdaw_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
@@ -14,11 +18,19 @@ use jackdaw_security::acl::Operation;
 
 use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Forwarded, Handler, Reply};
+use crate::control_plane::log_elections;
+
+/// The most elections that a response lists. Its totals cover all of them.
+const LISTED_ELECTIONS: usize = 1_000;
 
 impl Handler for ListPartitionReassignmentsRequest {
     fn handle(mut self, ctx: &Context<'_>) -> Reply<ListPartitionReassignmentsResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));
+        }
+        let mut response = ListPartitionReassignmentsResponse::default().with_error_message(None);
+        if self.unknown_tagged_fields.contains_key(&ELECTIONS_TAG) {
+            response.unknown_tagged_fields.insert(ELECTIONS_TAG, ctx.broker.blocking(|| elections(&self, ctx)).into());
         }
         let image = ctx.broker.topics.image();
         let mut limit = ResponseLimit::new(ctx);
@@ -37,7 +49,7 @@ impl Handler for ListPartitionReassignmentsRequest {
             }
         };
         Reply::Now(match topics {
-            Ok(topics) => ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics),
+            Ok(topics) => response.with_topics(topics),
             Err(too_large) => self.refuse(ctx.api_version, too_large.error(), &too_large.message()),
         })
     }
@@ -51,6 +63,16 @@ impl Forwarded for ListPartitionReassignmentsRequest {
             .with_error_code(error.code())
             .with_error_message(Some(StrBytes::from_string(message.to_owned())))
     }
+}
+
+/// The pending elections of the requested partitions, as JSON.
+fn elections(request: &ListPartitionReassignmentsRequest, ctx: &Context<'_>) -> Vec<u8> {
+    let mut named = HashSet::new();
+    for topic in request.topics.iter().flatten() {
+        named.extend(topic.partition_indexes.iter().map(|index| (topic.name.as_str(), *index)));
+    }
+    let is_wanted = |topic: &str, index| request.topics.is_none() || named.contains(&(topic, index));
+    serde_json::to_vec(&log_elections::overview(ctx.broker, LISTED_ELECTIONS, is_wanted)).unwrap_or_default()
 }
 
 fn ongoing(topic: &TopicImage, asked: Option<&[i32]>) -> Option<OngoingTopicReassignment> {

@@ -3,12 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::Liveness;
-use parking_lot::Mutex;
+use jackdaw_broker_core::controller::log_election::LogElections;
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Notify, watch};
 
 /// Why the broker cannot be part of the cluster. It must end.
@@ -88,6 +90,11 @@ pub struct Members {
     pub(crate) offline: Mutex<Offline>,
     pub(crate) full: Mutex<Full>,
     pub(crate) news: Notify,
+    pub(crate) log_elections: Mutex<LogElections>,
+    /// Notified with each report for `log_elections`.
+    pub(crate) logs_reported: Condvar,
+    /// A report or a change of the metadata may allow an election.
+    pub(crate) elections_due: Arc<Notify>,
 }
 
 /// How far a broker that does not vote has come in the log of the metadata, by its last heartbeat.
@@ -128,6 +135,9 @@ impl Members {
             removed_voters: Mutex::default(),
             offline: Mutex::default(),
             full: Mutex::default(),
+            log_elections: Mutex::default(),
+            logs_reported: Condvar::new(),
+            elections_due: Arc::default(),
             news: Notify::new(),
         }
     }

@@ -1,5 +1,4 @@
-//! Automatic leader elections on the active controller: preferred (`auto.leader.rebalance.enable`), and unclean for
-//! topics that favor availability over durability (`unclean.leader.election.enable`).
+//! Automatic preferred leader elections on the active controller (`auto.leader.rebalance.enable`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +6,7 @@ use std::time::Duration;
 use jackdaw_broker_core::config::alter::{Kind, stored_alike};
 use jackdaw_broker_core::controller::{election_defaults, leaders};
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
+use jackdaw_broker_core::metadata::record::Record;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
@@ -27,19 +26,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         // A panic in there is reported by the panic hook; the next round tries again.
         let _ = tokio::task::spawn_blocking(move || {
             store_settings_alike(&round);
-            elect_where_allowed(&round);
             if round.config().auto_leader_rebalance_enable {
-                passes(&round, leaders::balance);
+                balance(&round);
             }
         })
         .await;
     }
-}
-
-/// Elects leaders where there is none and records may be lost: what a change of settings may have allowed just now. Waits
-/// for the metadata.
-pub(crate) fn elect_where_allowed(broker: &Broker) {
-    passes(broker, leaders::elect_uncleanly);
 }
 
 /// Elections compare settings as text, on every node the same: a `True` that was stored as it was written would never hold.
@@ -63,12 +55,12 @@ fn written_otherwise(image: &Image) -> Vec<Record> {
     image.topics().filter_map(of_topic).chain(of_all).collect()
 }
 
-fn passes(broker: &Broker, due: fn(&Image, ElectionDefaults) -> Vec<Record>) {
+fn balance(broker: &Broker) {
     let defaults = election_defaults(&broker.config());
     // Without anything to do, which is the rule, no command is held up.
-    while !due(&broker.topics.image(), defaults).is_empty() {
+    while !leaders::balance(&broker.topics.image(), defaults).is_empty() {
         let changed = broker.topics.change(|catalog| {
-            let records = due(catalog.image(), defaults);
+            let records = leaders::balance(catalog.image(), defaults);
             let count = records.len();
             (records, count)
         });

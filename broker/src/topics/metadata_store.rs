@@ -8,6 +8,7 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::controller::log_election::defer_unclean_elections;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::{growth, record_versions};
@@ -92,7 +93,7 @@ impl MetadataStore {
     }
 
     /// Commits records that were decided on the writer's state. They are then durable and
-    /// applied, but may not be published yet.
+    /// applied, but may not be published yet. Partitions that they would elect uncleanly stay without a leader instead.
     pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
         // The response to CreateDelegationToken has no field for the reason.
         static LOG: LogThrottle = LogThrottle::new();
@@ -104,7 +105,8 @@ impl MetadataStore {
                 tracing::warn!(%error, "rejected a metadata change");
             }
         })?;
-        self.commit_unlimited(writer, records)
+        let records = defer_unclean_elections(&writer.catalog, records);
+        self.commit_unlimited(writer, &records)
     }
 
     /// Like [`MetadataStore::commit`], for state that is already on disk and must load even above the limits.

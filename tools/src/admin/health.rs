@@ -34,6 +34,7 @@ pub(crate) enum ProblemKind {
     LaggingVoter,
     OfflineLogDirectory,
     OfflinePartitions,
+    WaitingElections,
     UnderMinIsr,
     UnderReplicated,
 }
@@ -72,6 +73,9 @@ pub(crate) fn problems(status: &Status) -> Vec<Problem> {
             1 => add(kind, None, format!("1 partition is {state}: {}", examples(&names))),
             count => add(kind, None, format!("{count} partitions are {state}: {}", examples(&names))),
         }
+    }
+    if let Some(wait) = &status.election_wait {
+        add(ProblemKind::WaitingElections, None, wait.clone());
     }
     problems
 }

@@ -11,7 +11,7 @@ use super::nodes::{self, NodeStats};
 use super::offsets::Topics;
 use super::quorum::{self, Quorum};
 use super::survey::{Cause, Survey, TIMEOUT, Unknown};
-use super::{liveness, settings};
+use super::{elections, liveness, settings};
 use crate::client::{Client, ClientError};
 
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
@@ -36,6 +36,9 @@ pub(crate) struct Status {
     pub(crate) moving: Option<usize>,
     /// The partitions that have no leader or are under-replicated.
     pub(crate) troubled: Vec<Troubled>,
+    /// Which brokers leader elections wait for, if they do.
+    #[serde(skip)]
+    pub(crate) election_wait: Option<String>,
     pub(crate) unknown: Vec<Unknown>,
     /// Why the controller did not respond. A retriable error means that there is none.
     #[serde(skip)]
@@ -138,7 +141,10 @@ pub(super) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
     );
     let mut adding = Adding::new();
     match controller {
-        Ok((quorum, found)) => (status.quorum, status.moving, adding) = (quorum, Some(found.len()), found),
+        Ok((quorum, found, election_wait)) => {
+            (status.quorum, status.moving, adding) = (quorum, Some(found.len()), found);
+            status.election_wait = election_wait;
+        }
         Err(error) => {
             if error.is_retriable() {
                 status.controller = -1;
@@ -171,16 +177,17 @@ pub(super) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
 /// The partitions that are being reassigned, and the replicas that they gain.
 type Adding = BTreeMap<(String, i32), Vec<i32>>;
 
-async fn of_controller(client: &Client) -> Result<(Option<Quorum>, Adding), ClientError> {
+async fn of_controller(client: &Client) -> Result<(Option<Quorum>, Adding, Option<String>), ClientError> {
     let quorum = quorum::describe_if_any(client).await?;
     let mut adding = Adding::new();
-    for topic in members::reassignments(client).await?.topics {
+    let (reassignments, overview) = elections::with_reassignments(client, None).await?;
+    for topic in reassignments.topics {
         for partition in &topic.partitions {
             let replicas = partition.adding_replicas.iter().map(|id| id.0).collect();
             adding.insert((topic.name.to_string(), partition.partition_index), replicas);
         }
     }
-    Ok((quorum, adding))
+    Ok((quorum, adding, overview.as_ref().and_then(elections::describe_wait)))
 }
 
 /// The part of the status that follows from the metadata.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
+use jackdaw_protocol::extensions::{ELECT_REPLICA, REPLICA_TAG, write_brokers};
 use jackdaw_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use jackdaw_protocol::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, ResponseError};
@@ -24,7 +25,16 @@ const PATIENCE: Duration = Duration::from_secs(600);
 const ASK_EVERY: Duration = Duration::from_secs(10);
 /// By then every broker knows what the controller has decided.
 const SETTLED: Duration = Duration::from_secs(5);
-const PREFERRED: i8 = 0;
+
+/// Which replica an election chooses.
+#[derive(Clone, Copy)]
+pub(crate) enum Election {
+    Preferred,
+    /// The best of the active replicas.
+    Unclean,
+    /// This one, uncleanly.
+    Replica(i32),
+}
 
 /// A partition and the replicas it shall have; none to give up what is under way.
 pub(crate) type Reassignment = (String, i32, Option<Vec<i32>>);
@@ -65,7 +75,7 @@ pub(crate) async fn reassign(
 /// no failure.
 pub(crate) async fn elect(
     client: &Client,
-    kind: i8,
+    election: Election,
     partitions: Option<&[(String, i32)]>,
     tally: &mut Tally,
 ) -> Result<Vec<(String, i32)>, ClientError> {
@@ -79,10 +89,14 @@ pub(crate) async fn elect(
         };
         by_topic.into_iter().map(topic).collect()
     });
-    let request = ElectLeadersRequest::default()
-        .with_election_type(kind)
-        .with_topic_partitions(topics)
-        .with_timeout_ms(TIMEOUT_MS);
+    let request = ElectLeadersRequest::default().with_topic_partitions(topics).with_timeout_ms(TIMEOUT_MS);
+    let request = match election {
+        Election::Preferred => request.with_election_type(0),
+        Election::Unclean => request.with_election_type(1),
+        Election::Replica(id) => {
+            request.with_election_type(ELECT_REPLICA).with_unknown_tagged_field(REPLICA_TAG, write_brokers(&[id]))
+        }
+    };
     let answer = client.controller().await?.send(&request).await?;
     let results =
         || answer.replica_election_results.iter().flat_map(|t| t.partition_result.iter().map(move |p| (t, p)));
@@ -293,7 +307,7 @@ async fn lead(client: &Client, partitions: &[(String, i32)]) -> usize {
     if partitions.is_empty() {
         return 0;
     }
-    match elect(client, PREFERRED, Some(partitions), &mut Tally::default()).await {
+    match elect(client, Election::Preferred, Some(partitions), &mut Tally::default()).await {
         Ok(changed) => changed.len(),
         Err(error) => {
             output::complain(&format!("the preferred leaders have not been elected yet: {error}"));

@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::Args;
 use jackdaw_broker::peer::{Peer, PeerConfig};
 use jackdaw_broker_core::config::quorum::host_and_port;
+use jackdaw_broker_core::controller::log_election::awaits_recovery;
 use jackdaw_broker_core::controller::recovery;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine};
@@ -37,8 +38,10 @@ const LISTED: usize = 20;
 /// 3. Run it on that controller only, and start that node. It is now the only voter.
 /// 4. On each other controller, delete quorum/ in the data directory, start it, and run `jackdaw cluster add-voter`.
 /// 5. Start the brokers.
+/// 6. If a broker is lost for good, run `jackdaw topic elect --unclean` once all others are running.
 ///
-/// Metadata changes that had not reached the chosen controller are lost.
+/// Metadata changes that had not reached the chosen controller are lost. Each partition stays offline until its replicas
+/// have reported their logs, or for recovery.leader.election.wait.ms. Then the replica with the best log leads.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct RecoverArgs {
@@ -120,7 +123,7 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
     recovery.finish(commands(&mut metadata, node)?, now_ms).map_err(failed)?;
     let done = format!(
         "node {node} is now the only voter. Start it. Then, on each other controller, delete quorum/, start it, and run \
-         `jackdaw cluster add-voter`"
+         `jackdaw cluster add-voter`. Then start the brokers; `jackdaw cluster health` shows which are awaited"
     );
     report.done(done, Summary { result: "recovered", ..summary })
 }
@@ -185,7 +188,9 @@ fn summarize(survivor: &Survivor, image: &Image) -> Summary {
     let mut at_risk = Vec::new();
     for topic in image.topics() {
         for (partition, state) in (0..).zip(&topic.partitions) {
-            let eligible = recovery::eligible(state);
+            // An earlier recovery may not have elected a leader yet.
+            let eligible =
+                if awaits_recovery(state) { state.last_known_elr().to_vec() } else { recovery::eligible(state) };
             if eligible.iter().all(|replica| removed_voters.contains(replica)) {
                 at_risk.push(AtRisk {
                     topic: topic.name.to_string(),
@@ -222,8 +227,14 @@ fn show(summary: &Summary, report: &Report) -> Result<(), CliError> {
         "- Metadata changes after index {index}: topics, configs, ACLs, users and quotas, including deletions."
     ))?;
     report.say(
-        "- Records acknowledged after this node stopped receiving metadata, if a replica that lacks them leads.",
+        "- Records that only a broker has which does not return in time. Each partition stays offline until all its replicas \
+         have reported their logs, and then the best log leads. The wait ends earlier after recovery.leader.election.wait.ms \
+         (30 minutes by default), or with `jackdaw topic elect --unclean`.",
     )?;
+    report.say(format!(
+        "- Records of partitions that were created or reassigned after index {index}. Brokers set the logs that this metadata \
+         does not assign to them aside, as TOPIC-PARTITION.ID-stray, and those logs are not compared."
+    ))?;
     if at_risk.is_empty() {
         return Ok(());
     }

@@ -3,17 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{ArgGroup, Args};
+use jackdaw_broker_core::controller::log_election::{Overview, Status};
 use serde_json::json;
 
+use super::moves::Election;
 use super::plan::{self, Move, Part};
 use super::{MovingArgs, cordon, follow, moves, state};
+use crate::admin::elections;
 use crate::client::{Client, Topic};
 use crate::output::{self, CliError};
 use crate::pattern;
 use crate::report::Report;
 
-const PREFERRED: i8 = 0;
-const UNCLEAN: i8 = 1;
+/// The table of logs lists this many partitions.
+const LISTED: usize = 20;
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("what").required(true).args(["replicas", "replication_factor", "cancel"])))]
@@ -45,10 +48,13 @@ pub(crate) struct ElectArgs {
     /// Only these partitions; may be repeated
     #[arg(short, long = "partition", value_name = "N", requires = "names")]
     partitions: Vec<i32>,
-    /// Unclean leader election: for partitions without a leader, elect a live replica even if it is not in the ISR.
-    /// Records that it lacks are lost
+    /// Unclean leader election: for partitions without a leader, elect the live replica with the best log, even if it is
+    /// not in the ISR, without waiting for absent replicas. Records that it lacks are lost
     #[arg(long)]
     unclean: bool,
+    /// Elect this broker's replica instead of the one with the best log
+    #[arg(long, value_name = "NODE", requires_all = ["unclean", "names"])]
+    replica: Option<i32>,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -136,8 +142,25 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         return report.say(format!("{why}: there is nothing to elect"));
     }
     let entry = |(topic, index): &(String, i32), result| json!({"topic": topic, "partition": index, "result": result});
+    // Listing the logs needs another permission than electing, so the election does not depend on it.
+    let overview = match args.unclean {
+        true => elections::with_reassignments(client, Some(&due)).await.ok().and_then(|(_, overview)| overview),
+        false => None,
+    };
+    if let Some(overview) = &overview {
+        show_logs(overview, due.len(), args.replica, report)?;
+    }
     if args.dry_run {
-        due.iter().try_for_each(|partition| report.entry(entry(partition, "would elect")))?;
+        let listed = overview.iter().flat_map(|overview| &overview.listed);
+        let listed: BTreeMap<_, _> = listed.map(|it| ((it.topic.clone(), it.partition), it)).collect();
+        for partition in &due {
+            let mut entry = entry(partition, "would elect");
+            if let Some(status) = listed.get(partition) {
+                entry["replicas"] = json!(status.replicas);
+                entry["best"] = json!(status.best);
+            }
+            report.entry(entry)?;
+        }
         return report.say(format!("would elect leaders of {} partitions", due.len()));
     }
     let question = format!(
@@ -147,8 +170,28 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
     if args.unclean && !args.yes && !output::confirmed(&question)? {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }
-    let kind = if args.unclean { UNCLEAN } else { PREFERRED };
-    let changed = moves::elect(client, kind, Some(&due), report.tally()).await?;
+    let election =
+        if args.unclean { args.replica.map_or(Election::Unclean, Election::Replica) } else { Election::Preferred };
+    let changed = moves::elect(client, election, Some(&due), report.tally()).await?;
     changed.iter().try_for_each(|partition| report.entry(entry(partition, "elected")))?;
     report.say(format!("elected leaders of {} of {} partitions", changed.len(), due.len()))
+}
+
+/// Shows the log of each replica, and which of them an unclean election of `count` partitions would choose.
+fn show_logs(overview: &Overview, count: usize, named: Option<i32>, report: &Report) -> Result<(), CliError> {
+    let mut rows = Vec::new();
+    for Status { topic, partition, replicas, best, .. } in overview.listed.iter().take(LISTED) {
+        for replica in replicas {
+            let leader = if named.or(*best) == Some(replica.broker) { "yes" } else { "no" };
+            let row = [topic, &partition.to_string(), &replica.broker.to_string(), leader, &replica.state.to_string()];
+            rows.push(row.map(str::to_owned).to_vec());
+        }
+    }
+    report.table(&["TOPIC", "PARTITION", "REPLICA", "ELECT", "LOG"], &rows)?;
+    if count > LISTED {
+        report.say(format!("and {} more partitions", count - LISTED))?;
+    }
+    elections::describe_wait(overview).map_or(Ok(()), |wait| {
+        report.say(format!("warning: {wait}. Electing now loses the records that only those brokers have."))
+    })
 }

@@ -116,7 +116,7 @@ fn give_up(
     };
     let replicas = without_added(&before.replicas);
     let rules = rules(topic, &image.cluster_configs, defaults);
-    let mut isr = without_added(&before.isr);
+    let isr = without_added(&before.isr);
     let may_lead = may_lead(image);
     let holds_all = |replica: &&i32| before.isr.contains(*replica) || before.elr().contains(*replica);
     let holders: Vec<i32> = replicas.iter().filter(holds_all).copied().collect();
@@ -126,16 +126,13 @@ fn give_up(
     if !rules.unclean && (holders.is_empty() || are_added_needed) {
         return Err(ReassignError::UncleanRevert { topic: topic.name.to_string(), partition });
     }
-    if holders.is_empty() {
-        isr = replicas.first().copied().into_iter().collect();
-    }
-    let election = if rules.unclean { Election::Unclean } else { Election::Online };
+    // If no eligible replica is left, the partition has no leader until the logs are compared.
     let goal = Goal {
         replicas: Some(&replicas),
         isr: Some(&isr),
         adding: Some(&[]),
         removing: Some(&[]),
-        ..Goal::elect(election, rules.min_insync_replicas)
+        ..Goal::elect(Election::Online, rules.min_insync_replicas)
     };
     Ok(settle(before, &goal, &may_lead))
 }

@@ -11,13 +11,13 @@ pub(super) const PRODUCER_ID_MARGIN: i64 = 1_000_000_000;
 
 /// The records that take every partition offline, in a new leader epoch.
 ///
-/// The ISR becomes the ELR, so the first of its members that returns with its data leads. Fencing the brokers one by one would
-/// leave only the last of them eligible, and those may be the lost ones.
+/// The ISR may be out of date, so no replica stays eligible, and the logs decide (`log_election`). The exception is a
+/// partition with one replica, which leads when it returns.
 pub fn partition_records(image: &Image) -> Vec<Record> {
     let mut records = Vec::with_capacity(image.partition_count());
     for topic in image.topics() {
         for (partition, before) in (0..).zip(&topic.partitions) {
-            let state = PartitionState {
+            let mut state = PartitionState {
                 leader: PartitionImage::NO_LEADER,
                 leader_epoch: before.leader_epoch.saturating_add(LEADER_EPOCH_MARGIN),
                 partition_epoch: before.partition_epoch.saturating_add(1),
@@ -25,6 +25,9 @@ pub fn partition_records(image: &Image) -> Vec<Record> {
                 elr: eligible(before),
                 ..before.state()
             };
+            if state.replicas.len() > 1 && !state.elr.is_empty() {
+                (state.last_known_elr, state.recovering) = (std::mem::take(&mut state.elr), true);
+            }
             records.push(Record::PartitionChanged { id: topic.id, partition, state });
         }
     }

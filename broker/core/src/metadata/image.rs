@@ -253,6 +253,14 @@ impl Image {
         (names, list_changed)
     }
 
+    /// The ids of the topics that were created, deleted or changed since `before`. For an earlier version of this image, the
+    /// cost is that of the changes since.
+    pub(crate) fn topics_changed_since<'a>(&'a self, before: &'a Image) -> impl Iterator<Item = Uuid> {
+        before.by_id.diff(&self.by_id).map(|change| match change {
+            DiffItem::Add(id, _) | DiffItem::Remove(id, _) | DiffItem::Update { new: (id, _), .. } => *id,
+        })
+    }
+
     /// Replaces or removes a topic, without the totals that the controller keeps.
     #[cfg(test)]
     pub(crate) fn set_topic_for_test(&mut self, name: &str, topic: Option<TopicImage>) {

@@ -9,8 +9,9 @@ use super::tiered;
 
 /// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
 /// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
-/// Generation 3 reads mirrors, and generation 4 tiered storage.
-pub const READS: u16 = 4;
+/// Generation 3 reads mirrors, and generation 4 tiered storage. Generation 5 has no new metadata record, and reports its
+/// logs for elections.
+pub const READS: u16 = 5;
 
 /// A node could not read the change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

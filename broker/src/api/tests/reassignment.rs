@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_broker_core::controller::log_election::{LogEnd, ReplicaState, Report};
 use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::election::{Election, Goal, settle};
 use jackdaw_broker_core::metadata::image::{Configs, PartitionImage};
@@ -13,6 +14,7 @@ use jackdaw_protocol::messages::list_partition_reassignments_request::ListPartit
 use jackdaw_protocol::messages::*;
 use uuid::Uuid;
 
+use crate::control_plane::log_elections;
 use crate::testing::{TestBroker, topic};
 
 type Code = ResponseError;
@@ -28,7 +30,7 @@ impl TestBroker {
 
     /// Brokers 11 to 13, which nobody has ever seen, and a topic on them.
     async fn with_others() -> TestBroker {
-        let broker = TestBroker::start(&[]).await;
+        let broker = TestBroker::start(&[("unclean.leader.election.wait.ms", "0")]).await;
         broker.apply((11..=13).flat_map(register).collect());
         broker.apply(vec![Record::TopicCreated {
             name: "t".to_owned(),
@@ -53,6 +55,14 @@ impl TestBroker {
 
     fn fence(&self, broker: i32) {
         self.apply(vec![Record::BrokerFenced { broker, epoch: far_epoch(broker), defaults: DEFAULTS }]);
+    }
+
+    /// Reports the broker's log of partition 0.
+    fn report_log(&self, broker: i32) {
+        let state = ReplicaState::Intact(LogEnd { last_epoch: Some(0), end_offset: 1 });
+        let report =
+            Report { partition: (Uuid::from_u128(7_000), 0), leader_epoch: self.partition(0).leader_epoch, state };
+        log_elections::report(self.broker(), (broker, far_epoch(broker)), &[report]).unwrap().unwrap();
     }
 
     async fn elect(&self, version: i16, kind: i8, partitions: Option<&[i32]>) -> ElectLeadersResponse {
@@ -149,16 +159,18 @@ async fn an_unclean_election_must_be_asked_for_by_its_name() {
     let unknown = broker.elect(1, 7, Some(&[0])).await;
     assert_eq!((unknown.error_code, codes(&unknown)), (Code::InvalidRequest.code(), vec![(0, 42)]));
     assert_eq!(codes(&broker.elect(0, 7, Some(&[0])).await), [(0, 42)], "version 0 tells it for each partition only");
+    broker.report_log(12);
     assert_eq!(codes(&broker.elect(2, 1, None).await), [(0, 0)]);
     assert_eq!((broker.partition(0).leader, broker.partition(0).is_recovering()), (12, true));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_topic_that_begins_to_allow_unclean_elections_has_a_leader_at_once() {
+async fn a_topic_that_begins_to_allow_unclean_elections_gets_a_leader() {
     let broker = TestBroker::with_others().await;
     broker.fence(12);
     broker.fence(11);
     broker.apply(register(12).to_vec());
+    broker.report_log(12);
     assert_eq!(broker.partition(0).leader, -1);
     let config = AlterableConfig::default()
         .with_name(StrBytes::from_static_str("unclean.leader.election.enable"))
@@ -169,7 +181,12 @@ async fn a_topic_that_begins_to_allow_unclean_elections_has_a_leader_at_once() {
         .with_configs(vec![config]);
     let response = broker.ask(1, IncrementalAlterConfigsRequest::default().with_resources(vec![resource])).await;
     assert_eq!(response.responses[0].error_code, 0);
-    assert_eq!(broker.partition(0).leader, 12);
+    let elected = async {
+        while broker.partition(0).leader != 12 {
+            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(std::time::Duration::from_secs(30), elected).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

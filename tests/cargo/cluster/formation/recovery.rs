@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::{Cluster, ClusterOptions};
 
 use crate::{Producer, expected, numbered, texts};
@@ -103,6 +104,89 @@ fn former_voters_rejoin_only_without_their_old_metadata() {
         assert_eq!(texts(&cluster.read_all("orders", index)), expected(10));
         assert_eq!(texts(&cluster.read_all("single", index)), expected(5));
     }
+}
+
+/// Node 1 has 1 record of `orders`, and metadata in which all replicas are in sync. Nodes 2 and 3 have 50 records, and no
+/// metadata. The quorum is recovered on node 1, which is running.
+fn recovered_from_stale_metadata() -> Cluster {
+    let mut cluster = ClusterOptions::nodes(3).set("min.insync.replicas", 2).start();
+    cluster.jackdaw(&["topic", "create", "orders", "--partitions", "2", "--replication-factor", "3"]);
+    cluster.produce("orders", 0, &numbered(0, 1));
+    cluster.wait_for("node 1 to know the topic", |cluster| cluster.metadata_of(1, None)?.topics.pop());
+    cluster.kill(1);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster.produce("orders", 0, &numbered(1, 49));
+    cluster.kill_all(&[2, 3]);
+    for id in [2, 3] {
+        std::fs::remove_dir_all(cluster.data_dir(id).join("quorum")).unwrap();
+    }
+    recover(&cluster, 1, "--yes").unwrap();
+    cluster.start_node(1);
+    cluster
+}
+
+#[test]
+fn the_longest_log_leads_after_a_recovery_from_stale_metadata() {
+    let mut cluster = recovered_from_stale_metadata();
+    cluster.wait_for("the wait to be logged", |cluster| cluster.said(1).contains("brokers={2, 3}").then_some(()));
+    add_voter(&mut cluster, 2);
+    // A new controller receives the reports again.
+    cluster.restart(1);
+    add_voter(&mut cluster, 3);
+    (0..2).for_each(|index| cluster.wait_isr("orders", index, &[1, 2, 3]));
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(50), "[DATA_LOSS]");
+}
+
+#[test]
+fn an_operator_sees_the_awaited_broker_and_elects_without_it() {
+    let mut cluster = recovered_from_stale_metadata();
+    add_voter(&mut cluster, 2);
+    let elect = |cluster: &Cluster, more: &[&str]| {
+        cluster.try_jackdaw(&[&["topic", "elect", "orders", "--unclean"], more].concat())
+    };
+    let shown = cluster.wait_for("both logs", |cluster| {
+        let shown = elect(cluster, &["--dry-run"]).ok()?;
+        (shown.contains("end offset 50") && !shown.contains("not reported")).then_some(shown)
+    });
+    assert!(shown.contains("2 partitions wait for the logs of broker 3, for another"), "{shown}");
+    let health = Command::new(binary()).args(["cluster", "health", "-b", &cluster.address(1).to_string()]).output();
+    assert!(String::from_utf8(health.unwrap().stdout).unwrap().contains("wait for the logs of broker 3"));
+    assert!(elect(&cluster, &["--yes", "--replica", "3"]).unwrap_err().contains("Replica 3 cannot lead"));
+
+    elect(&cluster, &["--yes", "--partition", "1", "--replica", "1"]).unwrap();
+    elect(&cluster, &["--yes", "--partition", "0"]).unwrap();
+    assert_eq!([0, 1].map(|index| cluster.wait_leader("orders", index, |leader| leader > 0)), [2, 1]);
+    cluster.wait_isr("orders", 0, &[1, 2]);
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(50), "[DATA_LOSS]");
+}
+
+#[test]
+fn the_best_log_leads_when_the_wait_for_a_lost_broker_ends() {
+    let mut cluster = recovered_from_stale_metadata();
+    cluster.configure(1, "recovery.leader.election.wait.ms", 100);
+    cluster.restart(1);
+    assert_eq!(cluster.wait_leader("orders", 0, |leader| leader > 0), 1);
+    cluster.wait_for("the warning", |cluster| cluster.said(1).contains("unclean leader election").then_some(()));
+}
+
+#[test]
+fn an_automatic_unclean_election_waits_for_the_longer_log() {
+    let mut cluster = ClusterOptions::nodes(1).and_brokers(3).set("unclean.leader.election.wait.ms", 600_000).start();
+    (2..=4).for_each(|id| cluster.start_node(id));
+    cluster.create_topic("orders", 1, 4, &[("unclean.leader.election.enable", "true"), ("min.insync.replicas", "1")]);
+    cluster.jackdaw(&["topic", "reassign", "orders", "--replicas", "2,3,4", "--yes"]);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    cluster.produce("orders", 0, &numbered(0, 1));
+    cluster.kill(2);
+    cluster.wait_isr("orders", 0, &[3, 4]);
+    cluster.produce("orders", 0, &numbered(1, 9));
+    cluster.kill(3);
+    cluster.wait_isr("orders", 0, &[4]);
+    cluster.kill(4);
+    cluster.wipe(4);
+    [2, 4, 3].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(10), "[DATA_LOSS]");
 }
 
 #[test]

@@ -62,9 +62,19 @@ pub(super) fn in_sync_replicas(facts: &Facts) -> Vec<Finding> {
                     .with_consequence("Clients can neither produce to them nor consume from them.")
                     .with_fix(
                         "Start the brokers that have their replicas. If those are lost for good, `jackdaw topic elect \
-                     --unclean` elects another replica, and loses the records that it lacks.",
+                     --unclean` elects the best other replica, and loses the records that it lacks.",
                     )
             }
+            ProblemKind::WaitingElections => Finding::new(
+                Severity::Critical,
+                "waiting-elections",
+                "leader elections wait for absent replicas",
+            )
+            .with_consequence("Records that only those replicas have are lost if another one is elected.")
+            .with_fix(
+                "Start those brokers. If they are lost for good, `jackdaw topic elect --unclean` elects the best \
+                         of the other logs; with --dry-run it shows them.",
+            ),
             ProblemKind::UnderMinIsr => {
                 Finding::new(Severity::Critical, "under-min-isr", "partitions are under min.insync.replicas")
                     .with_consequence("Producers with acks=all get NOT_ENOUGH_REPLICAS.")

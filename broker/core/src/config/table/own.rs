@@ -101,6 +101,26 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          durable with one sync. 0 disables the journal: each partition is then synced separately.",
     ),
     row(
+        "recovery.leader.election.wait.ms",
+        Long,
+        Some("1800000"),
+        Check::Range(0, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. After jackdaw cluster recover, how long a partition waits for the logs of absent replicas once one \
+         replica could lead. The replica with the best log then leads, and records that only absent replicas have are lost.",
+    ),
+    row(
+        "unclean.leader.election.wait.ms",
+        Long,
+        Some("5000"),
+        Check::Range(0, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. With unclean.leader.election.enable, how long a partition waits for the logs of absent replicas once \
+         one replica could lead. The replica with the best log then leads.",
+    ),
+    row(
         "log.write.caching",
         Boolean,
         Some("false"),

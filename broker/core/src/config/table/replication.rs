@@ -198,7 +198,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ReadOnly,
-        "Has no effect: where allowed, an unclean election happens as soon as no other replica is left.",
+        "Has no effect: where allowed, an unclean election happens after unclean.leader.election.wait.ms at most.",
     )
     .internal(),
 ];

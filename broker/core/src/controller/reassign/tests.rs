@@ -128,7 +128,7 @@ fn giving_up_does_not_lose_what_only_the_new_replicas_hold() {
     cluster.unfence(1);
     cluster.reassign("t", None).unwrap();
     let after = cluster.partition("t", 0);
-    assert_eq!((&*after.replicas, &*after.isr, after.leader), ([1, 2].as_slice(), [1].as_slice(), 1));
+    assert_eq!((&*after.replicas, &*after.isr, after.leader), ([1, 2].as_slice(), [].as_slice(), -1), "logs decide");
 }
 
 #[test]

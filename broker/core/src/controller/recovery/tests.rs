@@ -11,12 +11,11 @@ fn recovered() -> Cluster {
 }
 
 #[test]
-fn any_former_in_sync_replica_leads_and_no_other() {
-    for (survivor, leaders) in [(1, [1, 1]), (2, [2, 2]), (3, [3, PartitionImage::NO_LEADER])] {
-        let mut cluster = recovered();
-        cluster.unfence(survivor);
-        assert_eq!([0, 1].map(|index| cluster.partition("t", index).leader), leaders);
-    }
+fn no_replica_leads_by_the_recovered_isr() {
+    let mut cluster = recovered();
+    (1..=3).for_each(|broker| cluster.unfence(broker));
+    assert_eq!([0, 1].map(|index| cluster.partition("t", index).leader), [PartitionImage::NO_LEADER; 2]);
+    assert_eq!(cluster.partition("t", 1).last_known_elr(), [1, 2]);
 }
 
 #[test]

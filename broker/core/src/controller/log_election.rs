@@ -1,0 +1,298 @@
+//! Elections by log (KIP-966's unclean recovery): when the metadata cannot vouch for a replica, the best log leads. Pure.
+//!
+//! Brokers report their logs of all partitions that have no leader. The active controller keeps the reports in memory,
+//! waits for absent replicas, and elects with an ordinary record that every release applies. A new controller receives
+//! the reports again, and its wait starts over.
+//!
+//! - `report`: what a broker reports. `leaderless`: the partitions that have no leader.
+//! - `choice`: which log is the best, and which replicas are awaited.
+//! - `deferral`: keeps other records from electing a replica without this comparison.
+
+mod choice;
+mod deferral;
+mod leaderless;
+mod report;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+pub use choice::{Policy, Replica, awaits_recovery};
+pub use deferral::defer_unclean_elections;
+pub use leaderless::{Leaderless, PartitionId};
+pub use report::{LogEnd, ReplicaState, Report, decode_reports, encode_reports};
+
+use super::leaders::{ELECTIONS_PER_PASS, ElectError};
+use super::registration::{BrokerEpochError, check_epoch};
+use crate::config::Config;
+use crate::metadata::election::{Election, Goal, least, rules, settle};
+use crate::metadata::image::{Image, PartitionImage, TopicImage};
+use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
+use choice::Choice;
+
+/// The generation (`record_versions::READS`) from which brokers report their logs.
+const REPORTS_SINCE: u16 = 5;
+
+/// The controller's settings for these elections.
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    /// `unclean.leader.election.wait.ms`
+    pub unclean_wait: Duration,
+    /// `recovery.leader.election.wait.ms`
+    pub recovery_wait: Duration,
+    /// The defaults of topics.
+    pub defaults: ElectionDefaults,
+}
+
+impl Settings {
+    /// The settings of this node.
+    pub fn of(config: &Config) -> Settings {
+        let wait = |name| config.get(name).and_then(|ms| ms.trim().parse().ok());
+        let wait = |name| wait(name).map_or(Duration::MAX, Duration::from_millis);
+        Settings {
+            unclean_wait: wait("unclean.leader.election.wait.ms"),
+            recovery_wait: wait("recovery.leader.election.wait.ms"),
+            defaults: super::election_defaults(config),
+        }
+    }
+}
+
+/// The state of the election of one partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Status {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+    /// When a leader is elected.
+    pub policy: Policy,
+    /// The registered replicas, in the order of the assignment.
+    pub replicas: Vec<Replica>,
+    /// The active replica with the best log.
+    pub best: Option<i32>,
+    /// The replicas whose logs are unknown and could be better.
+    pub awaited: Vec<i32>,
+    /// The time until `best` is elected without them; none if that needs an operator.
+    pub remaining_ms: Option<u64>,
+}
+
+/// The elections of all partitions that have no leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Overview {
+    /// The number of partitions that get a leader once the `awaited` brokers have reported their logs.
+    pub waiting: usize,
+    /// The brokers that those partitions wait for.
+    pub awaited: BTreeSet<i32>,
+    /// The shortest time until one of them is elected without these brokers.
+    pub remaining_ms: Option<u64>,
+    /// The first partitions, including those that need an operator.
+    pub listed: Vec<Status>,
+}
+
+/// A decided election.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Elected {
+    /// The record to commit.
+    pub record: Record,
+    /// The new leader.
+    pub leader: i32,
+    /// Whether the leader may lack acknowledged records.
+    pub is_unclean: bool,
+    /// What the decision was based on.
+    pub status: Status,
+}
+
+/// Why an operator's election chose no leader.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum OverrideError {
+    /// The partition is unknown, has a leader, or has no replica that can lead.
+    #[error(transparent)]
+    Elect(#[from] ElectError),
+    /// An active replica, which may have the best log, has not reported it.
+    #[error(
+        "Broker {0} is active, but has not reported its log. Retry, or choose the leader with `jackdaw topic elect \
+         --unclean --replica`."
+    )]
+    NotReported(i32),
+    /// The named broker has no replica.
+    #[error("Broker {0} is not a registered replica of the partition.")]
+    NotAReplica(i32),
+    /// The named replica cannot serve the partition.
+    #[error("Replica {0} cannot lead: {1}.")]
+    CannotLead(i32, ReplicaState),
+}
+
+/// What the controller has learned about a partition in its current leader epoch.
+#[derive(Default)]
+struct Pending {
+    /// Each with the broker and its epoch.
+    reports: Vec<(i32, i64, ReplicaState)>,
+    /// Since when some replica could lead. The wait starts then, so a cluster that was down does not use it up.
+    electable_since: Option<Duration>,
+}
+
+/// The controller's side of elections by log. Times are those of the monotonic clock.
+#[derive(Default)]
+pub struct LogElections {
+    pending: Leaderless<Pending>,
+}
+
+impl LogElections {
+    /// Follows the metadata. Returns whether a partition has no leader.
+    pub fn follow(&mut self, image: &Image) -> bool {
+        self.pending.follow(image);
+        !self.pending.is_empty()
+    }
+
+    /// Stores a broker's reports. One of an earlier leader epoch is ignored, because the log may have changed since.
+    ///
+    /// # Errors
+    /// The broker is not registered with this epoch.
+    pub fn report(
+        &mut self,
+        image: &Image,
+        broker: i32,
+        epoch: i64,
+        reports: &[Report],
+    ) -> Result<(), BrokerEpochError> {
+        check_epoch(image, broker, epoch)?;
+        self.pending.follow(image);
+        for report in reports {
+            if let Some(pending) = self.pending.in_epoch(report.partition, report.leader_epoch) {
+                pending.reports.retain(|(other, other_epoch, _)| *other != broker || *other_epoch > epoch);
+                pending.reports.push((broker, epoch, report.state));
+            }
+        }
+        Ok(())
+    }
+
+    /// The elections that are due, at most [`ELECTIONS_PER_PASS`].
+    pub fn due(&mut self, image: &Image, now: Duration, settings: &Settings) -> Vec<Elected> {
+        self.pending.follow(image);
+        let (settings, mut elected) = (Settings { defaults: least(image, settings.defaults), ..*settings }, Vec::new());
+        for (id, pending) in self.pending.iter_mut() {
+            let Some(case) = Case::new(image, id, pending, &settings) else { continue };
+            pending.electable_since = case.choice.best.map(|_| pending.electable_since.unwrap_or(now));
+            if elected.len() < ELECTIONS_PER_PASS
+                && case.remaining(pending, now) == Some(Duration::ZERO)
+                && let Some(best) = case.choice.best
+            {
+                elected.extend(case.elect(best));
+            }
+        }
+        elected
+    }
+
+    /// The election that an operator requests: of `named`, or else of the best active replica, without waiting for absent ones.
+    ///
+    /// # Errors
+    /// No leader is elected.
+    pub fn elect_now(
+        &mut self,
+        image: &Image,
+        (topic, partition): (&str, i32),
+        named: Option<i32>,
+        settings: &Settings,
+    ) -> Result<Elected, OverrideError> {
+        self.pending.follow(image);
+        let known = image.topic(topic).ok_or_else(|| ElectError::UnknownTopic(topic.to_owned()))?;
+        let id = (known.id, partition);
+        locate(image, id).ok_or_else(|| ElectError::UnknownPartition { topic: topic.to_owned(), partition })?;
+        let settings = Settings { defaults: least(image, settings.defaults), ..*settings };
+        let case = self.pending.get(id).and_then(|pending| Case::new(image, id, pending, &settings));
+        let case = case.ok_or(ElectError::NotNeeded)?;
+        let leader = case.choice.for_operator(named)?;
+        Ok(case.elect(leader).ok_or(ElectError::NobodyEligible)?)
+    }
+
+    /// The state of the elections of the partitions that `is_wanted` selects, listing at most `limit` of them.
+    pub fn overview(
+        &mut self,
+        image: &Image,
+        now: Duration,
+        settings: &Settings,
+        limit: usize,
+        is_wanted: impl Fn(&str, i32) -> bool,
+    ) -> Overview {
+        self.pending.follow(image);
+        let mut overview = Overview::default();
+        for (id, pending) in self.pending.iter_mut() {
+            let Some(case) = Case::new(image, id, pending, settings) else { continue };
+            if !is_wanted(&case.topic.name, id.1) {
+                continue;
+            }
+            let remaining_ms = case.remaining(pending, now).map(|left| left.as_millis().try_into().unwrap_or(u64::MAX));
+            if case.choice.policy != Policy::Operator && !case.choice.awaited.is_empty() {
+                overview.waiting += 1;
+                overview.awaited.extend(&case.choice.awaited);
+                overview.remaining_ms = overview.remaining_ms.into_iter().chain(remaining_ms).min();
+            }
+            if overview.listed.len() < limit {
+                overview.listed.push(Status { remaining_ms, ..case.status() });
+            }
+        }
+        overview
+    }
+}
+
+/// One partition without a leader, and the comparison of its replicas.
+struct Case<'a> {
+    topic: &'a TopicImage,
+    index: i32,
+    partition: &'a PartitionImage,
+    min_insync_replicas: i32,
+    choice: Choice,
+}
+
+impl<'a> Case<'a> {
+    fn new(image: &'a Image, id: PartitionId, pending: &Pending, settings: &Settings) -> Option<Case<'a>> {
+        let (topic, partition) = locate(image, id).filter(|(_, it)| it.leader == PartitionImage::NO_LEADER)?;
+        let rules = rules(topic, &image.cluster_configs, settings.defaults);
+        // An unregistered broker has left the cluster, so it is not awaited.
+        let replica = |&broker: &i32| {
+            let known = image.brokers.get(&broker)?;
+            let current = (broker, known.registration.epoch);
+            let state = match pending.reports.iter().find(|(broker, epoch, _)| (*broker, *epoch) == current) {
+                _ if !known.is_active() => ReplicaState::Absent,
+                Some((.., state)) => *state,
+                None if known.registration.reads < REPORTS_SINCE => ReplicaState::EarlierRelease,
+                None => ReplicaState::NotReported,
+            };
+            Some(Replica { broker, state })
+        };
+        let replicas = partition.replicas.iter().filter_map(replica).collect();
+        let choice = Choice::new(partition, replicas, rules.unclean, settings);
+        Some(Case { topic, index: id.1, partition, min_insync_replicas: rules.min_insync_replicas, choice })
+    }
+
+    /// The time until the best replica is elected; none if waiting does not elect it.
+    fn remaining(&self, pending: &Pending, now: Duration) -> Option<Duration> {
+        let waited = pending.electable_since.map_or(Duration::ZERO, |since| now.saturating_sub(since));
+        self.choice.wait.map(|wait| wait.saturating_sub(waited))
+    }
+
+    fn status(&self) -> Status {
+        let Choice { policy, replicas, best, awaited, .. } = self.choice.clone();
+        let (topic, partition) = (self.topic.name.to_string(), self.index);
+        Status { topic, partition, policy, replicas, best, awaited, remaining_ms: None }
+    }
+
+    fn elect(&self, leader: i32) -> Option<Elected> {
+        let goal = Goal::elect(Election::Unclean, self.min_insync_replicas);
+        let after = settle(self.partition, &goal, &|replica| replica == leader).filter(|it| it.leader == leader)?;
+        let is_eligible = self.partition.isr.iter().chain(self.partition.elr()).any(|replica| *replica == leader);
+        let is_unclean = !is_eligible && !self.choice.loses_nothing(leader);
+        let state = PartitionState { recovering: is_unclean, ..after.state() };
+        let record = Record::PartitionChanged { id: self.topic.id, partition: self.index, state };
+        Some(Elected { record, leader, is_unclean, status: self.status() })
+    }
+}
+
+fn locate(image: &Image, (id, index): PartitionId) -> Option<(&TopicImage, &PartitionImage)> {
+    let topic = image.topic_by_id(id)?;
+    Some((topic, topic.partitions.get(usize::try_from(index).ok()?)?))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,173 @@
+//! Compares the logs of one partition: which is the best, which replicas are awaited, and for how long.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::report::{LogEnd, ReplicaState};
+use super::{OverrideError, Settings};
+use crate::controller::leaders::ElectError;
+use crate::metadata::image::PartitionImage;
+
+/// When a partition without an active eligible replica gets a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Policy {
+    /// After `jackdaw cluster recover`: when all replicas have reported, or after `recovery.leader.election.wait.ms`.
+    Recovery,
+    /// With `unclean.leader.election.enable`: the same, or after `unclean.leader.election.wait.ms`.
+    Unclean,
+    /// Every eligible replica may have lost records in a crash: when all replicas have reported.
+    AllReplicas,
+    /// When an eligible replica returns, or an operator requests it.
+    Operator,
+}
+
+/// A replica and its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replica {
+    /// The broker's id.
+    pub broker: i32,
+    /// What is known about its log.
+    #[serde(flatten)]
+    pub state: ReplicaState,
+}
+
+/// Whether `jackdaw cluster recover` has left the partition to be elected by log. Its last known ELR is then the ISR and the
+/// ELR of the recovered metadata.
+pub fn awaits_recovery(partition: &PartitionImage) -> bool {
+    has_no_eligible(partition) && partition.is_recovering()
+}
+
+fn has_no_eligible(partition: &PartitionImage) -> bool {
+    partition.isr.is_empty() && partition.elr().is_empty()
+}
+
+impl Policy {
+    fn of(partition: &PartitionImage, allows_unclean: bool) -> Policy {
+        // A broker that returns without its disk is not in the last known ELR: that disk may only need to be mounted.
+        let is_known = |replica| partition.last_known_elr().contains(replica) || partition.adding().contains(replica);
+        if awaits_recovery(partition) {
+            Policy::Recovery
+        } else if allows_unclean {
+            Policy::Unclean
+        } else if has_no_eligible(partition) && partition.replicas.iter().all(is_known) {
+            Policy::AllReplicas
+        } else {
+            Policy::Operator
+        }
+    }
+
+    /// Whether a replica in this state may yet turn out to have the best log.
+    fn awaits(self, state: ReplicaState) -> bool {
+        match state {
+            ReplicaState::Intact(_) | ReplicaState::Recreated => false,
+            ReplicaState::Absent | ReplicaState::NotReported => true,
+            // These need an operator, which takes longer than a topic that prefers availability waits.
+            ReplicaState::Corrupt(_) | ReplicaState::Offline | ReplicaState::EarlierRelease => self != Policy::Unclean,
+        }
+    }
+}
+
+/// The result of comparing the replicas of a partition.
+#[derive(Clone, Debug)]
+pub(super) struct Choice {
+    pub(super) policy: Policy,
+    pub(super) replicas: Vec<Replica>,
+    pub(super) best: Option<i32>,
+    pub(super) awaited: Vec<i32>,
+    /// How long to wait before `best` is elected; none if only another report or an operator leads to an election.
+    pub(super) wait: Option<Duration>,
+}
+
+impl Choice {
+    pub(super) fn new(
+        partition: &PartitionImage,
+        replicas: Vec<Replica>,
+        allows_unclean: bool,
+        settings: &Settings,
+    ) -> Choice {
+        let policy = Policy::of(partition, allows_unclean);
+        let best = best(&replicas, partition.last_known_elr());
+        let awaited: Vec<i32> = replicas.iter().filter(|it| policy.awaits(it.state)).map(|it| it.broker).collect();
+        let wait = best.and_then(|best| match policy {
+            Policy::Operator => None,
+            Policy::Recovery if !allows_unclean && !is_vouched_for(best, &replicas, partition.last_known_elr()) => None,
+            _ if awaited.is_empty() => Some(Duration::ZERO),
+            Policy::Recovery => Some(settings.recovery_wait),
+            Policy::Unclean => Some(settings.unclean_wait),
+            Policy::AllReplicas => None,
+        });
+        Choice { policy, best: best.map(|best| best.broker), replicas, awaited, wait }
+    }
+
+    /// The leader of an operator's election. A corrupt log leads only if it is named, or if no other log is available.
+    pub(super) fn for_operator(&self, named: Option<i32>) -> Result<i32, OverrideError> {
+        if let Some(named) = named {
+            let replica =
+                self.replicas.iter().find(|it| it.broker == named).ok_or(OverrideError::NotAReplica(named))?;
+            return match replica.state {
+                ReplicaState::NotReported => Err(OverrideError::NotReported(named)),
+                ReplicaState::Absent | ReplicaState::Offline => Err(OverrideError::CannotLead(named, replica.state)),
+                _ => Ok(named),
+            };
+        }
+        if let Some(silent) = self.replicas.iter().find(|it| it.state == ReplicaState::NotReported) {
+            return Err(OverrideError::NotReported(silent.broker));
+        }
+        let corrupt = self.replicas.iter().filter_map(|it| match it.state {
+            ReplicaState::Corrupt(end) => Some((*it, end)),
+            _ => None,
+        });
+        let leader = self.best.or_else(|| furthest(corrupt).map(|replica| replica.broker));
+        Ok(leader.ok_or(ElectError::NobodyEligible)?)
+    }
+
+    /// Whether the election of `leader` is no sign of a loss: all logs were compared, and they either have what the recovered
+    /// metadata expects, or were never written.
+    pub(super) fn loses_nothing(&self, leader: i32) -> bool {
+        let is_complete = self.awaited.is_empty() && self.wait.is_some() && self.best == Some(leader);
+        match self.policy {
+            Policy::Recovery => is_complete,
+            Policy::AllReplicas => is_complete && self.replicas.iter().all(|it| is_empty(it.state)),
+            Policy::Unclean | Policy::Operator => false,
+        }
+    }
+}
+
+fn is_empty(state: ReplicaState) -> bool {
+    matches!(state, ReplicaState::Recreated | ReplicaState::Intact(LogEnd { end_offset: 0, .. }))
+}
+
+/// The replica with the best log. An unknown log of an earlier release is better only than an empty one. Among equal logs
+/// the first of the assignment wins, so leadership stays balanced.
+fn best(replicas: &[Replica], last_known_elr: &[i32]) -> Option<Replica> {
+    let written = replicas.iter().filter_map(|it| match it.state {
+        ReplicaState::Intact(end) if end.end_offset > 0 => Some((*it, end)),
+        _ => None,
+    });
+    let unknown = replicas.iter().filter(|it| it.state == ReplicaState::EarlierRelease);
+    furthest(written)
+        .or_else(|| unknown.min_by_key(|it| !last_known_elr.contains(&it.broker)).copied())
+        .or_else(|| replicas.iter().find(|it| is_empty(it.state)).copied())
+}
+
+/// The log with the latest leader epoch, and then the largest end offset: a longer log of an earlier epoch ends with records
+/// that the later leader did not have. A log whose records are all deleted has no epoch, and competes by its end offset.
+fn furthest(logs: impl DoubleEndedIterator<Item = (Replica, LogEnd)> + Clone) -> Option<Replica> {
+    let of_kind = |has_epoch: bool| {
+        let logs = logs.clone().filter(|(_, end)| end.last_epoch.is_some() == has_epoch);
+        logs.rev().max_by_key(|(_, end)| (end.last_epoch, end.end_offset))
+    };
+    [of_kind(false), of_kind(true)].into_iter().flatten().max_by_key(|(_, end)| end.end_offset).map(|(it, _)| it)
+}
+
+/// Whether `best` is at least as good as the surviving log of a replica that was eligible. If no such log is among those
+/// compared, acknowledged records are known to be at risk, and an operator decides.
+fn is_vouched_for(best: Replica, replicas: &[Replica], eligible: &[i32]) -> bool {
+    replicas.iter().filter(|it| eligible.contains(&it.broker)).any(|it| match it.state {
+        ReplicaState::Intact(end) => end.end_offset > 0 || is_empty(best.state),
+        ReplicaState::EarlierRelease => it.broker == best.broker,
+        _ => false,
+    })
+}

@@ -1,0 +1,126 @@
+//! What a broker reports about its log of a partition without a leader, and the encoding of that.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::leaderless::PartitionId;
+
+/// The topic id, the index, the leader epoch, the kind of state, the last epoch, and the end offset.
+const REPORT_BYTES: usize = 16 + 4 + 4 + 1 + 4 + 8;
+
+const INTACT: u8 = 0;
+const RECREATED: u8 = 1;
+const CORRUPT: u8 = 2;
+const OFFLINE: u8 = 3;
+
+/// Where a log ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogEnd {
+    /// The leader epoch of the last record; none if the log has no record with an epoch.
+    pub last_epoch: Option<i32>,
+    /// The log end offset.
+    pub end_offset: i64,
+}
+
+/// What is known about a replica's log. A broker reports one of the first four.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "state", rename_all = "kebab-case")]
+pub enum ReplicaState {
+    /// The log is open and readable.
+    Intact(LogEnd),
+    /// The log was missing at startup and is empty now, which is no evidence that the partition was empty.
+    Recreated,
+    /// The log has unreadable records, and accepts no appends.
+    Corrupt(LogEnd),
+    /// Its log directory has failed or is missing.
+    Offline,
+    /// The broker is active, but has not reported in this broker epoch and leader epoch.
+    NotReported,
+    /// The broker is fenced or shutting down.
+    Absent,
+    /// The broker is active, and its release does not report logs.
+    EarlierRelease,
+}
+
+impl fmt::Display for LogEnd {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "end offset {}", self.end_offset)?;
+        self.last_epoch.map_or(Ok(()), |epoch| write!(out, " in leader epoch {epoch}"))
+    }
+}
+
+impl fmt::Display for ReplicaState {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ReplicaState::Intact(end) => write!(out, "{end}"),
+            ReplicaState::Recreated => out.write_str("the log was missing, and is empty"),
+            ReplicaState::Corrupt(end) => write!(out, "the log is corrupt, with {end}"),
+            ReplicaState::Offline => out.write_str("the log is offline"),
+            ReplicaState::NotReported => out.write_str("the log is not reported yet"),
+            ReplicaState::Absent => out.write_str("the broker is fenced or shutting down"),
+            ReplicaState::EarlierRelease => out.write_str("the broker's release does not report logs"),
+        }
+    }
+}
+
+/// A broker's report about one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// The partition.
+    pub partition: PartitionId,
+    /// The leader epoch in which the broker knows it to have no leader.
+    pub leader_epoch: i32,
+    /// The state of its log.
+    pub state: ReplicaState,
+}
+
+/// The reports as bytes. States that only the controller derives are left out.
+pub fn encode_reports(reports: &[Report]) -> Vec<u8> {
+    const NONE: LogEnd = LogEnd { last_epoch: None, end_offset: 0 };
+    let mut bytes = Vec::with_capacity(reports.len() * REPORT_BYTES);
+    for report in reports {
+        let (kind, end) = match report.state {
+            ReplicaState::Intact(end) => (INTACT, end),
+            ReplicaState::Recreated => (RECREATED, NONE),
+            ReplicaState::Corrupt(end) => (CORRUPT, end),
+            ReplicaState::Offline => (OFFLINE, NONE),
+            ReplicaState::NotReported | ReplicaState::Absent | ReplicaState::EarlierRelease => continue,
+        };
+        bytes.extend(report.partition.0.as_bytes());
+        bytes.extend(report.partition.1.to_be_bytes());
+        bytes.extend(report.leader_epoch.to_be_bytes());
+        bytes.push(kind);
+        bytes.extend(end.last_epoch.unwrap_or(-1).to_be_bytes());
+        bytes.extend(end.end_offset.to_be_bytes());
+    }
+    bytes
+}
+
+/// The reports of [`encode_reports`]. An incomplete one, or one with a state of a later release, is left out.
+pub fn decode_reports(bytes: &[u8]) -> Vec<Report> {
+    bytes.chunks_exact(REPORT_BYTES).filter_map(decode).collect()
+}
+
+fn decode(mut bytes: &[u8]) -> Option<Report> {
+    let input = &mut bytes;
+    let partition = (Uuid::from_bytes(take(input)?), i32::from_be_bytes(take(input)?));
+    let (leader_epoch, [kind]) = (i32::from_be_bytes(take(input)?), take(input)?);
+    let last_epoch = Some(i32::from_be_bytes(take(input)?)).filter(|epoch| *epoch >= 0);
+    let end = LogEnd { last_epoch, end_offset: i64::from_be_bytes(take(input)?) };
+    let state = match kind {
+        INTACT => ReplicaState::Intact(end),
+        RECREATED => ReplicaState::Recreated,
+        CORRUPT => ReplicaState::Corrupt(end),
+        OFFLINE => ReplicaState::Offline,
+        _ => return None,
+    };
+    Some(Report { partition, leader_epoch, state })
+}
+
+fn take<const N: usize>(input: &mut &[u8]) -> Option<[u8; N]> {
+    let (first, rest) = input.split_first_chunk()?;
+    *input = rest;
+    Some(*first)
+}

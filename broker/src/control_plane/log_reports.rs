@@ -1,0 +1,152 @@
+//! Reports this broker's logs of partitions without a leader to the active controller, which compares them
+//! (`controller::log_election`). While every partition has a leader, it sends nothing.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use jackdaw_broker_core::controller::log_election::{
+    Leaderless, LogEnd, PartitionId, ReplicaState, Report, awaits_recovery, encode_reports,
+};
+use jackdaw_protocol::extensions::LOG_REPORTS_TAG;
+use jackdaw_protocol::messages::{AlterPartitionRequest, BrokerId};
+use tokio::sync::Notify;
+
+use super::call::call_controller;
+use crate::broker::Broker;
+use crate::topics::{FindError, Topic};
+
+/// The time between two checks of the logs, and of whether the controller still has their reports.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The least time between two checks, however often the metadata changes.
+const PAUSE: Duration = Duration::from_millis(20);
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// ISR changes share the connection, so one request stays small.
+const REPORTS_PER_REQUEST: usize = 2_000;
+
+/// The partitions that await their election after a recovery of the quorum, and whose logs are not on this broker's disks.
+/// Must be called before the logs are hosted, which recreates those empty.
+pub(crate) fn missing_logs(broker: &Broker) -> HashSet<PartitionId> {
+    let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
+    let mut missing = HashSet::new();
+    for topic in catalog.image().topics() {
+        let awaiting =
+            (0..).zip(&topic.partitions).filter(|(_, it)| awaits_recovery(it) && it.replicas.contains(&node));
+        missing.extend(awaiting.map(|(index, _)| (topic.id, index)));
+    }
+    if missing.is_empty() {
+        return missing;
+    }
+    for log in broker.flushers().iter().flat_map(|flusher| flusher.dir().logs()) {
+        // A log from before topic ids has none.
+        let topic = catalog.image().topic(log.topic()).filter(|it| it.id == log.topic_id() || log.topic_id().is_nil());
+        if let Some(topic) = topic {
+            missing.remove(&(topic.id, log.partition()));
+        }
+    }
+    missing
+}
+
+/// Runs until its task is dropped. `missing` is the result of [`missing_logs`].
+pub(crate) async fn run(broker: Arc<Broker>, missing: HashSet<PartitionId>) {
+    let published = Arc::new(Notify::new());
+    let listener = published.clone();
+    broker.topics.on_publish(Arc::new(move |_| listener.notify_one()));
+    let mut reporter = Reporter { broker, missing, sent: Leaderless::default(), session: None };
+    loop {
+        if reporter.round().await {
+            let _ = tokio::time::timeout(INTERVAL, published.notified()).await;
+        } else {
+            published.notified().await;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+struct Reporter {
+    broker: Arc<Broker>,
+    missing: HashSet<PartitionId>,
+    /// What the controller has accepted.
+    sent: Leaderless<Option<ReplicaState>>,
+    /// The broker epoch and the controller's term of those reports.
+    session: Option<(i64, Bytes)>,
+}
+
+impl Reporter {
+    /// Sends the reports that the controller lacks. Returns whether this broker has a replica without a leader.
+    async fn round(&mut self) -> bool {
+        let (registry, broker) = (self.broker.topics.registry(), self.broker.clone());
+        self.sent.follow(&registry.image);
+        if self.sent.is_empty() {
+            return false;
+        }
+        let (node, epoch) = (broker.node_id(), broker.lifecycle.epoch());
+        let (mut has_replica, mut reports) = (false, Vec::new());
+        broker.blocking(|| {
+            for (id, sent) in self.sent.iter_mut() {
+                let Some(topic) = registry.topic_by_id(id.0) else { continue };
+                let partition = topic.image.partitions.get(id.1 as usize);
+                let Some(partition) = partition.filter(|it| it.replicas.contains(&node)) else { continue };
+                has_replica = true;
+                if let Some(state) = state_of(topic, id.1, self.missing.contains(&id)).filter(|it| Some(*it) != *sent) {
+                    reports.push(Report { partition: id, leader_epoch: partition.leader_epoch, state });
+                }
+            }
+        });
+        // The registration can change which logs are hosted, so it has to be published first.
+        if has_replica && registry.image.broker_of_epoch(node, epoch).is_some() {
+            // Without reports, the request still shows whether another controller is active.
+            for batch in reports.chunks(REPORTS_PER_REQUEST).chain(reports.is_empty().then_some(&[][..])) {
+                if !self.send(epoch, batch).await {
+                    break;
+                }
+            }
+        }
+        has_replica
+    }
+
+    /// Returns whether the controller has accepted the reports. One of an earlier release ignores them.
+    async fn send(&mut self, epoch: i64, reports: &[Report]) -> bool {
+        let request = AlterPartitionRequest::default()
+            .with_broker_id(BrokerId(self.broker.node_id()))
+            .with_broker_epoch(epoch)
+            .with_unknown_tagged_field(LOG_REPORTS_TAG, encode_reports(reports).into());
+        let response = call_controller(&self.broker, &request, TIMEOUT).await;
+        let Some(term) = response.ok().and_then(|mut it| it.unknown_tagged_fields.remove(&LOG_REPORTS_TAG)) else {
+            return false;
+        };
+        let session = Some((epoch, term));
+        if self.session != session {
+            self.session = session;
+            self.sent.iter_mut().for_each(|(_, sent)| *sent = None);
+        }
+        for report in reports {
+            if let Some(sent) = self.sent.in_epoch(report.partition, report.leader_epoch) {
+                *sent = Some(report.state);
+            }
+        }
+        true
+    }
+}
+
+/// The state of this broker's log; none while it is unknown, because the log is being created or a write holds its lock.
+fn state_of(topic: &Topic, index: i32, was_missing: bool) -> Option<ReplicaState> {
+    let partition = match topic.partition(index) {
+        Ok(partition) if partition.flusher().dir().is_online() => partition,
+        Ok(_) | Err(FindError::Offline) => return Some(ReplicaState::Offline),
+        Err(_) => return None,
+    };
+    let log = partition.log();
+    if !log.is_unlocked_within(Duration::ZERO) {
+        return None;
+    }
+    let end_offset = log.log_end_offset();
+    // Not the latest epoch, in which nothing may have been written.
+    let end = LogEnd { last_epoch: log.epoch_at(end_offset - 1).filter(|epoch| *epoch >= 0), end_offset };
+    Some(match log.quarantine() {
+        Some(_) => ReplicaState::Corrupt(end),
+        None if was_missing && end_offset == 0 => ReplicaState::Recreated,
+        None => ReplicaState::Intact(end),
+    })
+}
