@@ -120,7 +120,7 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
     }
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let now_ms = u64::try_from(now.as_millis()).unwrap_or_default();
-    recovery.finish(commands(&mut metadata, node)?, now_ms).map_err(failed)?;
+    recovery.finish(commands(&mut metadata, node, now_ms.cast_signed())?, now_ms).map_err(failed)?;
     let done = format!(
         "node {node} is now the only voter. Start it. Then, on each other controller, delete quorum/, start it, and run \
          `jackdaw cluster add-voter`. Then start the brokers; `jackdaw cluster health` shows which are awaited"
@@ -155,10 +155,12 @@ async fn check_stopped(survivor: &Survivor) -> Result<(), CliError> {
 }
 
 /// The commands to append, each checked against the recovered metadata.
-fn commands(metadata: &mut MetadataMachine, node: i32) -> Result<Vec<Command>, CliError> {
+fn commands(metadata: &mut MetadataMachine, node: i32, now_ms: i64) -> Result<Vec<Command>, CliError> {
     let catalog = metadata.catalog();
     let image = catalog.image();
-    let (partitions, mut cluster) = (recovery::partition_records(image), recovery::cluster_records(image, node));
+    let (mut partitions, mut cluster) = (recovery::partition_records(image), recovery::cluster_records(image, node));
+    recovery::skip_by_clock(&mut partitions, now_ms);
+    recovery::skip_by_clock(&mut cluster, now_ms);
     // The bucket may have records that this metadata does not list, which the sweeper would delete. Another token fences
     // the cluster until an operator decides.
     if !image.tiered.owner.token.is_nil() {

@@ -8,6 +8,14 @@ use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 pub(super) const LEADER_EPOCH_MARGIN: i32 = 100_000;
 /// Producer ids that are skipped, because the lost quorum may have allocated them.
 pub(super) const PRODUCER_ID_MARGIN: i64 = 1_000_000_000;
+/// The start of 2025, from which [`skip_by_clock`] counts.
+const CLOCK_START_MS: i64 = 1_735_689_600_000;
+/// An epoch that is ahead of the clock already advances by one for this many seconds, so that many recoveries fit into 31 bits.
+const SECONDS_PER_EPOCH_AHEAD: i64 = 16;
+/// Each topic adds up to this much, so that a mirror and its source that are recovered together do not share epochs.
+const EPOCH_SPREAD: u128 = 1 << 14;
+/// The clock raises no epoch above this, which leaves enough for elections and for mirrors of the topic.
+const CLOCK_EPOCH_MAX: i64 = i32::MAX as i64 - (1 << 28);
 
 /// The records that take every partition offline, in a new leader epoch.
 ///
@@ -43,6 +51,25 @@ pub fn cluster_records(image: &Image, node: i32) -> Vec<Record> {
         unfenced.map(|(id, known)| Record::BrokerFenced { broker: *id, epoch: known.registration.epoch, defaults });
     let next = image.next_producer_id.saturating_add(PRODUCER_ID_MARGIN);
     fenced.chain([Record::ProducerIdsAllocated { broker: node, next }]).collect()
+}
+
+/// Advances the leader epochs and producer ids in the records of a recovery or a restore by the wall clock. A fixed margin
+/// would give a second recovery from the same copy those of the first, which the logs and the producers already have. Internal.
+#[doc(hidden)]
+pub fn skip_by_clock(records: &mut [Record], now_ms: i64) {
+    let elapsed_ms = now_ms.saturating_sub(CLOCK_START_MS).max(0);
+    let seconds = elapsed_ms / 1_000;
+    for record in records {
+        match record {
+            Record::PartitionChanged { id, state, .. } => {
+                let by_clock = seconds + (id.as_u128() % EPOCH_SPREAD) as i64;
+                let ahead = i64::from(state.leader_epoch) + seconds / SECONDS_PER_EPOCH_AHEAD;
+                state.leader_epoch = state.leader_epoch.max(by_clock.max(ahead).min(CLOCK_EPOCH_MAX) as i32);
+            }
+            Record::ProducerIdsAllocated { next, .. } => *next = next.saturating_add(elapsed_ms),
+            _ => {}
+        }
+    }
 }
 
 /// The replicas that had every acknowledged record of the partition, as far as this metadata knows.

@@ -190,6 +190,30 @@ fn an_automatic_unclean_election_waits_for_the_longer_log() {
 }
 
 #[test]
+fn a_second_recovery_from_one_copy_reuses_no_leader_epoch_or_producer_id() {
+    let (mut cluster, backup) = (Cluster::start(1), tempfile::tempdir().unwrap());
+    cluster.create_topic("orders", 1, 1, &[]);
+    cluster.kill(1);
+    let quorum = cluster.data_dir(1).join("quorum");
+    copy(&quorum, backup.path());
+    let mut recover_the_copy = || {
+        std::fs::remove_dir_all(&quorum).unwrap();
+        copy(backup.path(), &quorum);
+        recover(&cluster, 1, "--yes").unwrap();
+        cluster.start_node(1);
+        cluster.produce("orders", 0, &numbered(0, 1));
+        let used = (cluster.partition("orders", 0).unwrap().leader_epoch, Producer::new(&cluster).0);
+        cluster.kill(1);
+        used
+    };
+    let first = recover_the_copy();
+    // The epochs follow the clock's seconds.
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    let second = recover_the_copy();
+    assert!(second.0 > first.0 && second.1 > first.1, "{first:?} {second:?}");
+}
+
+#[test]
 fn a_running_broker_exits_when_its_quorum_is_replaced() {
     let mut cluster = ClusterOptions::nodes(1).and_brokers(1).start();
     cluster.start_node(2);

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jackdaw_broker::topics::seed;
+use jackdaw_broker_core::controller::recovery::skip_by_clock;
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
@@ -62,7 +63,9 @@ pub(super) fn write(
                 write_offsets(&log, records, now_ms)?;
             }
         }
-        seed::write_all(&dir, &restore.records(owner), now_ms)?;
+        let mut records = restore.records(owner);
+        skip_by_clock(&mut records, now_ms);
+        seed::write_all(&dir, &records, now_ms)?;
         Ok(dir.close()?)
     };
     write().map_err(|error| {
