@@ -287,6 +287,7 @@ impl Catalog {
             }
             Record::TieredOwnerChanged { owner } => self.image.tiered.owner = *owner,
         }
+        self.image.generation = self.image.generation.max(super::record_versions::generation(record));
         self.image.version += 1;
         Ok(())
     }

@@ -33,6 +33,8 @@ pub struct Image {
     pub(super) topic_config_bytes: usize,
     /// The topics that override `max.message.bytes`, by its value.
     pub(super) by_max_message_bytes: OrdSet<(u64, Arc<str>)>,
+    /// The highest generation of all records that were applied (`record_versions`), even of those whose effect is gone.
+    pub(super) generation: u16,
     /// The registered brokers.
     pub brokers: Arc<BTreeMap<i32, BrokerImage>>,
     /// Dynamic configs of all brokers.

@@ -25,7 +25,7 @@ pub struct Unread {
 }
 
 /// The generation that a record came with.
-fn generation(record: &Record) -> u16 {
+pub(super) fn generation(record: &Record) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
@@ -40,15 +40,18 @@ fn generation(record: &Record) -> u16 {
     }
 }
 
-/// What a node must be able to read to know all of this.
+/// The generation that a node needs for this metadata. It never falls: after a mirror is deleted, for example, the metadata
+/// log and the partitions still have what it wrote.
 pub fn of(image: &Image) -> u16 {
-    if !image.tiered.is_empty() {
-        return 4;
-    }
-    if !image.mirrors.is_empty() {
-        return 3;
-    }
-    u16::from(!image.access.is_empty() || !image.client_metrics.is_empty())
+    // The fields are public, so an image may have content that no record has added.
+    let of_content = if !image.tiered.is_empty() {
+        4
+    } else if !image.mirrors.is_empty() {
+        3
+    } else {
+        u16::from(!image.access.is_empty() || !image.client_metrics.is_empty())
+    };
+    image.generation.max(of_content)
 }
 
 /// Whether all nodes can read the records. Brokers have said it when they registered, `voters` when they answered node `own`,

@@ -18,8 +18,8 @@ use super::record::{Registration, uuid_text};
 use super::record_versions;
 use super::tiered::Tiered;
 
-/// The highest version that is read. A snapshot has the generation of the newest kind of records in it, so that an earlier release
-/// rejects what it would lose. Generation 2 added none.
+/// The highest version that is read. A snapshot has the generation of the newest kind of record that was ever applied, so that an
+/// earlier release rejects it. Generations 2 and 5 added none.
 const VERSION: u16 = 4;
 
 #[derive(Serialize, Deserialize)]
@@ -105,6 +105,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         partitions: _,
         topic_config_bytes: _,
         by_max_message_bytes: _,
+        generation: _,
         brokers,
         cluster_configs,
         broker_configs,
@@ -156,6 +157,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
     };
     let mut image = Image {
         version: stored.version,
+        generation: stored.v,
         brokers: Arc::new(stored.brokers.into_iter().map(|(id, broker)| (id, load_broker(broker))).collect()),
         cluster_configs: Arc::new(stored.cluster_configs),
         broker_configs: Arc::new(stored.broker_configs),
