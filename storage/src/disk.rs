@@ -36,6 +36,7 @@ pub use file_system::{FileSystem, OpenMode};
 pub use kernel::map_budget;
 pub(crate) use lock::DirLock;
 pub(crate) use map::Map;
+pub use map::faults::{MapFaults, check_records, copy_records, write_records};
 pub use process::ProcessUsage;
 pub use sendfile::send_from_file;
 pub(crate) use space::unless_full;

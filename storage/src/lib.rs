@@ -31,7 +31,7 @@
 //!
 //! - An appended batch is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the
 //!   max timestamp, its type and the CRC) differ from what the producer sent.
-//! - Memory maps are read-only, and bytes that a reader holds never change or vanish. Truncation shortens a file in place
+//! - Memory maps are read-only, and bytes that a reader holds change only if their map fails. Truncation shortens a file in place
 //!   only above all live slices, once the reads in flight have ended (`segment/readers`); otherwise it creates a new file.
 //! - A flush syncs without the append lock. Truncation holds that lock across its syncs.
 //! - The recovery point advances only after data, indexes, snapshots and epochs are synced.
@@ -39,7 +39,8 @@
 //!   treated as empty.
 //! - A read below the local start offset fails. It never skips to the first local record.
 //! - Only NotFound means that a file is missing.
-//! - A directory that is offline after a failed write or sync still serves reads from this crate.
+//! - A page of a map that cannot be read takes the directory offline, and its map becomes zeros (`disk/map/faults`).
+//! - An offline directory still serves reads from this crate, with `pread` and never through its maps.
 //!
 //! ARCHITECTURE.md has the rules for the journal, corruption, failed writes and full disks; docs/durability.md describes
 //! their effects for operators.
@@ -87,6 +88,8 @@ pub use dir::{
     cluster_id_of, same_directory,
 };
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
+#[doc(hidden)]
+pub use disk::{MapFaults, check_records, copy_records, write_records};
 pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;

@@ -30,6 +30,7 @@ pub(crate) mod scan;
 mod shorten;
 pub(crate) mod snapshots;
 mod txns;
+mod unmapped;
 
 use age::Age;
 use cache::Usage;
@@ -271,7 +272,9 @@ impl Segment {
         StorageError::io("open", &self.path("log"), std::io::ErrorKind::NotFound.into())
     }
 
+    /// Fails if the directory is offline. What is read through the map counts only after [`Disk::check_maps`].
     fn map(&self) -> Result<Arc<Mapped>, StorageError> {
+        self.disk.check_online()?;
         if let Some(mapped) = self.mapped.get().and_then(|slot| slot.get()) {
             return Ok(mapped);
         }
@@ -279,7 +282,8 @@ impl Segment {
         let file = self.open_read()?;
         let len = if sealed { self.end().size } else { self.capacity() };
         let path = file.path();
-        let map = Map::new(&file, len.max(1) as usize).map_err(|e| StorageError::io("map", path, e))?;
+        let map = Map::new(&file, len.max(1) as usize, Arc::downgrade(&self.disk))
+            .map_err(|e| StorageError::io("map", path, e))?;
         let index = if !sealed { MappedIndex::InMemory } else { self.map_index()? };
         let mapped = Mapped { data: map.to_bytes(), map, index, usage: Usage::new() };
         Ok(self.disk.maps.admit(self.mapped.get_or_init(Slot::empty), Arc::new(mapped)))
@@ -289,6 +293,23 @@ impl Segment {
     /// `upper_bound`. With `at_least_one`, the first comes whole even if it is larger. `None` when the segment has no
     /// record at or after `offset`; empty when it has, and the bounds exclude it.
     fn read(
+        &self,
+        offset: i64,
+        max_bytes: usize,
+        at_least_one: bool,
+        upper_bound: i64,
+    ) -> Result<Option<Found>, StorageError> {
+        if self.disk.failure().is_some() {
+            return self.read_unmapped(offset, max_bytes, at_least_one, upper_bound);
+        }
+        let found = self.read_mapped(offset, max_bytes, at_least_one, upper_bound);
+        // The zeros of a failed map are neither corruption nor the end of the segment.
+        self.disk.check_maps()?;
+        found
+    }
+
+    #[inline]
+    fn read_mapped(
         &self,
         offset: i64,
         max_bytes: usize,

@@ -20,6 +20,7 @@ mod model;
 mod moves;
 mod producer_reset;
 mod quarantine;
+mod read_errors;
 mod rebuild;
 mod recovery;
 mod reserve;

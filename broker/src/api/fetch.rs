@@ -50,14 +50,11 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
     };
     match fetch(&request, ctx) {
         ControlFlow::Break(response) => {
-            response.write(correlation_id, version, out);
-            Served::Answered
+            response.write(correlation_id, version, out).map_or_else(Served::Close, |()| Served::Answered)
         }
-        ControlFlow::Continue((fetch, progress)) => Served::Later(Box::pin(async move {
-            let (response, mut out) = (fetch.wait(progress).await, Outgoing::default());
-            response.write(correlation_id, version, &mut out);
-            out
-        })),
+        ControlFlow::Continue((fetch, progress)) => {
+            Served::Later(Box::pin(async move { fetch.wait(progress).await.into_outgoing(correlation_id, version) }))
+        }
     }
 }
 

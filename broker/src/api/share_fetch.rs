@@ -74,6 +74,10 @@ impl Handler for ShareFetchRequest {
         response
             .encode(&mut parts, version)
             .map_err(|error| format!("cannot encode the response in version {version}: {error}"))?;
+        // Small slices were copied.
+        let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let mut records = partitions.filter_map(|partition| partition.records.as_deref());
+        records.try_for_each(jackdaw_storage::check_records).map_err(|error| error.to_string())?;
         let (parts, len) = parts.into_parts();
         out.frame_of_parts(correlation_id, true, parts, len);
         Ok(())

@@ -39,9 +39,9 @@ pub(super) fn load<M: Machine>(log: &Log) -> Result<M, LoadError> {
     let mut machine = M::written_up_to(end);
     let mut offset = log.log_start_offset();
     while offset < end {
-        let slice = log.read(offset, READ_BYTES, true, end)?;
+        let batches = log.read_copy(offset, READ_BYTES, end)?;
         let before = offset;
-        for batch in Batch::split_all(slice.bytes) {
+        for batch in Batch::split_all(batches) {
             let batch = batch.map_err(|error| LoadError::Batch { offset, reason: error.to_string() })?;
             machine.apply(&batch).map_err(|reason| LoadError::Batch { offset, reason })?;
             offset = batch.header().last_offset() + 1;

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
 use jackdaw_broker_core::limits;
-use jackdaw_storage::{SENDFILE_MIN, send_from_file};
+use jackdaw_storage::{MapFaults, SENDFILE_MIN, check_records, send_from_file, write_records};
 use rustix::net::{SendAncillaryBuffer, SendFlags, sendmsg};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
@@ -83,22 +83,9 @@ impl Stream {
         let mut slices = [IoSlice::new(&[]); limits::SLICES_PER_WRITE];
         let count = out.slices(&mut slices);
         let slices = &slices[..count];
-        if let Stream::Plain(stream) = &*self {
-            match slices.iter().position(|slice| slice.len() >= limits::SENT_FROM_FILE) {
-                None => {}
-                Some(0) => {
-                    let sent = poll_io(stream, cx, |sent| send_from_file(&slices[0], stream, sent));
-                    if !matches!(&sent, Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::Unsupported) {
-                        return sent;
-                    }
-                }
-                Some(large) => return poll_io(stream, cx, |sent| send_head(&slices[..large], stream, sent)),
-            }
-        }
-        // One slice is cheaper to send than a vector of one.
-        match slices {
-            [one] => Pin::new(self).poll_write(cx, one),
-            _ => Pin::new(self).poll_write_vectored(cx, slices),
+        match self {
+            Stream::Plain(stream) => write_records(slices, || poll_send_plain(stream, cx, slices)),
+            Stream::Tls(stream) => poll_send_tls(stream, cx, slices),
         }
     }
 
@@ -108,6 +95,49 @@ impl Stream {
             Stream::Plain(_) => Poll::Ready(Ok(())),
             Stream::Tls(stream) => Pin::new(stream).poll_flush(cx),
         }
+    }
+}
+
+#[inline]
+fn poll_send_plain(stream: &mut TcpStream, cx: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+    match slices.iter().position(|slice| slice.len() >= limits::SENT_FROM_FILE) {
+        None => {}
+        Some(0) => {
+            let sent = poll_io(stream, cx, |sent| send_from_file(&slices[0], &*stream, sent));
+            if !matches!(&sent, Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::Unsupported) {
+                return sent;
+            }
+        }
+        Some(large) => return poll_io(stream, cx, |sent| send_head(&slices[..large], stream, sent)),
+    }
+    poll_write_slices(stream, cx, slices)
+}
+
+/// Rustls copies the slices and writes to the socket in one call, so the socket checks that no map has failed in between.
+fn poll_send_tls(
+    stream: &mut TlsStream<ReadAhead>,
+    cx: &mut Context<'_>,
+    slices: &[IoSlice<'_>],
+) -> Poll<io::Result<usize>> {
+    let faults = *stream.get_mut().0.faults.get_or_insert_with(MapFaults::watch);
+    slices.iter().try_for_each(|slice| check_records(slice)).map_err(io::Error::other)?;
+    let written = poll_write_slices(stream, cx, slices);
+    // After a failure the socket keeps checking, and so rejects what rustls has buffered.
+    faults.check()?;
+    stream.get_mut().0.faults = None;
+    written
+}
+
+#[inline]
+fn poll_write_slices(
+    stream: &mut (impl AsyncWrite + Unpin),
+    cx: &mut Context<'_>,
+    slices: &[IoSlice<'_>],
+) -> Poll<io::Result<usize>> {
+    // One slice is cheaper to send than a vector of one.
+    match slices {
+        [one] => Pin::new(stream).poll_write(cx, one),
+        _ => Pin::new(stream).poll_write_vectored(cx, slices),
     }
 }
 
@@ -215,12 +245,14 @@ pub(crate) struct ReadAhead {
     ahead: BytesMut,
     /// The other side, until it is known.
     stranger: Option<Stranger>,
+    /// Set while rustls may have copied slices of maps that were not checked yet.
+    faults: Option<MapFaults>,
 }
 
 impl ReadAhead {
     /// A socket whose other side this node has called.
     pub(crate) fn called(stream: TcpStream) -> ReadAhead {
-        ReadAhead { stream, ahead: BytesMut::new(), stranger: None }
+        ReadAhead { stream, ahead: BytesMut::new(), stranger: None, faults: None }
     }
 
     /// A socket whose other side has called, and may be anybody.
@@ -288,7 +320,7 @@ impl AsyncRead for ReadAhead {
 
 impl AsyncWrite for ReadAhead {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().stream).poll_write(cx, buf)
+        self.poll_write_vectored(cx, &[IoSlice::new(buf)])
     }
 
     fn poll_write_vectored(
@@ -296,12 +328,8 @@ impl AsyncWrite for ReadAhead {
         cx: &mut Context<'_>,
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let stream = Pin::new(&mut self.get_mut().stream);
-        // Rustls gives a vector of one for most answers, which is dearer to send than its slice.
-        match bufs {
-            [one] => stream.poll_write(cx, one),
-            _ => stream.poll_write_vectored(cx, bufs),
-        }
+        self.faults.map_or(Ok(()), MapFaults::check)?;
+        poll_write_slices(&mut self.get_mut().stream, cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {

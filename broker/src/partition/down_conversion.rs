@@ -6,6 +6,7 @@ use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::legacy::{DownConverter, Magic};
 use jackdaw_protocol::records::{CompressionError, DecodeError};
+use jackdaw_storage::copy_records;
 
 use super::fetch_set::{FetchSet, Round};
 use super::read::{Cache, ConsumerRead, Limit, PartitionRead, ReadFailure, ReadFor};
@@ -84,7 +85,8 @@ fn fill(
     let cap = limits::UNPACKED_BATCH_BYTES.max(partition.with_config(|config| config.max_message_bytes));
     let params = set.partitions.entry(slot).wanted().params;
     while !batches.is_empty() {
-        let pushed = push(converter, &batches, cap);
+        // Messages get new checksums, so their source must not change after its own was verified.
+        let pushed = push(converter, &copy_records(&batches).map_err(ReadFailure::Records)?, cap);
         // Records before a corrupt batch are delivered, and the next fetch gets the error.
         let Some(fetch_offset) = converter.resume_offset() else { break };
         if let Err(error) = pushed {

@@ -228,6 +228,7 @@ impl Partition {
     /// Gives a remote read the local records from `offset` on, after a gap that compaction once left at the tiered end.
     pub(super) fn read_after_gap(&self, offset: i64, limit: Limit, read: &mut PartitionRead) -> Option<()> {
         let log = self.log();
+        log.check_online().ok()?;
         let records = log.read(offset, limit.max_bytes, limit.at_least_one, read.bound).ok()?.bytes;
         if let Some(txns) = &mut read.aborted {
             *txns = aborted(&log, &records, offset).ok()?;
@@ -330,7 +331,7 @@ impl Partition {
     }
 
     /// Loads what a read needs into the page cache: index, batch headers, records and transaction indexes. It blocks on the
-    /// disk. Errors are ignored, because the read for the response repeats them.
+    /// disk. Errors are ignored: a read error takes the directory offline, and the read for the response repeats the others.
     pub(crate) fn load_records(&self, offset: i64, max_bytes: usize, bound: i64, read_committed: bool) {
         let log = Arc::clone(&self.log());
         let Ok(slice) = log.read(offset, max_bytes, true, bound) else { return };
@@ -354,6 +355,9 @@ fn read_records(
     let max_bytes = usize::try_from(params.max_bytes).unwrap_or(0).min(limit.max_bytes);
     let is_wanted = offset < read.bound && offset >= read.offsets.log_start_offset;
     let is_wanted = is_wanted && (max_bytes > 0 || limit.at_least_one);
+    if is_wanted {
+        log.check_online()?;
+    }
     read.is_cold = is_wanted
         && match limit.cache {
             Cache::Unknown => {

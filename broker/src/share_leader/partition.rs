@@ -13,6 +13,7 @@ use jackdaw_broker_core::share::partition::{
 };
 use jackdaw_broker_core::share::state::{ShareKey, StateError};
 use jackdaw_protocol::records::Header;
+use jackdaw_storage::check_records;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
@@ -389,10 +390,14 @@ impl LedPartition {
         }
         let log_batches = batches(&read).map(|(header, _)| log_batch(&header, &read));
         let plan = active.state.plan(log_batches, &wanted.demand, &active.limits);
+        let (records, offsets) = covering(&read, &plan.acquired);
+        // A plan from the headers of a failed map could archive records that were never delivered.
+        if let Err(error) = check_records(&read.records) {
+            return (Visit::Failed(ShareError::Read(ReadFailure::Records(error))), false);
+        }
         if plan.is_empty() {
             return if wanted.at_least_one { stall(active, Visit::Queued) } else { (Visit::Left, false) };
         }
-        let (records, offsets) = covering(&read, &plan.acquired);
         if offsets > 0 {
             active.record_bytes = records.len().div_ceil(offsets);
             match admit(records.len(), plan.is_full || read.leaves_records(offset)) {

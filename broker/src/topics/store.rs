@@ -282,9 +282,9 @@ impl Store {
         let end = self.log.log_end_offset();
         let mut offset = self.log.log_start_offset();
         while offset < end {
-            let slice = self.log.read(offset, READ_BYTES, true, end)?;
+            let batches = self.log.read_copy(offset, READ_BYTES, end)?;
             let started_at = offset;
-            for batch in Batch::split_all(slice.bytes) {
+            for batch in Batch::split_all(batches) {
                 let batch = batch.map_err(|source| MetadataError::Batch { offset, source })?;
                 read_batch(&batch, &mut take)?;
                 offset = batch.header().last_offset() + 1;

@@ -1,17 +1,23 @@
-//! The only unsafe code of the crate: read-only memory maps of segment and index files.
+//! The only unsafe code of the crate: read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
+//! unreadable page from ending the process. `faults` has the rules for readers.
 
+pub(super) mod faults;
+pub(super) mod list;
+
+use std::ffi::{c_int, c_void};
 use std::io;
-use std::sync::Arc;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
 use memmap2::{Advice, Mmap, MmapOptions};
 
-use super::DataFile;
-use super::sendfile::Listed;
+use super::{DataFile, Disk};
+use list::Listed;
 
 /// A read-only map. It may be longer than its file: bytes appended later by `pwrite` show up in it, so a segment is
-/// mapped once in its life. Only ranges below the published end of the segment may be touched; beyond the end of the
-/// file there is nothing but SIGBUS.
+/// mapped once in its life. Only ranges below the published end of the segment may be touched: a page beyond the end
+/// of the file fails the map, as an unreadable one does.
 #[derive(Clone)]
 pub(crate) struct Map(Arc<Inner>);
 
@@ -28,16 +34,17 @@ impl AsRef<[u8]> for Map {
 }
 
 impl Map {
-    /// Maps `len` bytes from the start of the file.
-    pub(crate) fn new(file: &DataFile, len: usize) -> io::Result<Map> {
+    /// Maps `len` bytes from the start of the file. If a page cannot be read, `disk` goes offline.
+    pub(crate) fn new(file: &DataFile, len: usize, disk: Weak<Disk>) -> io::Result<Map> {
+        PREVIOUS_ACTION.get_or_init(install_handler);
         #[expect(unsafe_code, reason = "no safe crate maps a file that is still being appended to")]
         // SAFETY: a map is unsound if its bytes change or vanish while they are read. Ours do not: appends go after the
         // published end of a segment, a truncation shortens a file only above all live slices and after the reads in
         // flight (`segment/readers.rs`), unlinked files live on under their maps, and the log directory is locked against
-        // other brokers. Bytes above the published end do change, and no slice covers them. One danger remains, which
-        // ARCHITECTURE.md documents: an unreadable sector raises SIGBUS.
+        // other brokers. Bytes above the published end do change, and no slice covers them. The one exception is a failed map, whose
+        // bytes become zeros: its readers index with bounds checks, and discard what they have read (`faults`).
         let map = unsafe { MmapOptions::new().len(len).map(file.as_file())? };
-        let listed = Listed::new(&map, file.as_file(), file.path())?;
+        let listed = Listed::new(&map, file, disk)?;
         Ok(Map(Arc::new(Inner { _listed: listed, mmap: map })))
     }
 
@@ -60,7 +67,7 @@ impl Map {
         result != 0 || state & 1 == 1
     }
 
-    /// Reads the pages of a range in, so that touching them will not wait for the disk. Failure is no harm.
+    /// Reads the pages of a range in, so that touching them will not wait for the disk. An unreadable page fails the map.
     pub(crate) fn populate(&self, position: usize, len: usize) {
         self.populate_by(position, len, |advice, start, len| self.0.mmap.advise_range(advice, start, len));
     }
@@ -69,17 +76,71 @@ impl Map {
     fn populate_by(&self, position: usize, len: usize, advise: impl Fn(Advice, usize, usize) -> io::Result<()>) {
         let start = position / PAGE * PAGE;
         let len = position + len - start;
-        match advise(Advice::PopulateRead, start, len) {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-                // It reads ahead what it can, and a byte of each page brings the rest.
-                let _ = advise(Advice::WillNeed, start, len);
-                let pages = self.as_ref()[start..start + len].iter().step_by(PAGE);
-                std::hint::black_box(pages.fold(0, |sum: u8, byte| sum ^ byte));
-            }
-            Err(error) => tracing::debug!(%error, "cannot populate a memory map"),
+        // Whatever the error: a page that is really unreadable fails again, in the handler.
+        if advise(Advice::PopulateRead, start, len).is_err() {
+            // It reads ahead what it can, and a byte of each page brings the rest.
+            let _ = advise(Advice::WillNeed, start, len);
+            touch_pages(&self.as_ref()[start..start + len]);
         }
     }
+}
+
+/// Reads a byte of each page.
+fn touch_pages(bytes: &[u8]) {
+    let pages = bytes.iter().step_by(PAGE).chain(bytes.last());
+    std::hint::black_box(pages.fold(0, |sum: u8, byte| sum ^ byte));
+}
+
+type Handler = extern "C" fn(c_int, *mut libc::siginfo_t, *mut c_void);
+
+/// The handler of SIGBUS before ours, if it takes the details of a signal.
+static PREVIOUS_ACTION: OnceLock<Option<Handler>> = OnceLock::new();
+
+#[expect(unsafe_code, reason = "no safe crate installs a handler that can repair a fault")]
+fn install_handler() -> Option<Handler> {
+    // SAFETY: zeros are a valid `sigaction`, with an empty mask. With `SA_SIGINFO`, its address is a `Handler`, unless it is one
+    // of the two constants.
+    unsafe {
+        let [mut action, mut previous]: [libc::sigaction; 2] = std::mem::zeroed();
+        (action.sa_sigaction, action.sa_flags) = (on_sigbus as Handler as usize, libc::SA_SIGINFO);
+        libc::sigaction(libc::SIGBUS, &raw const action, &raw mut previous);
+        let is_function = ![libc::SIG_DFL, libc::SIG_IGN].contains(&previous.sa_sigaction);
+        (is_function && previous.sa_flags & libc::SA_SIGINFO != 0)
+            .then(|| std::mem::transmute::<usize, Handler>(previous.sa_sigaction))
+    }
+}
+
+/// Lets a read of one of our maps continue with zeros. Any other fault goes to the previous handler, or ends the process, as does
+/// a signal that a program sent.
+#[expect(unsafe_code, reason = "a signal handler gets raw pointers")]
+extern "C" fn on_sigbus(signal: c_int, info: *mut libc::siginfo_t, context: *mut c_void) {
+    // SAFETY: the kernel passes a valid `info`, and each thread has an `errno`. The address is used only for a fault.
+    let (code, address, errno) = unsafe { ((*info).si_code, (*info).si_addr().addr(), *libc::__errno_location()) };
+    let is_fault = matches!(code, libc::BUS_ADRERR | libc::BUS_MCEERR_AR);
+    if is_fault && list::mark_failed(address).is_some_and(replace_with_zeros) {
+        // SAFETY: as above.
+        unsafe { *libc::__errno_location() = errno };
+        return;
+    }
+    match PREVIOUS_ACTION.get() {
+        Some(Some(previous)) if code > 0 => previous(signal, info, context),
+        // SAFETY: both calls are allowed in a handler. The signal is delivered when this returns.
+        _ => unsafe {
+            libc::signal(signal, libc::SIG_DFL);
+            libc::raise(signal);
+        },
+    }
+}
+
+/// Replaces a whole map, not one page: that needs no further entry in the kernel's table, and no further read of a failing disk.
+fn replace_with_zeros(map: Range<usize>) -> bool {
+    faults::wait_for_writes();
+    let (start, flags) = (map.start as *mut c_void, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED);
+    #[expect(unsafe_code, reason = "only MAP_FIXED replaces pages that are in use")]
+    // SAFETY: the range is exactly one of our maps, which the faulting thread keeps alive. It stays readable, and is unmapped as
+    // before.
+    let replaced = unsafe { libc::mmap(start, map.len(), libc::PROT_READ, flags, -1, 0) };
+    replaced == start
 }
 
 /// At least: a larger page only rounds further down.

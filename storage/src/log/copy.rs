@@ -8,6 +8,7 @@ use jackdaw_protocol::records::{Batch, HEADER_LEN};
 use super::append::Staged;
 use super::{Append, Log, Writer};
 use crate::config::LogConfig;
+use crate::disk::copy_records;
 use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::{Origin, decode_snapshot, encode_snapshot, transaction_marker};
@@ -41,12 +42,18 @@ impl Log {
             if offset >= end.offset {
                 return Ok(0);
             }
+            let was_online = source.disk.failure().is_none();
             match segment.read_held(offset, max_bytes, true, end.offset) {
-                Ok(Some(found)) => return self.append_copied(&mut writer, segment, found.bytes, &config),
+                // From a copy: a write from an unreadable map would take this log's directory offline too.
+                Ok(Some(found)) => {
+                    return self.append_copied(&mut writer, segment, copy_records(&found.bytes)?, &config);
+                }
                 // A gap that compaction left ends the segment.
                 Ok(None) => self.end_at(&mut writer, end.offset),
                 // Not in a directory that failed while they were replaced.
                 Err(_) if source.is_deleted() || segment.is_gone() => source.await_new_segments()?,
+                // The next read uses no map, and may succeed.
+                Err(_) if was_online && source.disk.failure().is_some() => {}
                 Err(error) => return Err(error),
             }
         }

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use super::{Log, Slice};
+use crate::disk::copy_records;
 use crate::error::{ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::segment::Segment;
@@ -18,7 +19,8 @@ impl Log {
     /// `upper_bound` (exclusive: the high watermark, the last stable offset or the log end). With `at_least_one`, the
     /// first batch comes even if it is larger than `max_bytes`. Empty if the bounds leave nothing.
     ///
-    /// Pages that are not in memory are read from the disk while the caller waits: see [`Log::probably_cold`].
+    /// Pages that are not in memory are read from the disk while the caller waits: see [`Log::probably_cold`]. A read
+    /// error takes the log directory offline.
     pub fn read(
         &self,
         offset: i64,
@@ -56,6 +58,7 @@ impl Log {
                         break;
                     }
                     Err(error) => {
+                        self.disk.note_read_error(&error);
                         if let Some(shared) = self.shared.upgrade() {
                             shared.note_damage(self, offset.max(segment.base()), &error);
                         }
@@ -68,6 +71,19 @@ impl Log {
             }
             self.await_new_segments()?;
         }
+    }
+
+    /// Internal. A copy of the batches that [`Log::read`] returns with `at_least_one`, for callers that decode them.
+    #[doc(hidden)]
+    pub fn read_copy(&self, offset: i64, max_bytes: usize, upper_bound: i64) -> Result<Bytes, ReadError> {
+        Ok(copy_records(&self.read(offset, max_bytes, true, upper_bound)?.bytes)?)
+    }
+
+    /// Internal. Fails if the log directory is offline: a read may then wait for a failing disk.
+    #[doc(hidden)]
+    #[inline]
+    pub fn check_online(&self) -> Result<(), StorageError> {
+        self.disk.check_online()
     }
 
     #[cold]
@@ -120,6 +136,7 @@ impl Log {
             let mut needed = (first..segments.len()).filter(|at| segments[*at].has_txns()).take(INDEXES_PER_READ);
             needed.try_for_each(|at| segments[at].check_txns(self.above_start(&segments[..at])))
         })
+        .inspect_err(|error| self.disk.note_read_error(error))
     }
 
     /// The aborted transactions that a reader of `from..to` needs to know.
@@ -134,6 +151,7 @@ impl Log {
             }
             Ok(aborted)
         })
+        .inspect_err(|error| self.disk.note_read_error(error))
     }
 
     /// Skips the segments below the local start offset: after a crash they may hold anything.

@@ -47,6 +47,9 @@ pub struct TimestampOffset {
 }
 
 /// Whole batches of one segment, not copied: the bytes are the segment's memory map, and keep it alive.
+///
+/// If a page of the map cannot be read, the log directory goes offline and the bytes become zeros. So they are valid only if
+/// [`LogDir::is_online`](crate::LogDir::is_online) still holds after they were used. An offline directory returns copies.
 #[derive(Clone, Default)]
 pub struct Slice {
     /// The batches, one after the other. Empty where there was nothing to give within the bounds.
@@ -59,7 +62,8 @@ pub struct Slice {
 
 impl Slice {
     /// Reads the pages in, blocking, so that sending the bytes does not wait for the disk. That includes all pages which
-    /// [`Log::probably_cold`](super::Log::probably_cold) checks for the same read. A failure is ignored.
+    /// [`Log::probably_cold`](super::Log::probably_cold) checks for the same read. A read error takes the
+    /// log directory offline.
     pub fn populate(&self) {
         if let Some((segment, offset, max_bytes)) = &self.source {
             segment.populate(*offset, self.bytes.len().max(*max_bytes));

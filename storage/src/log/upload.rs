@@ -84,8 +84,8 @@ impl Log {
     /// The leader epoch just below `end`, if every replica with these records has the same one there; otherwise -1. Where
     /// compaction has removed the last batch, replicas that copied the log before and after that differ. Blocks.
     pub fn certain_epoch_before(&self, end: i64) -> i32 {
-        let stored = self.read(end - 1, 1, true, end).ok();
-        let stored = stored.and_then(|slice| Some(Header::parse(slice.bytes.get(..HEADER_LEN)?).ok()?.leader_epoch()));
+        let stored = self.read_copy(end - 1, 1, end).ok();
+        let stored = stored.and_then(|batch| Some(Header::parse(batch.get(..HEADER_LEN)?).ok()?.leader_epoch()));
         self.epoch_at(end - 1).filter(|epoch| stored == Some(*epoch)).unwrap_or(-1)
     }
 

@@ -86,7 +86,7 @@ impl Segment {
         !seems_cached(&mapped.map, self.range_of_read(&mapped, offset, max_bytes))
     }
 
-    /// Reads in all pages that [`Segment::is_cold`] checks. Blocks for the disk.
+    /// Reads in all pages that [`Segment::is_cold`] checks. Blocks for the disk. A read error takes the directory offline.
     pub(crate) fn populate(&self, offset: i64, max_bytes: usize) {
         let Some(_active) = self.begin_read() else { return };
         let Ok(mapped) = self.map() else { return };
@@ -97,6 +97,8 @@ impl Segment {
         }
         let range = self.range_of_read(&mapped, offset, max_bytes);
         mapped.map.populate(range.start, range.len());
+        // The next read returns the error.
+        let _ = self.disk.check_maps();
     }
 
     /// The bytes that such a read may touch, by the index alone: it walks the headers from the entry below `offset`, and its

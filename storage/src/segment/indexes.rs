@@ -25,7 +25,7 @@ impl Segment {
         if len == 0 {
             return Ok(MappedIndex::Empty);
         }
-        let map = Map::new(&file, len).map_err(|e| StorageError::io("map", &path, e))?;
+        let map = Map::new(&file, len, Arc::downgrade(&self.disk)).map_err(|e| StorageError::io("map", &path, e))?;
         Ok(MappedIndex::File(map))
     }
 
@@ -60,6 +60,7 @@ impl Segment {
             if rebuilt {
                 return Ok((mapped, 0)); // slow, and right
             }
+            self.disk.check_maps()?; // a failed map is no reason to distrust the index
             self.rebuild_index()?;
             rebuilt = true;
         }

@@ -1,6 +1,6 @@
 //! Tracks which bytes of a segment file readers hold, so that a truncation knows whether it may shorten the file.
 //!
-//! A slice of the map can live as long as a slow connection. Reading it after its bytes were truncated would raise SIGBUS,
+//! A slice of the map can live as long as a slow connection. Reading it after its bytes were truncated would fail the map,
 //! or return the records that were appended in their place.
 
 use std::collections::BTreeMap;

@@ -10,6 +10,7 @@ mod dirs;
 mod doctor;
 mod image;
 mod power;
+mod read_errors;
 
 use jackdaw_test_support::volume::FileSystem;
 

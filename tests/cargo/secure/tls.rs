@@ -6,7 +6,8 @@ use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::repository;
 use jackdaw_test_support::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_test_support::messages::{
-    DescribeConfigsRequest, IncrementalAlterConfigsRequest, MetadataRequest, incremental_alter_configs_request,
+    DescribeConfigsRequest, FetchRequest, IncrementalAlterConfigsRequest, MetadataRequest,
+    incremental_alter_configs_request,
 };
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
@@ -422,4 +423,20 @@ fn a_listener_without_a_usable_key_is_refused_at_start_with_the_setting_to_corre
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(said.contains("listener SSL") && said.contains(words) && !said.contains("secret"), "{said}");
     }
+}
+
+/// The batch fits in one write of rustls, so only the socket can withhold it.
+#[test]
+fn records_that_become_unreadable_while_they_are_encrypted_are_not_sent() {
+    let (files, authority) = (Files::new(), Authority::new("test"));
+    let broker = with_certificate(&files, &authority, &[]);
+    let mut client = over_tls(address_of(&broker, "SSL"), authority.client(None));
+    requests::create_topic(&mut client, "t", 1);
+    requests::produce(&mut client, "t", 0, &Batch::of(["x".repeat(12_000)]));
+    let segment = broker.data_dir().join("t-0/00000000000000000000.log");
+    std::fs::File::options().write(true).open(segment).unwrap().set_len(4096).unwrap();
+    let sent = client.send(11, &requests::fetch_request("t", 0, 0, 5000, 1));
+    let records = client.try_recv::<FetchRequest>(11, sent).map(|response| requests::fetched(&response));
+    assert!(records.unwrap_or_default().is_empty(), "[DATA_LOSS] zeros were served as records");
+    broker.wait_for_log("taking the log directory offline");
 }

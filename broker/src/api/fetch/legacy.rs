@@ -45,20 +45,18 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: &Bytes, out: &
     let mut fetch = match Fetch::begin(&request, ctx) {
         Ok(fetch) => fetch,
         Err(error) => {
-            Response::session_error(version, error).write(correlation_id, version, out);
-            return Served::Answered;
+            let written = Response::session_error(version, error).write(correlation_id, version, out);
+            return written.map_or_else(Served::Close, |()| Served::Answered);
         }
     };
     // A batch above the fetch size may consist of messages that fit.
     fetch.bounds.each_gets_a_batch = true;
     let deadline = ctx.broker.clock.monotonic() + fetch.max_wait;
     Served::Later(Box::pin(async move {
-        let mut out = Outgoing::default();
         match respond(Arc::new(fetch), deadline).await {
-            Ok(response) => response.write(correlation_id, version, &mut out),
-            Err(error) => return Outgoing::broken(format!("cannot down-convert a Fetch response: {error}")),
+            Ok(response) => response.into_outgoing(correlation_id, version),
+            Err(error) => Outgoing::broken(format!("cannot down-convert a Fetch response: {error}")),
         }
-        out
     }))
 }
 

@@ -8,6 +8,7 @@ use jackdaw_protocol::fetch::{
 };
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::produce::Node;
+use jackdaw_storage::{MapFaults, check_records};
 use uuid::Uuid;
 
 use crate::api::shared::leader_hints::LeaderHints;
@@ -29,13 +30,15 @@ pub(super) struct Response {
     len: usize,
     throttle_time_ms: i32,
     errors: ErrorCounts,
+    /// Why it must not be sent.
+    fault: Option<std::io::Error>,
 }
 
 impl Response {
     fn new(writer: ResponseWriter, head: ResponseHead, nodes: &[Node], mut errors: ErrorCounts) -> Response {
         errors.add(head.error_code);
         let (parts, len) = writer.finish(nodes);
-        Response { parts, len, throttle_time_ms: head.throttle_time_ms, errors }
+        Response { parts, len, throttle_time_ms: head.throttle_time_ms, errors, fault: None }
     }
 
     /// A response without partitions.
@@ -52,10 +55,21 @@ impl Response {
         Response::empty(version, ResponseHead { throttle_time_ms: 0, error_code: error.code(), session_id })
     }
 
-    pub(super) fn write(self, correlation_id: i32, version: i16, out: &mut Outgoing) {
+    /// The error is the reason to close the connection instead.
+    pub(super) fn write(self, correlation_id: i32, version: i16, out: &mut Outgoing) -> Result<(), String> {
+        if let Some(fault) = self.fault {
+            return Err(fault.to_string());
+        }
         out.frame_of_parts(correlation_id, version >= FLEXIBLE_SINCE, self.parts, self.len);
         out.errors = self.errors;
         out.pause(self.throttle_time_ms);
+        Ok(())
+    }
+
+    /// [`Response::write`], for a request that has waited.
+    pub(super) fn into_outgoing(self, correlation_id: i32, version: i16) -> Outgoing {
+        let mut out = Outgoing::default();
+        self.write(correlation_id, version, &mut out).map_or_else(Outgoing::broken, |()| out)
     }
 }
 
@@ -86,6 +100,8 @@ impl Encoder<'_> {
         let wanted = |slot: usize| set.partitions.entry(slot).wanted();
         let topics: Vec<&[usize]> = slots.chunk_by(|a, b| wanted(*a).topic == wanted(*b).topic).collect();
         let mut writer = ResponseWriter::new(self.version, head, topics.len(), slots.len());
+        // The writer copies small slices of maps.
+        let faults = MapFaults::watch();
         // The visits are in the order of the slots.
         let (mut visits, mut hints, mut errors) = (visits.into_iter(), None, ErrorCounts::default());
         for slots in topics {
@@ -100,7 +116,13 @@ impl Encoder<'_> {
                     writer.empty_partition(&head_of(index, set.idle_offsets(slot)), self.read_committed);
                     continue;
                 }
-                match visits.next().expect("the next visit was just compared").result {
+                let mut result = visits.next().expect("the next visit was just compared").result;
+                if let Ok(read) = &result
+                    && let Err(error) = check_records(&read.records)
+                {
+                    result = Err(ReadFailure::Records(error));
+                }
+                match result {
                     Ok(read) => writer.partition(&head_of(index, read.offsets), body_of(read)),
                     Err(failure) => {
                         let head = self.failed(index, &failure);
@@ -118,7 +140,9 @@ impl Encoder<'_> {
                 }
             }
         }
-        Response::new(writer, head, &hints.map_or_else(Vec::new, LeaderHints::nodes), errors)
+        let mut response = Response::new(writer, head, &hints.map_or_else(Vec::new, LeaderHints::nodes), errors);
+        response.fault = faults.check().err();
+        response
     }
 
     fn failed(&self, index: i32, failure: &ReadFailure) -> PartitionHead {

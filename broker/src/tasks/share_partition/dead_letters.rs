@@ -277,8 +277,8 @@ impl Letters<'_> {
     /// The records of one source batch from `offset` on, and the offset at which the next read begins. Deleted records
     /// are missing.
     fn read(&self, offset: i64) -> Result<(BTreeMap<i64, Contents>, i64), String> {
-        let bytes = match self.source.log().read(offset, 1, true, i64::MAX) {
-            Ok(slice) if !slice.bytes.is_empty() => slice.bytes,
+        let bytes = match self.source.log().read_copy(offset, 1, i64::MAX) {
+            Ok(batch) if !batch.is_empty() => batch,
             Ok(_) | Err(ReadError::OutOfRange { .. }) => return Ok((BTreeMap::new(), offset + 1)),
             Err(error) => {
                 self.downloaded_batch(offset).ok_or_else(|| format!("cannot read offset {offset}: {error}"))?

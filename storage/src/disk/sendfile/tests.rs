@@ -1,4 +1,5 @@
 use std::io::{Read as _, Seek as _, Write as _};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tempfile::NamedTempFile;
@@ -14,7 +15,7 @@ fn mapped() -> (NamedTempFile, Bytes) {
     let bytes: Vec<u8> = (0..LEN / 4).flat_map(|i| (i as u32).to_be_bytes()).collect();
     file.write_all(&bytes).unwrap();
     let data = DataFile::new(file.reopen().unwrap(), file.path(), Arc::new(System));
-    let map = Map::new(&data, LEN).unwrap().to_bytes();
+    let map = Map::new(&data, LEN, Weak::new()).unwrap().to_bytes();
     (file, map)
 }
 

@@ -105,12 +105,24 @@ impl Volume {
         images.any(|image| Path::new(image.trim_end()) == self.image)
     }
 
+    /// Evicts `file` from the page cache, and shrinks the device to nothing, so that every read and write fails with EIO.
+    pub fn fail_device(&self, file: &Path) {
+        run("sync", &["--file-system"], &[&self.mount]);
+        run("dd", &["iflag=nocache", "count=0", &format!("if={}", file.display())], &[]);
+        std::fs::File::options().write(true).open(&self.image).unwrap().set_len(0).unwrap();
+        run("losetup", &["--set-capacity", &self.device()], &[]);
+    }
+
+    fn device(&self) -> String {
+        let output = Command::new("findmnt").args(["-n", "-o", "SOURCE"]).arg(&self.mount).output().unwrap();
+        assert!(output.status.success(), "{} is not mounted", self.mount.display());
+        String::from_utf8(output.stdout).unwrap().trim().to_owned()
+    }
+
     /// Lets an ext4 find an error in itself, which makes it read-only from then on, whoever has files open.
     pub fn turn_read_only(&self) {
         run("mount", &["-o", "remount,errors=remount-ro"], &[&self.mount]);
-        let output = Command::new("findmnt").args(["-n", "-o", "SOURCE"]).arg(&self.mount).output().unwrap();
-        let device = String::from_utf8(output.stdout).unwrap();
-        let device = device.trim().trim_start_matches("/dev/");
+        let device = self.device().replace("/dev/", "");
         std::fs::write(format!("/sys/fs/ext4/{device}/trigger_fs_error"), "1").unwrap();
     }
 }

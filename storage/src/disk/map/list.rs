@@ -1,0 +1,134 @@
+//! The maps of this process by address, so that a slice, or the address of a fault, leads back to its file.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError, Weak};
+use std::time::Duration;
+
+use crate::disk::{DataFile, Disk};
+use crate::error::StorageError;
+
+type Maps = BTreeMap<usize, MappedFile>;
+
+/// By first address. The SIGBUS handler takes this lock: its holders never read a map, and unlike `parking_lot`'s, it is only
+/// an atomic and a futex.
+static MAPS: Mutex<Maps> = Mutex::new(BTreeMap::new());
+/// The number of maps that have ever failed. It rises before a map's pages become zeros.
+pub(super) static FAILURES: AtomicUsize = AtomicUsize::new(0);
+/// The number of failed maps that still exist. It rises at the same time.
+pub(super) static FAILED_MAPS: AtomicUsize = AtomicUsize::new(0);
+/// The value of [`FAILURES`] up to which the directories were taken offline.
+static REPORTED: AtomicUsize = AtomicUsize::new(0);
+
+/// How often, and at what interval, the handler tries to take the lock. Only a foreign fault can interrupt its holder.
+const LOCK_ATTEMPTS: u32 = 100_000;
+const LOCK_INTERVAL: Duration = Duration::from_micros(100);
+
+#[derive(Clone)]
+pub(crate) struct MappedFile {
+    len: usize,
+    pub(crate) path: Arc<Path>,
+    pub(crate) inode: (u64, u64),
+    disk: Weak<Disk>,
+    pub(super) has_failed: bool,
+}
+
+impl MappedFile {
+    /// Takes the file's log directory offline, because the file cannot be read.
+    pub(crate) fn take_offline(&self, cause: io::Error) -> StorageError {
+        let error = StorageError::io("read", &self.path, cause);
+        if let Some(disk) = self.disk.upgrade() {
+            disk.take_offline(&error);
+        }
+        error
+    }
+
+    /// The same after a fault, of which the kernel reports no cause.
+    pub(super) fn report_fault(&self) -> StorageError {
+        self.take_offline(io::Error::other("the disk returned an error, or another program truncated the file"))
+    }
+}
+
+/// A map's entry in the list. It must be dropped before the map is: the next map may get the same addresses.
+pub(super) struct Listed(usize);
+
+impl Listed {
+    pub(super) fn new(map: &[u8], file: &DataFile, disk: Weak<Disk>) -> io::Result<Listed> {
+        let (path, inode) = (Arc::clone(file.path()), inode_of(file.as_file())?);
+        let start = map.as_ptr().addr();
+        maps().insert(start, MappedFile { len: map.len(), path, inode, disk, has_failed: false });
+        Ok(Listed(start))
+    }
+}
+
+impl Drop for Listed {
+    fn drop(&mut self) {
+        // A thread that read zeros from this map may check its directory only after this.
+        report_failures();
+        if maps().remove(&self.0).is_some_and(|file| file.has_failed) {
+            FAILED_MAPS.fetch_sub(1, Ordering::SeqCst);
+        }
+    }
+}
+
+fn maps() -> MutexGuard<'static, Maps> {
+    MAPS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn containing(maps: &mut Maps, address: usize) -> Option<(usize, &mut MappedFile)> {
+    let (start, file) = maps.range_mut(..=address).next_back()?;
+    (address - start < file.len).then_some((*start, file))
+}
+
+/// Device and number: while a map holds the file, no other has them.
+pub(crate) fn inode_of(file: &File) -> io::Result<(u64, u64)> {
+    file.metadata().map(|metadata| (metadata.dev(), metadata.ino()))
+}
+
+/// The file that `bytes` are mapped from, and their position in it; `None` if they belong to no map.
+pub(crate) fn file_of(bytes: &[u8]) -> Option<(MappedFile, u64)> {
+    let address = bytes.as_ptr().addr();
+    containing(&mut maps(), address).map(|(start, file)| (file.clone(), (address - start) as u64))
+}
+
+/// Marks the map that contains `address` as failed, and returns its addresses. Safe in a signal handler: it neither allocates
+/// nor blocks for ever.
+pub(super) fn mark_failed(address: usize) -> Option<Range<usize>> {
+    let mut maps = (0..LOCK_ATTEMPTS).find_map(|_| match MAPS.try_lock() {
+        Ok(maps) => Some(maps),
+        Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
+        Err(TryLockError::WouldBlock) => {
+            std::thread::sleep(LOCK_INTERVAL);
+            None
+        }
+    })?;
+    let (start, file) = containing(&mut maps, address)?;
+    if !std::mem::replace(&mut file.has_failed, true) {
+        FAILED_MAPS.fetch_add(1, Ordering::SeqCst);
+        FAILURES.fetch_add(1, Ordering::SeqCst);
+    }
+    Some(start..start + file.len)
+}
+
+/// Takes the directories of all failed maps offline, which a signal handler cannot do.
+#[inline]
+pub(super) fn report_failures() {
+    let failures = FAILURES.load(Ordering::SeqCst);
+    if failures != REPORTED.load(Ordering::SeqCst) {
+        report_up_to(failures);
+    }
+}
+
+#[cold]
+fn report_up_to(failures: usize) {
+    let failed: Vec<MappedFile> = maps().values().filter(|file| file.has_failed).cloned().collect();
+    for file in failed {
+        file.report_fault();
+    }
+    REPORTED.fetch_max(failures, Ordering::SeqCst);
+}
