@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::election_defaults;
-use jackdaw_broker_core::controller::internal_topics::{self, Required};
+use jackdaw_broker_core::controller::internal_topics::{self, Growths, Required};
+use jackdaw_broker_core::metadata::record::Record;
 
 use crate::broker::Broker;
 use crate::topics::ChangeError;
@@ -18,13 +19,15 @@ const CHECKS_BEFORE_WARNING: u32 = 30;
 /// Runs until its task is dropped. It must start after the imported metadata is in the quorum.
 pub(crate) async fn run(broker: Arc<Broker>) {
     add_founders(&broker).await;
-    let mut lacking = [0_u32; 3];
+    let (mut lacking, mut growths) = ([0_u32; 3], Growths::default());
     loop {
         broker.pause(INTERVAL).await;
         super::features::enable_if_supported(&broker).await;
         let image = broker.topics.image();
         let may_grow = image.brokers.len() > 1 && broker.cluster.is_active_controller();
         for (required, checks) in internal_topics::all_required(&broker.config()).into_iter().zip(&mut lacking) {
+            // On every node, so that the next controller knows of a cancellation too.
+            growths.observe(&image, required.topic);
             if !may_grow || !internal_topics::lacks_replicas(&image, &required) {
                 *checks = 0;
                 continue;
@@ -33,31 +36,36 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             if *checks == CHECKS_BEFORE_WARNING {
                 let Required { topic, setting, replicas, .. } = required;
                 tracing::warn!(
-                    "{topic} has fewer replicas than {setting}={replicas}: replicas will be added when that many brokers are active"
+                    "{topic} has fewer replicas than {setting}={replicas}: replicas will be added when that many brokers are active, unless their reassignment was cancelled"
                 );
             }
-            if !internal_topics::grow(&image, &required, election_defaults(&broker.config())).is_empty() {
-                let broker = broker.clone();
+            let defaults = election_defaults(&broker.config());
+            if !internal_topics::grow_unless_cancelled(&image, &required, defaults, &growths).is_empty() {
+                let (broker, known) = (broker.clone(), growths.clone());
                 // The panic hook reports a panic, and the next check retries.
-                let _ = tokio::task::spawn_blocking(move || grow(&broker, &required)).await;
+                let records = tokio::task::spawn_blocking(move || grow(&broker, &required, &known)).await;
+                growths.started(&records.unwrap_or_default());
             }
         }
     }
 }
 
-fn grow(broker: &Broker, required: &Required) {
+/// Returns the records that were committed.
+fn grow(broker: &Broker, required: &Required, growths: &Growths) -> Vec<Record> {
     let defaults = election_defaults(&broker.config());
     let grown = broker.topics.change(|catalog| {
-        let records = internal_topics::grow(catalog.image(), required, defaults);
-        let is_growing = !records.is_empty();
-        (records, is_growing)
+        let records = internal_topics::grow_unless_cancelled(catalog.image(), required, defaults, growths);
+        (records.clone(), records)
     });
     let Required { topic, setting, replicas, .. } = *required;
-    match grown {
-        Ok(true) => tracing::info!("adding replicas to {topic} to reach {setting}={replicas}"),
-        Ok(false) | Err(ChangeError::NotController { .. }) => {}
+    match &grown {
+        Ok(records) if !records.is_empty() => {
+            tracing::info!("adding replicas to {topic} to reach {setting}={replicas}")
+        }
+        Ok(_) | Err(ChangeError::NotController { .. }) => {}
         Err(error) => tracing::warn!(%error, "cannot add replicas to {topic}; retrying"),
     }
+    grown.unwrap_or_default()
 }
 
 /// On a node that formed the quorum with imported metadata, adds the other nodes of `controller.quorum.voters`.

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use uuid::Uuid;
+
 use super::reassign::{Reassign, is_in_progress, reassign};
 use crate::config::Config;
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
@@ -63,9 +65,57 @@ pub fn lacks_replicas(image: &Image, required: &Required) -> bool {
     image.topic(required.topic).is_some_and(|topic| topic.partitions.iter().any(is_short))
 }
 
+/// The partitions to which replicas were being added, with the replicas that they had before. One that has these again was
+/// cancelled by an operator. The metadata does not keep that, so each controller observes it. Internal to Jackdaw.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Growths(BTreeMap<(Uuid, i32), Vec<i32>>);
+
+impl Growths {
+    /// Notes which reassignments of the topic are in progress, and forgets those that have completed.
+    pub fn observe(&mut self, image: &Image, topic: &str) {
+        let Some(topic) = image.topic(topic) else { return };
+        for (index, partition) in (0..).zip(&topic.partitions) {
+            if !partition.adding().is_empty() {
+                self.note(topic.id, index, &partition.replicas, partition.adding());
+            } else if !self.is_cancelled(topic.id, index, partition) {
+                self.0.remove(&(topic.id, index));
+            }
+        }
+    }
+
+    /// Notes the committed records of [`grow_unless_cancelled`], which may be cancelled before the next observation.
+    pub fn started(&mut self, records: &[Record]) {
+        for record in records {
+            if let Record::PartitionChanged { id, partition, state } = record {
+                self.note(*id, *partition, &state.replicas, &state.adding);
+            }
+        }
+    }
+
+    fn note(&mut self, topic: Uuid, index: i32, replicas: &[i32], adding: &[i32]) {
+        self.0.insert((topic, index), replicas.iter().copied().filter(|replica| !adding.contains(replica)).collect());
+    }
+
+    fn is_cancelled(&self, topic: Uuid, index: i32, partition: &PartitionImage) -> bool {
+        self.0.get(&(topic, index)).is_some_and(|before| **before == *partition.replicas)
+    }
+}
+
 /// The records that start reassignments to the full replication factor. A partition is left alone while it is offline, is being
 /// reassigned, or too few brokers can take a replica.
 pub fn grow(image: &Image, required: &Required, defaults: ElectionDefaults) -> Vec<Record> {
+    grow_unless_cancelled(image, required, defaults, &Growths::default())
+}
+
+/// [`grow`], except for the partitions whose reassignment an operator has cancelled. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn grow_unless_cancelled(
+    image: &Image,
+    required: &Required,
+    defaults: ElectionDefaults,
+    growths: &Growths,
+) -> Vec<Record> {
     let Some(topic) = image.topic(required.topic) else { return Vec::new() };
     let brokers = placement::brokers(image);
     let is_open = |broker: &&Broker<'_>| {
@@ -78,7 +128,10 @@ pub fn grow(image: &Image, required: &Required, defaults: ElectionDefaults) -> V
     let mut records = Vec::new();
     for (index, partition) in (0..).zip(&topic.partitions) {
         let is_steady = partition.leader != PartitionImage::NO_LEADER && !is_in_progress(partition);
-        if !is_steady || partition.replicas.len() >= required.replicas {
+        if !is_steady
+            || partition.replicas.len() >= required.replicas
+            || growths.is_cancelled(topic.id, index, partition)
+        {
             continue;
         }
         let Some(target) = extend(&partition.replicas, required.replicas, &brokers, &mut load) else { continue };

@@ -35,3 +35,26 @@ fn fenced_and_cordoned_brokers_get_no_replica() {
     grown(&mut cluster);
     assert_eq!(*cluster.partition(TRANSACTION_STATE, 0).replicas, [1, 2, 4]);
 }
+
+#[test]
+fn cancelled_growth_is_not_restarted() {
+    for is_own in [true, false] {
+        let mut cluster = Cluster::of(3);
+        cluster.topic(TRANSACTION_STATE, &[&[1]]);
+        let mut growths = Growths::default();
+        let records = grow_unless_cancelled(cluster.image(), &THREE, DEFAULTS, &growths);
+        records.iter().for_each(|record| cluster.apply(record));
+        // A controller that did not start it learns of it from the metadata.
+        if is_own {
+            growths.started(&records)
+        } else {
+            growths.observe(cluster.image(), TRANSACTION_STATE)
+        }
+        let cancel = Reassign { topic: TRANSACTION_STATE.to_owned(), partition: 0, target: None, other_factor: true };
+        let cancelled = reassign(cluster.image(), &[], &cancel, DEFAULTS).unwrap().unwrap();
+        cluster.apply(&cancelled);
+        growths.observe(cluster.image(), TRANSACTION_STATE);
+        assert_eq!(grow_unless_cancelled(cluster.image(), &THREE, DEFAULTS, &growths), []);
+        assert!(!grow(cluster.image(), &THREE, DEFAULTS).is_empty());
+    }
+}
