@@ -232,9 +232,7 @@ impl Broker {
             place.check_is_mounted(&log_dirs)?;
         }
         let Place { folder, earlier } = place;
-        let directory_id = log_dirs::fresh_id(&log_dirs, &folder);
-        let quorum =
-            Arc::new(join::join(&config, &tls, threads, &folder, directory_id, &cluster_id, earlier.as_ref())?);
+        let quorum = Arc::new(join::join(&config, &tls, threads, &folder, &log_dirs, &cluster_id, earlier.as_ref())?);
         let budget = config.queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
         let cluster = Arc::new(Cluster::new(&config, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;

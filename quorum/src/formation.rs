@@ -2,6 +2,8 @@
 //!
 //! An empty directory looks the same on the first day as on a day when its disk is not mounted. A majority of such voters must
 //! not elect a leader, so a founder writes the first entry only after every other founder has reported that no quorum exists.
+//! The metadata may also be on voters that were added later, which no founder can poll. So no quorum forms either while a founder
+//! has *evidence* of one: partitions in its log directories, or a request from a node that has metadata.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -13,13 +15,13 @@ use tokio::task::JoinSet;
 
 use crate::directory::DirectoryId;
 use crate::election;
-use crate::machine::Machine;
+use crate::machine::{At, Machine};
 use crate::network::{Network, now};
 use crate::node::Inner;
 use crate::options::Voters;
 use crate::store::Peer;
 use crate::transport::Target;
-use crate::wire::Hello;
+use crate::wire::{Ask, Hello, Request};
 
 /// The first pause between two polls. It doubles up to the heartbeat interval.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
@@ -49,12 +51,48 @@ enum Obstacle {
          the quorum, run `jackdaw cluster add-voter`"
     )]
     QuorumExists { peer: u64 },
+    #[error(
+        "a quorum has existed before, so no new one is formed: {0}. If the metadata disks are not mounted, stop the voters and \
+         mount them. If another voter still has the metadata, see `jackdaw cluster recover --help`. To start an empty cluster, stop \
+         all nodes of the former one and use empty log directories"
+    )]
+    Evidence(String),
     #[error("a new quorum forms only when all voters are running, and node {peer} does not respond: {error}")]
     Unreachable { peer: u64, error: String },
 }
 
-/// The directories of the other founders, if no quorum exists yet. `own` is this node's directory.
-fn decide(own: DirectoryId, responses: &Responses) -> Result<BTreeMap<u64, DirectoryId>, Obstacle> {
+/// What shows that a quorum has existed, as long as this node's log is empty.
+pub(crate) fn evidence<M: Machine>(inner: &Inner<M>) -> Option<String> {
+    inner.evidence.lock().clone().filter(|_| inner.store.last().is_none())
+}
+
+/// Remembers a request from a node that has metadata and is no founder. Its cluster id may differ, because empty founders choose a new one.
+pub(crate) fn note_evidence<M: Machine>(inner: &Inner<M>, request: &Request) {
+    let (Voters::Founding(founders), own) = (&inner.options.voters, inner.options.id) else { return };
+    if inner.identities.has_joined() {
+        return;
+    }
+    let Request { route, ask } = request;
+    let evidence = match (route.from, ask) {
+        (Some((id, _)), _) if !founders.contains_key(&id) && route.to == Some(own) && route.named.is_some() => {
+            format!("node {id} is a member of it, and has contacted node {own}")
+        }
+        (_, Ask::Pull(pull)) if pull.after != At::default() && route.cluster == inner.options.cluster_id => {
+            format!("a broker that has its metadata has contacted node {own}")
+        }
+        _ => return,
+    };
+    inner.evidence.lock().get_or_insert(evidence);
+}
+
+/// The directories of the other founders, if no quorum exists yet. `own` is this node's directory, and `evidence` its own.
+/// A node that `seeds` has imported metadata, which accounts for partitions on any founder.
+fn decide(
+    own: DirectoryId,
+    responses: &Responses,
+    evidence: Option<String>,
+    seeds: bool,
+) -> Result<BTreeMap<u64, DirectoryId>, Obstacle> {
     let obstacle = |(&peer, response): (&u64, &Result<Hello, String>)| {
         let hello = match response {
             Ok(hello) => hello,
@@ -69,7 +107,9 @@ fn decide(own: DirectoryId, responses: &Responses) -> Result<BTreeMap<u64, Direc
             _ => None,
         }
     };
-    match responses.iter().filter_map(obstacle).min() {
+    let evidence = evidence.or_else(|| responses.values().flatten().find_map(|hello| hello.evidence.clone()));
+    let evidence = evidence.filter(|_| !seeds).map(Obstacle::Evidence);
+    match responses.iter().filter_map(obstacle).chain(evidence).min() {
         Some(obstacle) => Err(obstacle),
         None => Ok(responses.iter().filter_map(|(id, hello)| Some((*id, hello.as_ref().ok()?.directory))).collect()),
     }
@@ -130,7 +170,7 @@ async fn form<M: Machine>(node: Weak<Inner<M>>, founders: BTreeMap<u64, String>)
         drop(inner);
         let responses: Responses = requests.join_all().await.into_iter().collect();
         let Some(inner) = running(&node).filter(|inner| inner.store.last().is_none()) else { return };
-        match decide(directory, &responses) {
+        match decide(directory, &responses, evidence(&inner), inner.identities.seeds()) {
             Ok(directories) => {
                 if let Err(error) = initialize(&inner, &founders, directories).await {
                     tracing::warn!(error, "cannot form the metadata quorum; retrying");
@@ -148,7 +188,9 @@ async fn form<M: Machine>(node: Weak<Inner<M>>, founders: BTreeMap<u64, String>)
             Err(obstacle) => {
                 let (kind, waited) = (std::mem::discriminant(&obstacle), started.elapsed());
                 let is_new = logged.is_none_or(|(last, at)| last != kind || waited >= at + LOG_INTERVAL);
-                if is_new && (waited >= QUIET || matches!(obstacle, Obstacle::OtherDirectory { .. })) {
+                if is_new
+                    && (waited >= QUIET || matches!(obstacle, Obstacle::OtherDirectory { .. } | Obstacle::Evidence(_)))
+                {
                     tracing::warn!(reason = %obstacle, "this voter has an empty metadata log and does not vote");
                     logged = Some((kind, waited));
                 }

@@ -102,6 +102,8 @@ pub(crate) struct Inner<M: Machine> {
     /// Whether another leader is being sought.
     pub(crate) seeking: AtomicBool,
     pub(crate) silence: Arc<Silence>,
+    /// While the log is empty: what shows that a quorum has existed, in words.
+    pub(crate) evidence: parking_lot::Mutex<Option<String>>,
     pub(crate) clock: Clock,
 }
 
@@ -178,9 +180,26 @@ impl<M: Machine> Quorum<M> {
         seeds: bool,
         wrap: impl FnOnce(Arc<dyn Disk>) -> Arc<dyn Disk>,
     ) -> Result<Quorum<M>, StartError> {
+        Quorum::start_with_evidence(options, machine, transport, seeds, None, wrap).await
+    }
+
+    /// [`Quorum::start_wrapped`], for a node whose other files may show that a quorum has existed. `evidence` says so in
+    /// words; with it, founders with empty logs form no quorum. Internal to Jackdaw.
+    ///
+    /// # Errors
+    /// As [`Quorum::start`].
+    #[doc(hidden)]
+    pub async fn start_with_evidence(
+        options: Options,
+        machine: M,
+        transport: Arc<dyn Transport>,
+        seeds: bool,
+        evidence: Option<String>,
+        wrap: impl FnOnce(Arc<dyn Disk>) -> Arc<dyn Disk>,
+    ) -> Result<Quorum<M>, StartError> {
         let disk = Directory::open(&options.directory);
         let disk = disk.map_err(|error| StartError::Io { path: options.directory.clone(), error })?;
-        Quorum::launch(wrap(Arc::new(disk)), options, machine, transport, seeds).await
+        Quorum::launch(wrap(Arc::new(disk)), options, machine, transport, seeds, evidence).await
     }
 
     /// Like [`Quorum::start`], on a disk of a simulation.
@@ -190,7 +209,7 @@ impl<M: Machine> Quorum<M> {
         machine: M,
         transport: Arc<dyn Transport>,
     ) -> Result<Quorum<M>, StartError> {
-        Quorum::launch(disk, options, machine, transport, false).await
+        Quorum::launch(disk, options, machine, transport, false, None).await
     }
 
     async fn launch(
@@ -199,6 +218,7 @@ impl<M: Machine> Quorum<M> {
         machine: M,
         transport: Arc<dyn Transport>,
         seeds: bool,
+        evidence: Option<String>,
     ) -> Result<Quorum<M>, StartError> {
         let config = options.config()?;
         identity::check_options(&options)?;
@@ -252,6 +272,7 @@ impl<M: Machine> Quorum<M> {
             changing: Arc::default(),
             seeking: AtomicBool::new(false),
             silence,
+            evidence: parking_lot::Mutex::new(evidence),
             clock,
         };
         let inner = Arc::new(inner);

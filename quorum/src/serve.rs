@@ -9,6 +9,7 @@ use openraft::raft::AppendEntriesRequest;
 use openraft::{Snapshot, SnapshotMeta, Vote};
 
 use crate::election;
+use crate::formation;
 use crate::machine::{At, Machine};
 use crate::node::Inner;
 use crate::store::{Peer, TypeConfig};
@@ -43,6 +44,7 @@ pub(crate) async fn handle<M: Machine>(inner: &Arc<Inner<M>>, request: Bytes) ->
 async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(Answer, Bytes), Refusal> {
     let (request, body): (Request, Bytes) =
         wire::decode(request).map_err(|error| Refusal::NotUnderstood(error.to_string()))?;
+    formation::note_evidence(inner, &request);
     check_receiver(inner, &request.route)?;
     if is_of_other_generation(inner, &request) {
         return Ok((Answer::OtherGeneration, Bytes::new()));
@@ -92,6 +94,7 @@ fn hello<M: Machine>(inner: &Inner<M>, route: &Route) -> Hello {
         last: inner.store.last(),
         knows_caller_by: route.from.and_then(known_by),
         seeds: identities.seeds(),
+        evidence: formation::evidence(inner),
         generation: identities.generation(),
     }
 }

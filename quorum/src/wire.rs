@@ -138,6 +138,9 @@ pub(crate) struct Hello {
     /// It has imported metadata, so it forms the quorum and adds the other founders.
     #[serde(default)]
     pub(crate) seeds: bool,
+    /// Its log is empty, and this shows that a quorum has existed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) evidence: Option<String>,
     /// Its generation of the quorum.
     #[serde(default)]
     pub(crate) generation: Generation,

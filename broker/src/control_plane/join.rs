@@ -11,7 +11,8 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_protocol::extensions::{CONTROLLER_TAG, QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerId};
-use jackdaw_quorum::{Call, CallError, DirectoryId, Options, Quorum, Target, Transport, Voters};
+use jackdaw_quorum::{Call, CallError, Options, Quorum, Target, Transport, Voters};
+use jackdaw_storage::LogDir;
 use parking_lot::Mutex;
 
 use super::call::call_controller;
@@ -19,9 +20,9 @@ use crate::broker::Broker;
 use crate::cluster::preflight::{self, Misfit, Who};
 use crate::net::Tls;
 use crate::peer::{Peer, PeerConfig, PeerError};
-use crate::topics::MetadataQuorum;
 use crate::topics::quorum::{Threads, VoterOptions};
-use crate::topics::store::{MetadataError, Store};
+use crate::topics::store::{MetadataError, Store, is_metadata};
+use crate::topics::{MetadataQuorum, log_dirs};
 
 /// What one node has to say who it is.
 const ASK: Duration = Duration::from_millis(1000);
@@ -174,14 +175,14 @@ async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option
     Ok(None)
 }
 
-/// Begins this node's part in the quorum, with its files in `folder`, to which `directory_id` is given if it is new.
+/// Begins this node's part in the quorum, with its files in `folder`.
 /// `earlier` is the metadata log of an import or of an earlier release.
 pub(crate) fn join(
     config: &Config,
     tls: &Arc<Tls>,
     threads: Threads,
     folder: &std::path::Path,
-    directory_id: Option<DirectoryId>,
+    log_dirs: &[Arc<LogDir>],
     cluster_id: &str,
     earlier: Option<&Store>,
 ) -> Result<MetadataQuorum, MetadataError> {
@@ -193,12 +194,15 @@ pub(crate) fn join(
     if !config.process_roles.controller {
         return Ok(MetadataQuorum::observer(threads, cluster_id));
     }
+    let directory_id = log_dirs::fresh_id(log_dirs, folder);
     let quorum = Options { directory_id, ..quorum_options(config, folder, cluster_id) };
     let transport = Arc::new(Wire::new(config, tls));
     // Not `imported`: a startup that was interrupted may have left an empty quorum/. A quorum that has an identity ignores this.
     let has_records = earlier.is_some_and(|earlier| !earlier.is_empty());
     let seeds = has_records && is_founder && !is_alone(config);
-    let voter = MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds })?;
+    let has_partitions = log_dirs.iter().flat_map(|dir| dir.logs()).any(|log| !is_metadata(&log));
+    let evidence = has_partitions.then(|| format!("node {} has partitions in its log directories", config.node_id));
+    let voter = MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds, evidence })?;
     voter.set_importing(has_records);
     Ok(voter)
 }

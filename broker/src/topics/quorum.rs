@@ -41,6 +41,8 @@ pub(crate) struct VoterOptions {
     pub(crate) transport: Arc<dyn Transport>,
     /// The node has imported metadata, with which it forms the quorum.
     pub(crate) seeds: bool,
+    /// What on this node shows that a quorum has existed, in words.
+    pub(crate) evidence: Option<String>,
 }
 
 /// This node's part in the quorum.
@@ -90,7 +92,10 @@ impl MetadataQuorum {
         let voters = Voters::Founding([(id, String::new())].into());
         let quorum = Options::new(id, directory, cluster_id, voters);
         let threads = Threads::start().map_err(MetadataError::Thread)?;
-        MetadataQuorum::voter(threads, VoterOptions { quorum, transport: Arc::new(NoTransport), seeds: false })
+        MetadataQuorum::voter(
+            threads,
+            VoterOptions { quorum, transport: Arc::new(NoTransport), seeds: false, evidence: None },
+        )
     }
 
     /// A voter, or one that waits to be made one.
@@ -107,7 +112,8 @@ impl MetadataQuorum {
         let timed = move |inner: Arc<dyn Disk>| -> Arc<dyn Disk> { Arc::new(Timed { inner, syncs: recorded }) };
         handle.spawn(async move {
             let is_alone = matches!(&options.quorum.voters, Voters::Founding(voters) if voters.len() == 1);
-            let started = Quorum::start_wrapped(options.quorum, machine, options.transport, options.seeds, timed).await;
+            let VoterOptions { quorum, transport, seeds, evidence } = options;
+            let started = Quorum::start_with_evidence(quorum, machine, transport, seeds, evidence, timed).await;
             // The members of a log are reported a moment after startup.
             let is_pending = |quorum: &Quorum<_>| {
                 (is_alone || !quorum.is_empty()) && quorum.members().is_empty() && quorum.failure().is_none()

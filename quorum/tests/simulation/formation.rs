@@ -95,3 +95,32 @@ async fn a_quorum_forms_although_responses_take_longer_than_a_heartbeat() {
         world.verify(&[1, 2, 3]).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn empty_founders_form_no_quorum_once_a_later_voter_has_contacted_one_of_them() {
+    let (mut world, id) = World::with_words(10, 1).await;
+    let leader = world.node(id);
+    for later in [4, 5] {
+        world.start(later).await;
+        leader.add_learner(later, &crate::simulation::world::address(later), None).await.unwrap();
+        leader.promote(later).await.unwrap();
+    }
+    world.pass(Duration::from_secs(1)).await;
+    let mut disks = Vec::new();
+    for id in [1, 2, 3] {
+        world.crash(id);
+        disks.push((id, world.platters[&id].copy()));
+        world.wipe(id);
+    }
+    world.start(1).await;
+    world.pass(Duration::from_secs(5)).await;
+    world.start(2).await;
+    world.start(3).await;
+    assert_no_quorum(&world, &[1, 2, 3]).await;
+    for (id, disk) in disks {
+        world.wipe(id);
+        world.platters.insert(id, disk);
+    }
+    world.heal().await;
+    world.verify(&[1, 2, 3, 4, 5]).await;
+}

@@ -114,6 +114,27 @@ fn two_voters_with_unmounted_disks_wait_and_nothing_is_lost() {
     assert_eq!(crate::texts(&cluster.read_all("kept", 0)), crate::expected(10));
 }
 
+#[test]
+fn founders_that_have_partitions_but_no_metadata_form_no_new_quorum() {
+    let mut cluster = Cluster::start(3);
+    cluster.create_topic("kept", 1, 1, &[]);
+    cluster.produce("kept", 0, &crate::numbered(0, 10));
+    let holder = cluster.leader("kept", 0);
+    cluster.kill_all(&[1, 2, 3]);
+    for id in [1, 2, 3] {
+        std::fs::remove_dir_all(cluster.data_dir(id).join("quorum")).unwrap();
+        cluster.launch(id);
+    }
+    for id in [1, 2, 3] {
+        cluster.wait_for("the founder to log why it waits", |cluster| {
+            let log = cluster.said(id);
+            assert!(!log.contains("ready: "), "[DATA_LOSS] node {id} serves an empty cluster");
+            log.contains(&format!("node {holder} has partitions in its log directories")).then_some(())
+        });
+    }
+    assert!(cluster.data_dir(holder).join("kept-0").is_dir());
+}
+
 /// Imports a topic of ten records into the directories of these nodes.
 fn import(cluster: &Cluster, ids: &[i32]) {
     let root = tempfile::tempdir().unwrap();
