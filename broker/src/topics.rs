@@ -7,7 +7,7 @@
 //!   quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `moves`; at
-//!   startup `log_dirs`, `found_logs` and `known_dirs`.
+//!   startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects` (logs that may have lost records).
 
 mod changes;
 mod command_lock;
@@ -30,6 +30,8 @@ pub(crate) mod quorum;
 pub mod registry;
 pub mod seed;
 pub mod store;
+mod strays;
+mod suspects;
 mod timed_disk;
 mod update;
 
@@ -113,6 +115,7 @@ impl Topics {
         }
         self.hosting.publish(&mut found, true);
         self.hosting.note_offline(&found);
+        self.hosting.log_suspects(&found);
         self.hosting.published.wait_for_all_logs(None);
         Ok(())
     }

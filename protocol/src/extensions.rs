@@ -26,6 +26,10 @@ const FIRST_TAG: i32 = 0x4a44;
 
 /// BrokerRegistration: what Kafka's request has no field for, as JSON; in the answer, why the registration was refused.
 pub const REGISTRATION_TAG: i32 = FIRST_TAG;
+/// BrokerRegistration: the partitions whose replicas on this broker may have lost records, see [`write_partitions`]. Internal to
+/// Jackdaw.
+#[doc(hidden)]
+pub const SUSPECTS_TAG: i32 = FIRST_TAG + 1;
 
 /// BrokerHeartbeat: the partitions that the broker cannot serve, see [`write_partitions`].
 pub const OFFLINE_TAG: i32 = FIRST_TAG;

@@ -10,7 +10,7 @@
 //! count), `persistent_map` (the map type of everything that clients can add, other than topics).
 
 pub mod access;
-mod brokers;
+pub(crate) mod brokers;
 pub mod catalog;
 pub mod checkpoint;
 pub mod election;

@@ -2,13 +2,13 @@
 //!
 //! Version notes: 2 adds log directories (KIP-858), 3 the epoch of the last clean stop (KIP-966). A tagged field of our
 //! own carries everything that Kafka's message has no field for, above all the settings of the size rule; that of the
-//! answer says why a registration was refused.
+//! answer says why a registration was refused. Another one lists the replicas that may have lost records.
 
 use bytes::Bytes;
 use jackdaw_broker_core::controller::registration::{Application, Extras};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
-use jackdaw_protocol::extensions::REGISTRATION_TAG;
+use jackdaw_protocol::extensions::{REGISTRATION_TAG, SUSPECTS_TAG, read_partitions};
 use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use jackdaw_security::acl::Operation;
 
@@ -26,7 +26,8 @@ impl Handler for BrokerRegistrationRequest {
         let wish = application(&self);
         let connection = (ctx.connection.id != 0).then_some(ctx.connection.id);
         let response = BrokerRegistrationResponse::default();
-        let result = ctx.broker.blocking(|| members::register(ctx.broker, &wish, connection));
+        let suspects = self.unknown_tagged_fields.get(&SUSPECTS_TAG).map_or_else(Vec::new, read_partitions);
+        let result = ctx.broker.blocking(|| members::register_with_suspects(ctx.broker, &wish, &suspects, connection));
         let failure = match result {
             Ok(Ok(epoch)) => {
                 tracing::info!(broker = wish.broker, epoch, "broker registered");

@@ -12,13 +12,14 @@ use bytes::Bytes;
 use jackdaw_broker_core::controller::disks::{Full, NAMED_AT_ONCE, go_on_without_full};
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::registration::Extras;
+use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record_versions;
 use jackdaw_protocol::extensions::{
-    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG, VERSION_TAG,
-    write_brokers, write_partitions,
+    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG, SUSPECTS_TAG,
+    VERSION_TAG, write_brokers, write_partitions,
 };
 use jackdaw_protocol::messages::broker_registration_request::Listener;
 use jackdaw_protocol::messages::{
@@ -36,17 +37,34 @@ use crate::partition::Partition;
 const ATTEMPT: Duration = Duration::from_secs(5);
 /// Between two registrations, and between heartbeats while the broker waits to be let in or the controller is in trouble.
 const PAUSE: Duration = Duration::from_millis(100);
+/// How often suspect replicas are reported again while they are withheld, as under a controller of an earlier release.
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Registers the broker, and tries again for as long as that may help.
 ///
 /// # Errors
 /// It can never be part of this cluster as it is.
 pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
+    let suspects = broker.topics.suspect_replicas();
+    let mut reports = suspects.chunks(REPORTED_AT_ONCE);
+    register(broker, reports.next().unwrap_or_default()).await?;
+    for report in reports {
+        register(broker, report).await?;
+    }
+    Ok(())
+}
+
+/// One registration, which reports these suspect replicas. Repeating it keeps the broker epoch.
+async fn register(broker: &Arc<Broker>, suspects: &[(Uuid, i32)]) -> Result<(), Refused> {
     let patience = broker.config().get("initial.broker.registration.timeout.ms").and_then(|ms| ms.parse().ok());
     let until = broker.clock.monotonic() + Duration::from_millis(patience.unwrap_or(60_000));
     let mut told = String::new();
     loop {
-        let outcome = call_controller(broker, &registration(broker), ATTEMPT).await;
+        let mut request = registration(broker);
+        if !suspects.is_empty() {
+            request = request.with_unknown_tagged_field(SUSPECTS_TAG, write_partitions(suspects));
+        }
+        let outcome = call_controller(broker, &request, ATTEMPT).await;
         let trouble = match outcome {
             Ok(answer) if answer.error_code == 0 => {
                 registered(broker, answer.broker_epoch);
@@ -155,7 +173,16 @@ fn extras(broker: &Broker) -> Bytes {
 /// Is heard by the controller, until the task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let (mut trouble, mut sweep) = (Trouble::default(), Sweep::default());
+    let mut reported_at = broker.clock.monotonic();
     loop {
+        let is_report_due = broker.clock.monotonic() >= reported_at + REPORT_INTERVAL;
+        if is_report_due && broker.topics.has_withheld_replicas() && !broker.lifecycle.is_stopping() {
+            if let Err(refused) = join(&broker).await {
+                broker.lifecycle.refused.send_replace(Some(refused));
+                return;
+            }
+            reported_at = broker.clock.monotonic();
+        }
         let interval = Duration::from_millis(broker.config().broker_heartbeat_interval_ms);
         let (offline, offline_count) = offline_partitions(&broker);
         let said = heartbeat(&broker, broker.lifecycle.is_stopping(), &offline);
@@ -314,7 +341,11 @@ fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
     let is_sound = |dir: &LogDir| dir.is_online() && !dir.has_quarantined_logs();
     let all_sound = broker.flushers().iter().all(|flusher| is_sound(flusher.dir()));
     let registry = broker.topics.registry();
-    if all_sound && !broker.topics.may_miss_logs() && registry.unmade().len() == 0 {
+    if all_sound
+        && !broker.topics.may_miss_logs()
+        && !broker.topics.has_withheld_replicas()
+        && registry.unmade().len() == 0
+    {
         return (Vec::new(), 0);
     }
     let node = broker.node_id();

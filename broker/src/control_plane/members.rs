@@ -9,7 +9,7 @@ use futures_util::future::select_ok;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
 use jackdaw_broker_core::controller::registration::{
-    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError,
+    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, suspects,
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::limits;
@@ -18,6 +18,7 @@ use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
+use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::cluster::state::Observer;
@@ -49,12 +50,22 @@ pub fn register(
     wish: &Application,
     connection: Option<u64>,
 ) -> Result<Result<i64, RegistrationError>, ChangeError> {
+    register_with_suspects(broker, wish, &[], connection)
+}
+
+/// [`register`], for a broker that reports replicas which may have lost records.
+pub(crate) fn register_with_suspects(
+    broker: &Broker,
+    wish: &Application,
+    reported: &[(Uuid, i32)],
+    connection: Option<u64>,
+) -> Result<Result<i64, RegistrationError>, ChangeError> {
     let (defaults, cluster_id) = (election_defaults(&broker.config()), broker.cluster_id());
     let is_own = connection.is_none();
     let now = broker.clock.monotonic();
     // The former process of this node has ended, or we would not be here.
     let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, wish.broker) };
-    let mut enabling = Vec::new();
+    let (mut enabling, mut removed) = (Vec::new(), 0);
     let decide = |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, wish, defaults)
     {
         Ok(mut granted) => {
@@ -67,13 +78,24 @@ pub fn register(
             let voters = broker.topics.quorum().voters_read();
             enabling = features::enable_with_registration(catalog.image(), voters, wish.broker, wish.extras.reads);
             granted.records.extend(enabling.iter().cloned());
-            (granted.records, Ok(granted.epoch))
+            // First, so that the broker is never unfenced while it is eligible for them.
+            let mut records = suspects::removals(catalog.image(), wish, reported, defaults);
+            removed = records.len();
+            records.append(&mut granted.records);
+            (records, Ok(granted.epoch))
         }
         Err(refused) => (Vec::new(), Err(refused)),
     };
     // This broker serves clients next, and leads nothing before its registration is published.
     let granted = if is_own { broker.topics.change(decide) } else { broker.topics.store().change(decide) }?;
     super::features::log_enabled(&enabling);
+    if removed > 0 {
+        tracing::warn!(
+            broker = wish.broker,
+            partitions = removed,
+            "removed a broker from the ISR and ELR of partitions whose records it may have lost"
+        );
+    }
     if let Ok(epoch) = &granted {
         broker.members.liveness.lock().heard(broker.clock.monotonic(), wish.broker, *epoch, connection);
         broker.members.news.notify_one();

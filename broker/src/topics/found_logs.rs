@@ -1,7 +1,7 @@
 //! The logs that are on disk at startup: which partition each belongs to, and which are strays or duplicates.
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
@@ -36,6 +36,11 @@ pub(super) struct FoundLogs {
     pub(super) absent: Vec<String>,
     /// Partitions that may be there.
     pub(super) offline: usize,
+    /// Partitions that have a stray to take back. If that failed, they get no empty log.
+    pub(super) in_strays: BTreeSet<(Uuid, i32)>,
+    /// The number of suspect logs without another replica, and the name of the first.
+    pub(super) unreplicated: usize,
+    pub(super) first_unreplicated: Option<String>,
 }
 
 impl FoundLogs {
@@ -85,13 +90,28 @@ impl FoundLogs {
         topics.into_iter().flat_map(records).collect()
     }
 
+    /// Adds logs of the `dir`-th directory.
+    pub(super) fn add(&mut self, dir: usize, logs: Vec<Arc<Log>>) {
+        self.logs.extend(logs.into_iter().map(|log| Found { dir, log, is_settled: false }));
+        self.logs.sort_by(|one, other| one.name().cmp(&other.name()));
+    }
+
+    pub(super) fn has(&self, topic: &TopicImage, partition: i32) -> bool {
+        self.position(topic, partition).is_some()
+    }
+
     pub(super) fn take(&mut self, topic: &TopicImage, partition: i32) -> Option<(usize, Arc<Log>)> {
-        let name = (&*topic.name, partition);
-        let first = self.logs.partition_point(|found| found.name() < name);
-        let mut of_name = self.logs[first..].iter_mut().take_while(|found| found.name() == name);
-        let found = of_name.find(|found| !found.is_settled && is_of(&found.log, topic))?;
+        let position = self.position(topic, partition)?;
+        let found = &mut self.logs[position];
         found.is_settled = true;
         Some((found.dir, found.log.clone()))
+    }
+
+    fn position(&self, topic: &TopicImage, partition: i32) -> Option<usize> {
+        let name = (&*topic.name, partition);
+        let first = self.logs.partition_point(|found| found.name() < name);
+        let mut of_name = self.logs[first..].iter().take_while(|found| found.name() == name);
+        Some(first + of_name.position(|found| !found.is_settled && is_of(&found.log, topic))?)
     }
 
     /// Takes out what no partition of `image` accounts for, and a second copy of what one does. Before any log is made:

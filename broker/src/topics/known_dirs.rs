@@ -45,7 +45,7 @@ impl Hosting {
 
     /// Takes note of it.
     pub(super) fn note_offline(&self, found: &FoundLogs) {
-        self.has_offline.store(found.offline > 0, Ordering::Relaxed);
+        self.has_offline.fetch_or(found.offline > 0, Ordering::Relaxed);
         if found.offline > 0 {
             tracing::error!(
                 partitions = found.offline, absent = %found.absent.join(", "),

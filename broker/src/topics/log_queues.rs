@@ -34,6 +34,8 @@ impl LogId {
 pub(super) enum Job {
     Create(Vec<LogId>),
     Delete(Vec<Arc<Partition>>),
+    /// Forget the suspect logs: the cluster counts on none of them.
+    ClearSuspects,
     /// Finish the queued jobs, then end.
     Stop,
 }

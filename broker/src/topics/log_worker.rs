@@ -27,6 +27,7 @@ pub(super) fn run(hosting: &Weak<Hosting>, dir: usize, jobs: &Receiver<Job>) {
         match job {
             Job::Create(logs) => hosting.create_logs(dir, &logs),
             Job::Delete(partitions) => hosting.delete_logs(&partitions),
+            Job::ClearSuspects => hosting.clear_suspects(dir),
             Job::Stop => {}
         }
     }
@@ -64,10 +65,10 @@ impl Hosting {
     /// Skips the log if its topic was deleted or its replica reassigned meanwhile.
     fn create_log(&self, dir: usize, id: &LogId) -> Created {
         let is_wanted = |topic: &&Arc<Topic>| topic.creating.contains(&id.index);
-        let wanted = |topic: &Arc<Topic>| (topic.config.clone(), topic.traffic.clone());
-        let (config, traffic) = self.registry.load().topic_by_id(id.topic_id).filter(is_wanted).map(wanted)?;
+        let topic = self.registry.load().topic_by_id(id.topic_id).filter(is_wanted).cloned()?;
+        let (config, traffic) = (topic.config.clone(), topic.traffic.clone());
         let (flusher, index) = (&self.dirs[dir], id.index as i32);
-        let log = flusher.dir().create(&id.topic, id.topic_id, index, config.shared_log());
+        let log = self.new_log(dir, &topic, index);
         Some(log.map(|log| {
             Partition::with_traffic(id.topic.clone(), id.topic_id, index, log, config, flusher.clone(), traffic)
         }))

@@ -10,12 +10,14 @@ use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
 use jackdaw_broker_core::metadata::mirrors::{MirrorState, Mirrors};
 use jackdaw_broker_core::metadata::tiered::Tiered;
+use jackdaw_storage::{Log, LogConfig};
 use uuid::Uuid;
 
 use super::dynamic::layers;
 use super::found_logs::{FoundLogs, is_held_without};
 use super::hosting::Hosting;
 use super::registry::Topic;
+use super::suspects::must_withhold;
 use super::update::Update;
 use crate::partition::Partition;
 
@@ -45,11 +47,16 @@ impl Hosting {
             // By this very image: the logs of a topic that was deleted just now would block the next one of its name.
             found.set_strays_aside(&image, self.node_id, &self.dirs);
             found.absent = self.absent_dirs(&image);
+            if found.absent.is_empty() {
+                self.take_strays_back(&image, found);
+            }
             // Under the lock: a concurrent publication does not know what was found, and would create empty logs.
             self.hosts.store(true, Ordering::Release);
         }
         let may_join_as_before = self.may_join_as_before(&image);
-        let may_recreate_now = self.may_miss_logs() && self.may_join_as_before(&before) && !may_join_as_before;
+        let was_withholding = update.registry.withholding().len() > 0;
+        let may_recreate_now =
+            (self.may_miss_logs() || was_withholding) && self.may_join_as_before(&before) && !may_join_as_before;
         let topics: Vec<Uuid> = if !self.hosts.load(Ordering::Acquire) {
             // It is not known yet which of the logs on disk are still wanted.
             Vec::new()
@@ -77,8 +84,13 @@ impl Hosting {
             new_defaults,
             brokers_changed: touched.everything || may_recreate_now,
             may_recreate: self.failed_dirs.is_empty() && !may_join_as_before,
+            may_join_as_before,
+            at_startup,
         };
         topics.iter().filter_map(|id| image.topic_by_id(*id)).for_each(|topic| opener.settle_topic(topic));
+        if at_startup || was_withholding {
+            update.clear_suspects();
+        }
         update.registry.image = image;
         update.publish();
     }
@@ -120,6 +132,8 @@ struct Opener<'a, 'u> {
     /// No log directory failed to open, and the previous epoch of this broker cannot join an ISR with records that are
     /// no longer here.
     may_recreate: bool,
+    may_join_as_before: bool,
+    at_startup: bool,
 }
 
 impl Opener<'_, '_> {
@@ -144,6 +158,7 @@ impl Opener<'_, '_> {
                 hosted: Arc::default(),
                 creating: BTreeSet::new(),
                 failed: BTreeMap::new(),
+                withheld: BTreeMap::new(),
                 traffic: Arc::default(),
             },
         };
@@ -193,6 +208,14 @@ impl Opener<'_, '_> {
                 Arc::make_mut(&mut topic.hosted)[index] = None;
                 self.update.delete_log(open);
             }
+        } else if topic.withheld.contains_key(&index) {
+            if !must_withhold(hosting.node_id, partition, self.may_join_as_before) {
+                match topic.withheld.remove(&index).flatten() {
+                    withheld if !is_ours(partition) => self.update.delete_withheld(topic, withheld),
+                    Some((dir, log)) => self.open(topic, index, dir, log),
+                    None => self.update.create_log(topic, index),
+                }
+            }
         } else if !is_ours(partition) {
             topic.creating.remove(&index);
             topic.failed.remove(&index);
@@ -207,30 +230,60 @@ impl Opener<'_, '_> {
     }
 
     /// Opens the partition's log if it was found, and else creates it, unless it may be in a directory that is missing.
+    /// A suspect replica is withheld instead.
     fn host(&mut self, topic: &mut Topic, index: usize, is_held_by_others: bool) {
         let hosting = self.update.hosting;
-        match self.found.take(&topic.image, index as i32) {
-            Some((dir, log)) => {
-                log.update_config(topic.config.shared_log());
-                let is_new = log.learn_topic_id(topic.id());
-                let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
-                let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
-                let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
-                open.set_head(&hosting.view, self.tiered.head(topic.id(), index as i32));
-                open.update_role(&hosting.view, &topic.image.partitions[index]);
-                if is_new {
-                    open.sync_soon();
-                }
-                self.update.queues.loads[dir] += 1;
-                Arc::make_mut(&mut topic.hosted)[index] = Some(open);
-            }
-            None if !self.found.absent.is_empty() && !is_held_by_others => {
+        let found = self.found.take(&topic.image, index as i32);
+        match &found {
+            Some((dir, _)) => self.update.queues.loads[*dir] += 1,
+            None if is_held_by_others => {}
+            None if !self.found.absent.is_empty() => {
                 let topic = topic.name();
                 tracing::error!(%topic, partition = index, "the partition is offline: it is not in any available log directory");
                 self.found.offline += 1;
+                return;
             }
+            None if self.found.in_strays.contains(&(topic.id(), index as i32)) => {
+                hosting.has_offline.store(true, Ordering::Relaxed);
+                return;
+            }
+            None => {}
+        }
+        let partition = &topic.image.partitions[index];
+        let is_suspect = self.at_startup && found.as_ref().is_none_or(|(_, log)| hosting.is_suspect(log));
+        if is_suspect && must_withhold(hosting.node_id, partition, self.may_join_as_before) {
+            if let Some((_, log)) = &found {
+                // Without its partition, compaction would not know what the other replicas still need.
+                log.update_config(LogConfig { compact: false, ..LogConfig::clone(&topic.config.shared_log()) });
+            }
+            topic.withheld.insert(index, found);
+            return;
+        }
+        // A new directory, as after a restore, is expected to be empty.
+        if is_suspect && partition.replicas.len() == 1 && !hosting.dirs.iter().all(|flusher| flusher.dir().is_fresh()) {
+            self.found.unreplicated += 1;
+            self.found.first_unreplicated.get_or_insert_with(|| format!("{}-{index}", topic.name()));
+        }
+        match found {
+            Some((dir, log)) => self.open(topic, index, dir, log),
             None => self.update.create_log(topic, index),
         }
+    }
+
+    /// Opens the partition with a log that was found in the `dir`-th directory.
+    fn open(&self, topic: &mut Topic, index: usize, dir: usize, log: Arc<Log>) {
+        let hosting = self.update.hosting;
+        log.update_config(topic.config.shared_log());
+        let is_new = log.learn_topic_id(topic.id());
+        let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
+        let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
+        let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
+        open.set_head(&hosting.view, self.tiered.head(topic.id(), index as i32));
+        open.update_role(&hosting.view, &topic.image.partitions[index]);
+        if is_new {
+            open.sync_soon();
+        }
+        Arc::make_mut(&mut topic.hosted)[index] = Some(open);
     }
 }
 

@@ -9,10 +9,14 @@ use imbl::{GenericHashMap, OrdSet};
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_security::acl::Index;
+use jackdaw_storage::Log;
 use uuid::Uuid;
 
 use crate::partition::Partition;
 use crate::partition::traffic::{Traffic, TrafficTotals};
+
+/// The log of a withheld replica, with the index of its directory; `None` if it is missing.
+pub(super) type Withheld = Option<(usize, Arc<Log>)>;
 
 /// One topic as hosted here.
 #[derive(Clone)]
@@ -29,6 +33,8 @@ pub struct Topic {
     pub(super) creating: BTreeSet<usize>,
     /// The partitions whose logs could not be created, with the reasons. They stay here during a retry.
     pub(super) failed: BTreeMap<usize, Arc<str>>,
+    /// The suspect replicas that stay offline until the cluster no longer counts on them, with their logs and directories.
+    pub(super) withheld: BTreeMap<usize, Withheld>,
     /// Shared with its partitions.
     pub(super) traffic: Arc<Traffic>,
 }
@@ -114,6 +120,8 @@ pub struct Registry {
     by_id: GenericHashMap<Uuid, Arc<Topic>, BuildHasherDefault<IdHasher>, DefaultSharedPtr>,
     /// Topics with partitions whose logs could not be created.
     unmade: OrdSet<Uuid>,
+    /// Topics with withheld replicas.
+    withholding: OrdSet<Uuid>,
     /// Keeps the totals from decreasing when a topic is deleted.
     traffic_of_deleted: TrafficTotals,
 }
@@ -144,6 +152,11 @@ impl Registry {
         self.unmade.iter().copied()
     }
 
+    /// Topics with withheld replicas.
+    pub(super) fn withholding(&self) -> impl ExactSizeIterator<Item = Uuid> {
+        self.withholding.iter().copied()
+    }
+
     /// The traffic of all topics since startup, including deleted ones. It visits every topic.
     pub(crate) fn traffic(&self) -> TrafficTotals {
         let mut totals = self.traffic_of_deleted;
@@ -158,6 +171,11 @@ impl Registry {
         } else {
             self.unmade.insert(topic.id());
         }
+        if topic.withheld.is_empty() {
+            self.withholding.remove(&topic.id());
+        } else {
+            self.withholding.insert(topic.id());
+        }
         self.by_name.insert(topic.name().clone(), topic.clone());
         self.by_id.insert(topic.id(), topic);
     }
@@ -165,6 +183,7 @@ impl Registry {
     pub(super) fn remove(&mut self, id: Uuid) -> Option<Arc<Topic>> {
         let topic = self.by_id.remove(&id)?;
         self.unmade.remove(&id);
+        self.withholding.remove(&id);
         self.traffic_of_deleted += topic.traffic.read();
         // The name may already be another topic's: deleted and made again in one go.
         if self.by_name.get(topic.name()).is_some_and(|named| named.id() == id) {

@@ -8,8 +8,8 @@ use uuid::Uuid;
 use super::hosting::Hosting;
 use super::log_queues::{Job, LogId, LogQueues};
 use super::placement::{Candidate, choose};
-use super::registry::{Registry, Topic};
-use crate::partition::Partition;
+use super::registry::{Registry, Topic, Withheld};
+use crate::partition::{Flusher, Partition};
 
 /// A change of the registry in progress. There is one at a time.
 pub(super) struct Update<'a> {
@@ -49,6 +49,23 @@ impl<'a> Update<'a> {
         let Some(topic) = self.registry.remove(id) else { return };
         self.note_change(id);
         topic.partitions().for_each(|partition| self.delete_log(partition.clone()));
+        topic.withheld.values().for_each(|withheld| self.delete_withheld(&topic, withheld.clone()));
+    }
+
+    /// Deletes the log of a withheld replica whose topic was deleted, or that was reassigned.
+    pub(super) fn delete_withheld(&mut self, topic: &Topic, withheld: Withheld) {
+        if let Some((dir, log)) = withheld {
+            let (config, flusher, index) = (topic.config.clone(), self.hosting.dirs[dir].clone(), log.partition());
+            let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
+            self.delete_log(Partition::with_traffic(name, topic.id(), index, log, config, flusher, traffic));
+        }
+    }
+
+    /// Lets the log directories forget their suspect logs, unless a replica is still withheld.
+    pub(super) fn clear_suspects(&self) {
+        if self.registry.withholding().len() == 0 {
+            (0..self.hosting.dirs.len()).for_each(|dir| self.queues.send(dir, Job::ClearSuspects));
+        }
     }
 
     /// Queues the creation of a partition's log. While its name is busy, [`Update::finish`] does that later.
@@ -116,7 +133,9 @@ impl<'a> Update<'a> {
         if !self.queues.reserve(&log) {
             return;
         }
+        let has_stray = |flusher: &Arc<Flusher>| flusher.dir().has_strays_of(log.topic_id, log.index as i32);
         let wish = self.hosting.moves.take_wish(&log.topic, log.index as i32);
+        let wish = wish.or_else(|| self.hosting.dirs.iter().position(has_stray));
         // If none is online, the creation fails with the error of the first one.
         let dir = choose(self.candidates(), wish).unwrap_or(0);
         self.queues.loads[dir] += 1;

@@ -12,6 +12,7 @@ mod failover;
 mod formation;
 mod groups;
 mod health;
+mod lost_logs;
 mod mirror;
 mod monitoring;
 mod moves;

@@ -76,6 +76,21 @@ fn nothing_acknowledged_is_lost_whatever_happens_to_brokers_and_network() {
 }
 
 #[test]
+fn nothing_acknowledged_is_lost_when_brokers_lose_single_logs() {
+    let seeds = std::env::var("SIM_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
+    for seed in jackdaw_test_seeds::seeds(seeds.div_ceil(4)) {
+        let mut world = World::new(seed, Mistake::None);
+        world.loses_logs = true;
+        world.run().unwrap_or_else(|broken| panic!("[DATA_LOSS] seed {seed} with lost logs: {broken}"));
+    }
+}
+
+#[test]
+fn a_broker_that_does_not_report_a_lost_log_is_found() {
+    is_found(Mistake::HidesLostLog);
+}
+
+#[test]
 fn a_seed_tells_the_same_story_every_time() {
     for seed in 0..20 {
         assert_eq!(outcome(seed, Mistake::None), outcome(seed, Mistake::None));

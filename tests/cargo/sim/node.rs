@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jackdaw_broker::replication::follower::{self, EndOfLog, NextStep, Refusal};
 use jackdaw_broker::replication::leader::{Answer, Leader, Proposal, Surroundings};
+use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
 use jackdaw_broker_core::controller::registration::{Application, Beat, Extras};
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::rules;
@@ -14,7 +15,7 @@ use uuid::Uuid;
 
 use crate::disk::{Entry, Log};
 use crate::promises::Promises;
-use crate::world::{DEFAULTS, Mistake, PARTITIONS, TOPIC};
+use crate::world::{DEFAULTS, Mistake, PARTITIONS, TOPIC, TOPIC_ID};
 
 pub(crate) const LAG_MAX: Duration = Duration::from_millis(1500);
 const AT_ONCE: usize = 8;
@@ -103,6 +104,8 @@ pub(crate) struct Node {
     disks: Vec<usize>,
     /// Its log was on a disk that is not here: no empty one takes its place, unless others have everything.
     pub(crate) missing: Vec<bool>,
+    /// Its log is suspect, and is not used while the cluster counts on it. A crash does not change that.
+    pub(crate) withheld: Vec<bool>,
     /// `min.insync.replicas` in its file.
     pub(crate) min_isr: i32,
     pub(crate) truncations: usize,
@@ -131,6 +134,7 @@ impl Node {
             deleting: vec![None; PARTITIONS],
             disks: vec![0; disks],
             missing: vec![false; PARTITIONS],
+            withheld: vec![false; PARTITIONS],
             min_isr: DEFAULTS.min_insync_replicas,
             truncations: 0,
             numbers: 0,
@@ -170,7 +174,14 @@ impl Node {
         let is_held_by_others = holders.peek().is_some() && !holders.any(|id| *id == self.id);
         let may_join_as_before = self.epoch().is_none() && self.catalog.image().is_active(self.id);
         self.missing[partition] &= !is_held_by_others || may_join_as_before || self.applied < self.catches_up_to;
-        self.missing[partition]
+        self.withheld[partition] &=
+            is_counted_on(image, self.id) || may_join_as_before || self.applied < self.catches_up_to;
+        self.missing[partition] || self.withheld[partition]
+    }
+
+    /// The replicas that it reports when it registers.
+    pub(crate) fn suspects(&self) -> Vec<(Uuid, i32)> {
+        (0..).zip(&self.withheld).filter(|(_, withheld)| **withheld).map(|(index, _)| (TOPIC_ID, index)).collect()
     }
 
     /// `min.insync.replicas`, as it has it and knows of it.

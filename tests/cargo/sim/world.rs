@@ -24,7 +24,7 @@ pub(crate) const TOPIC: &str = "t";
 pub(crate) const PARTITIONS: usize = 2;
 const NODES: i32 = 4;
 pub(crate) const DEFAULTS: ElectionDefaults = ElectionDefaults { min_insync_replicas: 2, unclean: false };
-const TOPIC_ID: Uuid = Uuid::from_u128(77);
+pub(crate) const TOPIC_ID: Uuid = Uuid::from_u128(77);
 /// `broker.session.timeout.ms`: in the longer ones, brokers that miss another one are sooner.
 const SESSIONS: [Duration; 3] = [Duration::from_millis(900), Duration::from_millis(900), Duration::from_secs(4)];
 const TROUBLE: Duration = Duration::from_secs(6);
@@ -57,6 +57,8 @@ pub(crate) enum Mistake {
     ForgetsWhatItWorkedOut,
     /// Records are said to be deleted before the followers have deleted them.
     ForgetsWhoHasToDelete,
+    /// A broker that has lost a log, or its end, does not report that.
+    HidesLostLog,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,7 +75,7 @@ enum Message {
     Told(Told),
     Propose { partition: usize, broker_epoch: i64, proposal: Proposal },
     Answer { partition: usize, leader_epoch: i32, number: u64, answer: Answer },
-    Register(Box<Application>),
+    Register(Box<Application>, Vec<(Uuid, i32)>),
     Heartbeat(Beat),
     Metadata,
 }
@@ -118,6 +120,8 @@ enum Event {
 
 pub(crate) struct World {
     pub(crate) tells: bool,
+    /// Single logs are lost too. It is an option, so that the kept seeds keep their histories.
+    pub(crate) loses_logs: bool,
     mistake: Mistake,
     /// The operator sets `min.insync.replicas` for all brokers, not for the topic.
     sets_for_all: bool,
@@ -149,6 +153,7 @@ impl World {
         let disks = random.random_range(1..=PARTITIONS);
         let mut world = World {
             tells: false,
+            loses_logs: mistake == Mistake::HidesLostLog,
             mistake,
             sets_for_all: seed % 2 == 1,
             random,
@@ -171,7 +176,7 @@ impl World {
         };
         for broker in 1..=NODES {
             let wish = world.nodes[world.index(broker)].application();
-            world.register(&wish).unwrap();
+            world.register(&wish, &[]).unwrap();
             let epoch = world.catalog.image().brokers[&broker].registration.epoch;
             world.commit(Record::BrokerUnfenced { broker, epoch, defaults: DEFAULTS }).unwrap();
         }
@@ -321,7 +326,7 @@ impl World {
                 node.answered(partition, leader_epoch, number, answer);
                 node.settle(partition, now, mistake, &mut self.promises)
             }
-            Message::Register(_) | Message::Heartbeat(_) | Message::Propose { .. } => Ok(()),
+            Message::Register(..) | Message::Heartbeat(_) | Message::Propose { .. } => Ok(()),
         }
     }
 
@@ -392,7 +397,7 @@ impl World {
         }
         let says = match self.nodes[index].beat(now) {
             Some(beat) => Message::Heartbeat(beat),
-            None => Message::Register(Box::new(self.nodes[index].application())),
+            None => Message::Register(Box::new(self.nodes[index].application()), self.nodes[index].suspects()),
         };
         self.send(node, CONTROLLER, says);
         for partition in 0..PARTITIONS {

@@ -1,6 +1,9 @@
 //! Who may be a broker of this cluster, what its heartbeats lead to, and how it leaves. Pure: the metadata and the
 //! request in; records, or a refusal that says what to do, out.
 
+#[doc(hidden)]
+pub mod suspects;
+
 use std::collections::BTreeMap;
 
 use uuid::Uuid;

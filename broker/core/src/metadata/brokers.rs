@@ -181,7 +181,7 @@ fn follow_topic(
 }
 
 /// Whether the broker acknowledged for the topic what it had only in memory.
-fn is_cached(image: &Image, topic: &TopicImage, broker: i32, by_its_file: bool) -> bool {
+pub(crate) fn is_cached(image: &Image, topic: &TopicImage, broker: i32, by_its_file: bool) -> bool {
     let own = image.broker_configs.get(&broker).and_then(|own| own.get("log.write.caching"));
     let given = topic.configs.get("write.caching").or(own).or_else(|| image.cluster_configs.get("log.write.caching"));
     given.map_or(by_its_file, |value| value.trim().eq_ignore_ascii_case("true"))

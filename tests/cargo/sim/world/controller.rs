@@ -3,8 +3,10 @@
 use jackdaw_broker::replication::leader::{Answer, Proposal};
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
+use jackdaw_broker_core::controller::registration::suspects;
 use jackdaw_broker_core::controller::registration::{self, Application, Beat};
 use jackdaw_broker_core::metadata::record::Record;
+use uuid::Uuid;
 
 use super::{CONTROLLER, DEFAULTS, Event, Message, Mistake, NODES, PARTITIONS, TOPIC_ID, World, trouble};
 use crate::node::{CLUSTER, partition_of};
@@ -48,7 +50,8 @@ impl World {
         let has_its_disk = |id: &&i32| {
             let node = &self.nodes[self.index(**id)];
             let dir = node.dir_of(partition).to_string();
-            !node.missing[partition] && brokers.get(id).is_some_and(|known| known.registration.dirs.contains(&dir))
+            let is_served = !node.missing[partition] && !node.withheld[partition];
+            is_served && brokers.get(id).is_some_and(|known| known.registration.dirs.contains(&dir))
         };
         image.isr.iter().chain(image.elr()).filter(has_its_disk).map(|id| (partition, self.index(*id))).collect()
     }
@@ -58,7 +61,7 @@ impl World {
             return Ok(());
         }
         match message {
-            Message::Register(wish) => self.register(&wish),
+            Message::Register(wish, reported) => self.register(&wish, &reported),
             Message::Heartbeat(beat) => self.heartbeat(&beat),
             Message::Propose { partition, broker_epoch, proposal } => {
                 self.proposed(from, partition, broker_epoch, &proposal)
@@ -67,13 +70,14 @@ impl World {
         }
     }
 
-    pub(super) fn register(&mut self, wish: &Application) -> Result<(), String> {
+    pub(super) fn register(&mut self, wish: &Application, reported: &[(Uuid, i32)]) -> Result<(), String> {
         let presence = self.liveness.presence(self.now, wish.broker);
         let mut wish = wish.clone();
         wish.extras.min_insync_replicas = self.told(wish.extras.min_insync_replicas);
         match registration::register(self.catalog.image(), CLUSTER, presence, &wish, DEFAULTS) {
             Ok(granted) => {
-                granted.records.into_iter().try_for_each(|record| self.commit(record))?;
+                let removals = suspects::removals(self.catalog.image(), &wish, reported, DEFAULTS);
+                removals.into_iter().chain(granted.records).try_for_each(|record| self.commit(record))?;
                 self.liveness.heard(self.now, wish.broker, granted.epoch, Some(wish.incarnation.as_u128() as u64));
                 Ok(())
             }

@@ -75,6 +75,7 @@ impl World {
             13 => return self.unregister(node),
             14 => self.change_file(node),
             15 => return self.choose_leaders(),
+            16 if self.loses_logs => self.lose_log(node),
             _ => self.cut.clear(),
         }
         Ok(())
@@ -152,6 +153,22 @@ impl World {
         let disks = if all { 0..PARTITIONS } else { disk..disk + 1 };
         let gone: Vec<usize> = disks.flat_map(|disk| self.nodes[index].replace_disk(disk)).collect();
         gone.into_iter().for_each(|partition| self.promises.is_deleted_to(partition, id, 0));
+    }
+
+    /// A node crashes and loses one log, or its end, if another one has everything.
+    fn lose_log(&mut self, id: i32) {
+        let (index, partition) = (self.index(id), self.random.random_range(0..PARTITIONS));
+        if !self.who_has_all(partition).any(|other| other != id) {
+            return;
+        }
+        self.crash(id);
+        let node = &mut self.nodes[index];
+        let kept = self.random.random_range(0..=node.logs[partition].entries.len()) as i64;
+        node.logs[partition].truncate(if self.random.random_bool(0.5) { 0 } else { kept });
+        node.logs[partition].forget_start(0);
+        (node.high_watermarks[partition], node.checkpoints[partition]) = (0, (0, 0));
+        node.withheld[partition] = self.mistake != Mistake::HidesLostLog;
+        self.promises.is_deleted_to(partition, id, 0);
     }
 
     /// Replicas that have every record that was acknowledged or read.

@@ -1,0 +1,105 @@
+use super::*;
+use crate::controller::registration::Extras;
+use crate::controller::testing::{Cluster, DEFAULTS, registered, registration};
+use crate::metadata::record::Registration;
+
+/// Topic `t` has one partition on three brokers, and a minimum ISR of 2.
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::of(3);
+    cluster.topic("t", &[&[1, 2, 3]]);
+    cluster.configure("t", "min.insync.replicas", "2");
+    cluster
+}
+
+fn application(broker: i32) -> Application {
+    Application {
+        broker,
+        cluster_id: String::new(),
+        incarnation: Uuid::from_u128(999),
+        rack: None,
+        listeners: Vec::new(),
+        dirs: vec![Uuid::from_u128(1000)],
+        previous_epoch: -1,
+        extras: Extras::default(),
+    }
+}
+
+/// The broker registers after a crash, reports partition 0 of the topics, and is unfenced.
+fn restart(cluster: &mut Cluster, broker: i32, topics: &[&str]) {
+    let reported: Vec<_> = topics.iter().map(|name| (cluster.image().topic(name).unwrap().id, 0)).collect();
+    let records = removals(cluster.image(), &application(broker), &reported, DEFAULTS);
+    let own = registration(broker, i64::from(broker));
+    records.iter().chain(&registered(broker, own)).for_each(|record| cluster.apply(record));
+}
+
+fn fence_all(cluster: &mut Cluster) {
+    [1, 2, 3].into_iter().for_each(|broker| cluster.fence(broker));
+}
+
+#[test]
+fn suspect_replica_waits_for_an_eligible_one() {
+    let mut cluster = cluster();
+    fence_all(&mut cluster);
+    restart(&mut cluster, 3, &["t"]);
+    let partition = cluster.partition("t", 0);
+    assert_eq!((partition.leader, partition.elr()), (PartitionImage::NO_LEADER, [2].as_slice()), "[DATA_LOSS]");
+    restart(&mut cluster, 2, &[]);
+    assert_eq!(cluster.partition("t", 0).leader, 2);
+}
+
+#[test]
+fn suspect_leader_that_is_not_fenced_yet_is_replaced_from_the_isr() {
+    let mut cluster = cluster();
+    restart(&mut cluster, 1, &["t"]);
+    let partition = cluster.partition("t", 0);
+    assert_eq!((partition.leader, &*partition.isr, partition.elr()), (2, [2, 3].as_slice(), [].as_slice()));
+}
+
+#[test]
+fn logs_decide_when_all_eligible_replicas_are_suspect() {
+    let mut cluster = cluster();
+    fence_all(&mut cluster);
+    restart(&mut cluster, 2, &["t"]);
+    restart(&mut cluster, 3, &["t"]);
+    restart(&mut cluster, 1, &[]);
+    let partition = cluster.partition("t", 0);
+    assert_eq!((partition.leader, partition.last_known_elr()), (PartitionImage::NO_LEADER, [1, 2, 3].as_slice()));
+    assert!(partition.isr.is_empty() && partition.elr().is_empty());
+}
+
+#[test]
+fn last_eligible_replica_with_write_caching_is_suspect_after_a_crash() {
+    let mut cluster = cluster();
+    cluster.configure("t", "write.caching", "true");
+    fence_all(&mut cluster);
+    let clean = Application { previous_epoch: 3, ..application(3) };
+    assert_eq!(removals(cluster.image(), &clean, &[], DEFAULTS), []);
+    restart(&mut cluster, 3, &[]);
+    assert_eq!(cluster.partition("t", 0).last_known_elr(), [1, 2, 3]);
+}
+
+#[test]
+fn only_replica_stays_the_leader() {
+    let mut cluster = cluster();
+    cluster.topic("single", &[&[1]]);
+    restart(&mut cluster, 1, &["single"]);
+    assert_eq!(cluster.partition("single", 0).leader, 1);
+}
+
+#[test]
+fn repeated_and_unknown_partitions_cause_no_further_record() {
+    let cluster = cluster();
+    let id = cluster.image().topic("t").unwrap().id;
+    let reported = [(id, 0), (id, 0), (id, -1), (id, 7), (Uuid::nil(), 0)];
+    assert_eq!(removals(cluster.image(), &application(1), &reported, DEFAULTS).len(), 1);
+}
+
+#[test]
+fn replaced_disk_is_left_to_the_registration() {
+    let mut cluster = cluster();
+    let own = Registration { dirs: vec![Uuid::from_u128(500).to_string()], ..registration(1, 1) };
+    registered(1, own).iter().for_each(|record| cluster.apply(record));
+    cluster.isr("t", 0, &[1, 2, 3]);
+    let id = cluster.image().topic("t").unwrap().id;
+    assert_eq!(removals(cluster.image(), &application(1), &[(id, 0)], DEFAULTS), []);
+}

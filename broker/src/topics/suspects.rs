@@ -1,0 +1,90 @@
+//! Suspect replicas: their logs were missing at startup, or may have lost records.
+//!
+//! Such a replica is *withheld* while the cluster counts on it: its log is neither opened nor created, so it can neither lead
+//! nor follow. The broker reports it when it registers, and the controller removes it from the ISR and the ELR. A controller of an
+//! earlier release ignores the report; heartbeats then name the replica as offline, and it moves the leadership away.
+
+use std::sync::Arc;
+
+use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_storage::Log;
+use uuid::Uuid;
+
+use super::Topics;
+use super::found_logs::FoundLogs;
+use super::hosting::Hosting;
+use crate::partition::Partition;
+
+/// Whether a suspect replica must be withheld. With `may_join_as_before`, the previous epoch of this broker may still be added
+/// to the ISR.
+pub(super) fn must_withhold(node: i32, partition: &PartitionImage, may_join_as_before: bool) -> bool {
+    let is_replicated = partition.replicas.len() > 1 && partition.replicas.contains(&node);
+    is_counted_on(partition, node) || (is_replicated && may_join_as_before)
+}
+
+impl Topics {
+    /// Whether any suspect replica waits for its removal from the ISR and the ELR.
+    pub(crate) fn has_withheld_replicas(&self) -> bool {
+        self.hosting.registry.load().withholding().len() > 0
+    }
+
+    /// The replicas to report at registration: the withheld ones, and the quarantined ones that another eligible replica can
+    /// replace. The last eligible one stays: it serves what is readable, and no follower truncates to match it.
+    pub(crate) fn suspect_replicas(&self) -> Vec<(Uuid, i32)> {
+        let (registry, node) = (self.registry(), self.hosting.node_id);
+        let mut suspects = Vec::new();
+        for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
+            suspects.extend(topic.withheld.keys().map(|index| (topic.id(), *index as i32)));
+        }
+        if self.dirs().iter().any(|flusher| flusher.dir().has_quarantined_logs()) {
+            for topic in registry.topics() {
+                let is_replaceable = |open: &&Arc<Partition>| {
+                    let partition = &topic.image.partitions[open.index() as usize];
+                    partition.isr.iter().chain(partition.elr()).any(|replica| *replica != node)
+                };
+                let quarantined = topic.partitions().filter(|open| open.log().quarantine().is_some());
+                suspects.extend(quarantined.filter(is_replaceable).map(|open| (topic.id(), open.index())));
+            }
+        }
+        suspects
+    }
+}
+
+impl Hosting {
+    /// Whether a log directory has found the log of this name suspect.
+    pub(super) fn is_suspect(&self, log: &Log) -> bool {
+        self.dirs.iter().any(|flusher| flusher.dir().is_suspect(log.topic(), log.partition()))
+    }
+
+    /// Logs the suspect replicas of this startup.
+    pub(super) fn log_suspects(&self, found: &FoundLogs) {
+        let registry = self.registry.load();
+        for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
+            let (missing, incomplete): (Vec<usize>, Vec<usize>) =
+                topic.withheld.keys().partition(|index| topic.withheld[*index].is_none());
+            tracing::warn!(
+                topic = %topic.name(), ?missing, ?incomplete,
+                "the logs of these partitions are missing or may have lost records; they stay offline on this broker until \
+                 the controller has removed it from their ISR and ELR"
+            );
+        }
+        if let Some(first) = &found.first_unreplicated {
+            tracing::error!(
+                partitions = found.unreplicated, %first,
+                "the logs of partitions without another replica are missing or may have lost records; serving what is left"
+            );
+        }
+    }
+
+    /// Lets the `dir`-th directory forget its suspect logs.
+    pub(super) fn clear_suspects(&self, dir: usize) {
+        let dir = self.dirs[dir].dir();
+        if let Err(error) = dir.clear_suspects() {
+            tracing::warn!(dir = %dir.path().display(), %error, "cannot remove the list of suspect logs");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

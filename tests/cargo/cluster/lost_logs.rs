@@ -1,0 +1,78 @@
+//! A replica that has lost records does not lead while a better one can return.
+
+use std::fs;
+use std::path::Path;
+
+use jackdaw_test_support::messages::BrokerId;
+use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
+use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+
+use crate::{Producer, expected, texts};
+
+const COUNT: usize = 10;
+
+/// A controller, and a topic on brokers 2 and 3. Both are eligible and down: broker 2 has shut down, and then broker 3 has crashed.
+fn cluster_after_a_crash() -> Cluster {
+    let mut cluster = ClusterOptions::nodes(1).and_brokers(2).set("min.insync.replicas", 2).start();
+    [2, 3].into_iter().for_each(|id| cluster.launch(id));
+    cluster.wait_for("three brokers", |cluster| (cluster.metadata_of(1, None)?.brokers.len() == 3).then_some(()));
+    let mut create = requests::create_request("orders", -1, &[]);
+    create.topics[0].replication_factor = -1;
+    create.topics[0].assignments =
+        vec![CreatableReplicaAssignment::default().with_broker_ids(vec![BrokerId(2), BrokerId(3)])];
+    assert_eq!(cluster.client(1).call(7, &create).topics[0].error_code, 0);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    let producer = Producer::new(&cluster);
+    for number in 0..COUNT {
+        cluster.produce("orders", 0, &producer.batch(number, 1));
+    }
+    cluster.wait_for("the journal", |cluster| {
+        fs::metadata(cluster.data_dir(3).join("journal-a"))
+            .ok()
+            .filter(|_| cluster.data_dir(3).join("journal-b").exists())
+    });
+    cluster.stop(2);
+    cluster.wait_leader("orders", 0, |leader| leader == 3);
+    cluster.kill(3);
+    cluster
+}
+
+fn delete_partition(root: &Path) {
+    fs::remove_dir_all(root.join("orders-0")).unwrap();
+    for checkpoint in ["recovery-point-offset-checkpoint", "replication-offset-checkpoint"] {
+        fs::write(root.join(checkpoint), "0\n0\n").unwrap();
+    }
+}
+
+fn delete_journal(root: &Path) {
+    ["journal-a", "journal-b"].iter().for_each(|name| fs::remove_file(root.join(name)).unwrap());
+}
+
+/// Starts broker 3 and then broker 2, and checks that every record is served.
+fn assert_nothing_is_lost(mut cluster: Cluster) {
+    cluster.start_node(3);
+    cluster.wait_for("broker 3 to be unfenced", |cluster| {
+        let is_alone = |ids: Vec<i32>| ids.contains(&3) && !ids.contains(&2);
+        is_alone(cluster.metadata_of(1, None)?.brokers.iter().map(|broker| broker.node_id.0).collect()).then_some(())
+    });
+    let leader = cluster.metadata_of(1, Some("orders")).unwrap().topics[0].partitions[0].leader_id.0;
+    assert_eq!(leader, -1, "[DATA_LOSS] a suspect replica leads");
+    cluster.start_node(2);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");
+}
+
+#[test]
+fn replica_without_its_directory_waits_for_the_intact_one() {
+    let cluster = cluster_after_a_crash();
+    delete_partition(cluster.data_dir(3));
+    assert_nothing_is_lost(cluster);
+}
+
+#[test]
+fn best_log_leads_when_all_replicas_are_suspect() {
+    let cluster = cluster_after_a_crash();
+    delete_journal(cluster.data_dir(3));
+    delete_partition(cluster.data_dir(2));
+    assert_nothing_is_lost(cluster);
+}
