@@ -357,6 +357,7 @@ impl Running {
             tokio::select! {
                 () = join::catch_up(&broker) => {}
                 never = confirm::run(&broker.authentication, &config, &broker.tls) => match never {},
+                never = broker.tls.await_truststores(&config) => match never {},
             }
             broker.topics.quorum().check_running()?;
             // Before the logs are opened, which can take long: brokers wait to register with this controller.

@@ -5,6 +5,7 @@ mod endpoint;
 pub(crate) mod handshake_limit;
 
 use std::collections::{HashMap, HashSet};
+use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -168,6 +169,19 @@ impl Tls {
         Ok(())
     }
 
+    /// Waits for truststores that [`Tls::restore`] could not use, while the node catches up, which it may need them for. It
+    /// never returns: the caller drops it.
+    pub(crate) async fn await_truststores(&self, config: &Config) -> Infallible {
+        loop {
+            tokio::time::sleep(limits::CERTIFICATE_CHECK).await;
+            for (listener, endpoint) in self.endpoints.iter().filter(|(_, endpoint)| endpoint.trusts_no_peer()) {
+                tokio::task::block_in_place(|| {
+                    config.tls_of(listener).map(|settings| endpoint.restore_trust(&settings))
+                });
+            }
+        }
+    }
+
     /// Checks a change of dynamic settings, from `before` to `after`, without applying it.
     ///
     /// # Errors
@@ -192,7 +206,7 @@ impl Tls {
         self.controllers.clone()
     }
 
-    /// Reads settings and files again. Unusable ones change nothing.
+    /// Reads settings and files again.
     fn renew(&self, config: &Config, now_s: u64) {
         for (listener, endpoint) in &self.endpoints {
             if let Some(settings) = config.tls_of(listener) {

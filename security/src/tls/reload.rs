@@ -70,6 +70,12 @@ impl Active {
         self.dialer.as_ref()
     }
 
+    /// Internal: whether it rejects every peer's certificate, because the configured truststore or revocation list is unusable.
+    #[doc(hidden)]
+    pub fn trusts_no_peer(&self) -> bool {
+        self.settings.trusts_no_peer
+    }
+
     /// Applies the settings that were stored before a restart. The certificate may differ in any way from the present one.
     pub fn restore(&self, settings: &Settings) -> Reloaded {
         self.replace(settings, |settings| Active::new(settings, self.usage))
@@ -89,16 +95,22 @@ impl Active {
         self.check_trusted(&self.successor(settings, now_s)?.settings)
     }
 
-    /// An unusable key must not hold back a new truststore or revocation list, which may revoke trust, nor the reverse.
+    /// An unusable key must not hold back a new truststore or revocation list, which may revoke trust, nor the reverse. One that
+    /// a setting has replaced is never a fallback: it may trust peers that its successor does not.
     fn replace(&self, settings: &Settings, build: impl Fn(Settings) -> Result<Active, TlsError>) -> Reloaded {
         let rejected = match build(settings.clone()) {
             Ok(active) => return Reloaded { active: Some(active), rejected: None },
             Err(error) => Some(error),
         };
+        let closed = settings.without_unusable_trust(&self.settings);
+        let wanted = closed.as_ref().unwrap_or(settings);
         let (key, trust, crl) = (KEY_SETTINGS, TRUST_SETTINGS, CRL_SETTINGS);
         let kept: [&[&str]; 6] = [&[key], &[crl], &[trust], &[key, crl], &[key, trust], &[trust, crl]];
         let keep = |mixed: Settings, part: &&str| mixed.with_part_of(&self.settings, part);
-        let partial = kept.into_iter().map(|parts| parts.iter().fold(settings.clone(), keep));
+        let kept = kept.into_iter().filter(|parts| closed.is_none() || *parts == [key]);
+        let partial = kept.map(|parts| parts.iter().fold(wanted.clone(), keep));
+        let only_trust = self.settings.with_part_of(wanted, trust).with_part_of(wanted, crl);
+        let partial = closed.clone().into_iter().chain(partial).chain([only_trust]);
         let mut partial = partial.filter(|partial| partial != settings && *partial != self.settings);
         Reloaded { active: partial.find_map(|partial| build(partial).ok()), rejected }
     }

@@ -84,6 +84,8 @@ pub struct Settings {
     values: BTreeMap<String, String>,
     /// By the setting that names the file.
     files: BTreeMap<&'static str, Result<Vec<u8>, String>>,
+    /// The truststore and the revocation list are ignored, and every peer's certificate is rejected.
+    pub(super) trusts_no_peer: bool,
 }
 
 /// What a listener needs.
@@ -119,7 +121,7 @@ impl Settings {
             values.map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect();
         let paths = [KEYSTORE, TRUSTSTORE, CRL].into_iter().filter_map(|name| Some((name, values.get(name)?)));
         let files = paths.filter(|(_, path)| !path.is_empty()).map(|(name, path)| (name, read(path))).collect();
-        Settings { values, files }
+        Settings { values, files, trusts_no_peer: false }
     }
 
     /// These settings, with those whose names start with `prefix` taken from `other`, together with their files.
@@ -130,7 +132,16 @@ impl Settings {
         mixed.values.extend(other.values.clone().into_iter().filter(|(name, _)| is_part(name)));
         mixed.files.retain(|name, _| !is_part(name));
         mixed.files.extend(other.files.clone().into_iter().filter(|(name, _)| is_part(name)));
+        if is_part(TRUSTSTORE) {
+            mixed.trusts_no_peer = other.trusts_no_peer;
+        }
         mixed
+    }
+
+    /// These settings without any trust, if they name another truststore or revocation list than `before` and it is unusable.
+    pub(super) fn without_unusable_trust(&self, before: &Settings) -> Option<Settings> {
+        let is_replaced = [TRUSTSTORE, TRUSTED, CRL].iter().any(|name| self.get(name) != before.get(name));
+        (is_replaced && self.trust().is_err()).then(|| Settings { trusts_no_peer: true, ..self.clone() })
     }
 
     /// The first certificate of each usable key.
@@ -206,6 +217,9 @@ impl Settings {
 
     /// The truststore or, without one, the CAs of this machine: the only files that this crate reads.
     fn trust(&self) -> Result<Trust, TlsError> {
+        if self.trusts_no_peer {
+            return Ok(Trust::new(Vec::new(), Revocations::default()));
+        }
         let password = self.get("ssl.truststore.password");
         let (place, listed) = match (self.get(TRUSTED), self.file(TRUSTSTORE)) {
             (Some(text), _) => (TRUSTED.to_owned(), store::trusted(text.as_bytes(), None)),
@@ -237,7 +251,7 @@ impl Settings {
         let verifier: Arc<dyn ClientCertVerifier> = match self.get(CLIENT_AUTH).unwrap_or("none") {
             "none" => WebPkiClientVerifier::no_client_auth(),
             word => match self.trust()? {
-                trust if trust.is_empty() => {
+                trust if trust.is_empty() && !self.trusts_no_peer => {
                     let reason = format!("this machine has no trusted CA certificates: set {TRUSTSTORE}");
                     return Err(TlsError::Setting { setting: CLIENT_AUTH, value: word.to_owned(), reason });
                 }

@@ -41,6 +41,10 @@ impl Endpoint {
         self.active()?.server().cloned()
     }
 
+    pub(super) fn trusts_no_peer(&self) -> bool {
+        self.active().is_some_and(|active| active.trusts_no_peer())
+    }
+
     /// Applies settings at once, during startup.
     ///
     /// # Errors
@@ -52,6 +56,13 @@ impl Endpoint {
             Some(active) => self.apply(active.restore(&settings), true),
         }
         Ok(())
+    }
+
+    /// Applies the settings of [`Endpoint::restore`] again, if their truststore was unusable.
+    pub(super) fn restore_trust(&self, settings: &Settings) {
+        if let Some(active) = self.active().filter(|active| active.trusts_no_peer()) {
+            self.apply(active.restore(settings), false);
+        }
     }
 
     /// Applies new settings when it sees them for the second time: the files may still be being written.
@@ -77,7 +88,15 @@ impl Endpoint {
         }
         if let Some(error) = rejected.filter(|_| logs_rejection) {
             let listener = &*self.listener;
-            tracing::error!(listener, %error, "rejected a new TLS keystore or truststore: the previous one stays in use");
+            if self.trusts_no_peer() {
+                tracing::error!(
+                    listener, %error,
+                    "the configured TLS truststore or revocation list is unusable, so every peer's certificate is rejected: \
+                     restore the file, or change the dynamic setting through another listener"
+                );
+            } else {
+                tracing::error!(listener, %error, "rejected a new TLS keystore or truststore: the previous one stays in use");
+            }
         }
     }
 

@@ -67,3 +67,40 @@ fn truststore_without_the_nodes_ca_is_reloaded_from_a_file_but_fails_validation(
     let error = active.validate(settings(&own, &other.pem()), NOW).unwrap_err();
     assert!(error.to_string().contains("ssl.truststore.location"), "{error}");
 }
+
+#[test]
+fn an_unusable_replacement_of_the_truststore_or_the_revocation_list_trusts_no_peer_until_it_is_repaired() {
+    let ca = ca("ca");
+    let (own, trusted) = (issue(&ca, &named("node")), ca.pem());
+    let with = |name, replacement: Option<&str>, ciphers| {
+        let values = [
+            ("ssl.client.auth", "required"),
+            ("ssl.keystore.location", "own"),
+            ("ssl.truststore.location", "static"),
+            ("ssl.cipher.suites", ciphers),
+            (name, "dynamic"),
+        ];
+        Settings::new(values, |path| match path {
+            "own" => Ok(own.clone().into()),
+            "static" => Ok(trusted.clone().into()),
+            _ => replacement.map(Vec::from).ok_or_else(|| "it is missing".to_owned()),
+        })
+    };
+    let before = Active::new(with("ssl.unused", None, ""), NODES).unwrap();
+    let connects =
+        |server: &Active, client: &Active| handshake(server.server().unwrap(), client.dialer().unwrap()).is_ok();
+    assert!(connects(&before, &before));
+    for (name, ciphers) in
+        [("ssl.truststore.location", ""), ("ssl.crl.location", ""), ("ssl.truststore.location", "unknown")]
+    {
+        let missing = with(name, None, ciphers);
+        for Reloaded { active, rejected } in [before.restore(&missing), before.reload(&missing, NOW)] {
+            let closed = active.unwrap();
+            assert!(rejected.is_some() && !connects(&closed, &before) && !connects(&before, &closed), "{name}");
+            assert!(closed.reload(&missing, NOW).active.is_none(), "{name}");
+            let repaired = with("ssl.truststore.location", Some(&trusted), "");
+            closed.validate(repaired.clone(), NOW).unwrap();
+            assert!(connects(&closed.reload(&repaired, NOW).active.unwrap(), &before));
+        }
+    }
+}
