@@ -3,6 +3,7 @@
 mod cleaned;
 mod closed;
 mod corruption;
+mod discarded;
 mod flush;
 mod foreign;
 mod future;
@@ -27,6 +28,7 @@ use uuid::Uuid;
 
 use crate::checkpoint::{CLEAN_SHUTDOWN, META_PROPERTIES, Meta, decode_clean_shutdown, encode_clean_shutdown};
 use crate::config::{LogConfig, LogDirOptions};
+use crate::discard::Reason;
 use crate::disk::{DirLock, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
 use crate::journal::Journal;
@@ -110,8 +112,10 @@ impl LogDir {
             cleaned: Default::default(),
             found_damage: Default::default(),
             suspects,
+            discarded: Default::default(),
         });
-        let interrupted = future::remove_unfinished(&shared.disk)?;
+        shared.discarded.load(&shared.disk)?;
+        let interrupted = future::remove_unfinished(&shared)?;
         let stray_paths = load_all(&shared, &options, clean, closed, config_for, progress)?;
         shared.store_suspects()?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
@@ -244,7 +248,7 @@ impl LogDir {
 
     /// Deletes several logs, with one sync for all.
     pub fn detach(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
-        self.shared.detach(logs)
+        self.shared.detach(logs, Reason::Deleted)
     }
 
     /// The logs in which something is due by their retention or has come 80 % of the way, each with what is known of it,
@@ -424,12 +428,13 @@ impl LogDir {
     }
 
     /// Finds out whether a full disk has room again, and lets appends go on if so; whether there is room. To be called
-    /// about once a second. Costs nothing unless the directory is full; then it first frees the preallocated blocks of all logs.
+    /// about once a second. Costs nothing unless the directory is full; then it first frees the preallocated blocks of all logs,
+    /// and if that is not enough, the discarded records.
     pub fn probe_space(&self) -> bool {
         if self.is_full() {
             self.release_blocks(Log::release_blocks);
         }
-        self.shared.disk.probe_space()
+        self.shared.disk.probe_space() || self.shared.discarded.release(&self.shared.disk)
     }
 
     /// Takes the directory offline if somebody has removed or replaced it. To be called about once a second.

@@ -8,6 +8,7 @@
 //! - `log`: [`Log`], the only interface to a partition: append, read, lookup by time, flush, and `log/truncate`.
 //! - `segment`: one data file with its indexes and its memory map; also the scan that rebuilds indexes, producer state and
 //!   epochs. `index`: the three sparse indexes. `names`: file names.
+//! - `discard`: the only way to truncate, restart or remove a log; it sets the records aside first.
 //! - `times`: pure. The largest timestamp of a batch, even if its header lacks it.
 //! - `sketch`: pure. An estimate of the distinct keys of a segment, stored next to it and merged by `log/keys`.
 //! - `producers`, `epochs`, `checkpoint`, `closed`: pure. Sequence windows and transactions; leader epochs; checkpoint files;
@@ -24,7 +25,7 @@
 //! - `retention`: pure. Selects the segments to delete. `compaction`: a pure plan, and the rewrite. `log/compaction_pass` runs
 //!   them; `swap` and `log/replace` install the new segments.
 //!
-//! Imports go one way: `disk`, `journal`, `index`, `producers`, `segment`, `log`, `recovery`, `dir`. A log reaches its directory
+//! Imports go one way: `disk`, `journal`, `index`, `producers`, `segment`, `discard`, `log`, `recovery`, `dir`. A log reaches its directory
 //! through the trait `log::Directory`.
 //!
 //! # Invariants
@@ -56,6 +57,8 @@ mod compaction;
 mod compat;
 mod config;
 mod dir;
+#[doc(hidden)]
+pub mod discard;
 #[expect(clippy::disallowed_methods, reason = "this module is the one door to the file system")]
 mod disk;
 mod epochs;

@@ -11,6 +11,7 @@ mod compaction_pass;
 mod copy;
 mod corruption;
 mod directory;
+mod discard;
 mod flush;
 mod follow;
 mod journaled;
@@ -82,6 +83,8 @@ pub struct Log {
     local_start: AtomicI64,
     end: AtomicI64,
     high_watermark: AtomicI64,
+    /// The records below it were loaded from the disk, with the high watermark of an earlier checkpoint.
+    loaded_end: AtomicI64,
     recent: Recent,
     /// `i64::MAX` while there is none.
     first_unstable: AtomicI64,
@@ -227,6 +230,7 @@ impl Log {
             local_start: AtomicI64::new(local_start),
             end: AtomicI64::new(end),
             high_watermark: AtomicI64::new(high_watermark),
+            loaded_end: AtomicI64::new(end),
             recent: Recent::new(),
             first_unstable: AtomicI64::new(writer.producers.first_unstable_offset().unwrap_or(i64::MAX)),
             has_unreplicated: AtomicBool::new(writer.producers.has_unreplicated()),

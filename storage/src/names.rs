@@ -2,6 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use uuid::Uuid;
+
+/// Longest name of a file on Linux.
+pub(crate) const NAME_MAX: usize = 255;
 /// The files that a segment may have.
 pub(crate) const SEGMENT_FILES: [&str; 5] = ["log", "index", "timeindex", "txnindex", "snapshot"];
 /// The suffix of the empty file that marks a segment as having aborted transactions: see `segment/txns.rs`.
@@ -19,6 +23,12 @@ pub(crate) fn base_of(name: &str, suffix: &str) -> Option<i64> {
     let (digits, found) = name.split_once('.')?;
     let base = (found == suffix && digits.len() == 20).then(|| digits.parse().ok()).flatten();
     base.filter(|base| *base <= BASE_MAX)
+}
+
+/// A directory name that is no partition's, made from one that is.
+pub(crate) fn set_aside_name(topic: &str, partition: i32, fate: &str) -> String {
+    let suffix = format!("-{partition}.{}-{fate}", Uuid::new_v4().simple());
+    format!("{}{suffix}", &topic[..topic.floor_char_boundary(NAME_MAX - suffix.len())])
 }
 
 /// The name that a deleted file waits under.

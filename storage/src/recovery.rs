@@ -6,6 +6,7 @@
 //! and the log is quarantined. Indexes, snapshots and epochs are rebuilt where they are missing, short or doubtful.
 
 mod closed;
+mod discard;
 mod epochs;
 mod listing;
 mod progress;
@@ -22,6 +23,7 @@ use uuid::Uuid;
 
 use crate::checkpoint::{LEADER_EPOCHS, encode_epochs};
 use crate::config::LogConfig;
+use crate::discard::Reason;
 use crate::disk::Disk;
 use crate::disk::unless_full;
 use crate::epochs::Epochs;
@@ -36,6 +38,8 @@ use crate::suspects::Suspects;
 use crate::walk::{Walker, Want};
 
 pub(crate) use closed::{Shares, from_closed};
+pub(crate) use discard::discard_unfinished_move;
+use discard::{discard_parts, whole_part};
 use epochs::completed;
 pub(crate) use listing::unchecked_bytes;
 use listing::{Listing, list, read_epochs, read_topic_id};
@@ -180,9 +184,7 @@ impl Loader<'_> {
         let mut walker = Walker::new(&file, 0, listing.logs[&base], base);
         while let Ok(Some(_)) = walker.next(|_| Want::Header) {}
         let within = rest[..empty].partition_point(|base| *base < walker.next_offset());
-        for base in &rest[..within] {
-            self.segment_at(*base, End { offset: *base, size: 0 }).remove(0)?;
-        }
+        self.discard_segments(&rest[..within], listing)?;
         Ok(within)
     }
 
@@ -192,11 +194,18 @@ impl Loader<'_> {
         if bases.is_empty() || self.damage.is_some() {
             return Ok(());
         }
-        for base in bases {
-            self.cut_bytes += listing.logs[base];
-            self.segment_at(*base, End { offset: *base, size: 0 }).remove(0)?;
-        }
+        self.cut_bytes += bases.iter().map(|base| listing.logs[base]).sum::<u64>();
+        self.discard_segments(bases, listing)?;
         Ok(self.request.disk.sync_dir(&self.request.path)?)
+    }
+
+    /// Discards segments that were not loaded.
+    fn discard_segments(&self, bases: &[i64], listing: &Listing) -> Result<(), OpenError> {
+        let parts = bases.iter().map(|base| whole_part(&self.request.path, *base, listing.logs[base])).collect();
+        discard_parts(&self.request, Reason::Recovery, self.request.log_start.unwrap_or(0), parts, |permit| {
+            let mut segments = bases.iter().map(|base| self.segment_at(*base, End { offset: *base, size: 0 }));
+            segments.try_for_each(|segment| permit.remove_segment(&segment, 0))
+        })
     }
 
     fn segment_at(&self, base: i64, end: End) -> Segment {
@@ -259,9 +268,13 @@ impl Loader<'_> {
         let lacks_segment = without_records.is_some() && self.segments.last().is_some_and(|last| last.base() < start);
         if (start > last_end(&self.segments) || lacks_segment) && self.damage.is_none() {
             // Everything up to the start was deleted, and what would show it is lost.
-            for segment in std::mem::take(&mut self.segments) {
-                segment.remove(0)?;
-            }
+            // Only an interrupted restart at the tiered end leaves records at or above the log start offset here.
+            let segments = std::mem::take(&mut self.segments);
+            let kept = segments.iter().filter(|segment| segment.end().offset > log_start);
+            let parts = kept.map(|it| whole_part(&self.request.path, it.base(), u64::from(it.end().size))).collect();
+            discard_parts(&self.request, Reason::Tiered, log_start, parts, |permit| {
+                segments.iter().try_for_each(|segment| permit.remove_segment(segment, 0))
+            })?;
             self.replay.producers = Producers::default();
             remove_snapshots_above(self.request.disk, &self.request.path, -1)?;
             self.start_at(start)?;

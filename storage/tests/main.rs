@@ -8,6 +8,7 @@ mod compaction;
 mod corruption;
 mod crashes;
 mod damage;
+mod discard;
 mod follow;
 mod full_disk;
 mod journal;

@@ -82,6 +82,12 @@ fn truncation_reads_and_writes_as_many_bytes_in_a_large_segment_as_in_a_small_on
             counts();
             log.truncate_to(batches - removed).unwrap();
             let cost = counts();
+            // The tail is copied once, to be set aside. Its description and the checkpoints have a few lines.
+            let tail = dir.discarded()[0].bytes as usize;
+            assert!(
+                (1000..1100).contains(&(tail / removed as usize)) && (tail..tail + 1000).contains(&cost[1]),
+                "{cost:?}"
+            );
             assert_eq!(i64::from(log.producers()[0].last_sequence), batches - removed - 1);
             cost
         };

@@ -2,7 +2,7 @@
 //!
 //! What a crash leaves, by its moment:
 //!
-//! - while copying: the log, and a `-future` directory that the next start removes;
+//! - while copying: the log, and a `-future` directory that the next startup discards;
 //! - while taking over: both under the same name. The old one holds everything until the new one does; from then on only
 //!   the new one grows. So the one that reaches further is the log, and if both reach as far, both hold the same.
 //!
@@ -19,11 +19,13 @@ use uuid::Uuid;
 
 use super::LogDir;
 use super::startup::partition_of;
-use crate::disk::Disk;
-use crate::error::StorageError;
+use crate::discard::Reason;
+use crate::error::{OpenError, StorageError};
 use crate::log::{Directory, Log};
+use crate::names::NAME_MAX;
+use crate::recovery::discard_unfinished_move;
 
-use super::shared::{NAME_MAX, Shared, set_aside_name};
+use super::shared::Shared;
 
 const FUTURE: &str = "-future";
 /// Copied at once while syncs wait.
@@ -80,7 +82,7 @@ impl LogDir {
     }
 
     /// Moves into this directory that the last broker did not finish, as topic and partition: what was copied is
-    /// removed.
+    /// discarded.
     pub fn interrupted_moves(&self) -> &[(String, i32)] {
         &self.interrupted
     }
@@ -153,14 +155,13 @@ impl FutureLog {
         self.to.disk.rename(self.log.path(), &path)?;
         let log = self.named(&path).inspect_err(|_| {
             // Not a log of this directory. If even that fails, the next start finds that it does not reach as far.
-            let aside = set_aside_name(source.topic(), source.partition(), "delete");
-            let _ = self.to.disk.rename(&path, &self.to.disk.root().join(aside));
+            let _ = self.log.discard_all(Reason::Moved, |permit| permit.remove_directory(&path, 0));
         })?;
         let taken = self.put_in_place(&log, || adopt(&log));
         drop(syncs_wait);
         if let Err(error) = taken {
             // The same, but the checkpoint files may speak of it.
-            let _ = self.to.detach(std::slice::from_ref(&log));
+            let _ = self.to.detach(std::slice::from_ref(&log), Reason::Moved);
             return Err(error);
         }
         Ok(log)
@@ -190,7 +191,7 @@ impl FutureLog {
     /// Gives the move up, and removes what was copied.
     pub fn cancel(&self) -> Result<(), StorageError> {
         self.log.mark_deleted();
-        self.to.disk.remove_dir_all(self.log.path())
+        self.log.discard_all(Reason::Moved, |permit| permit.erase_directory(self.log.path()))
     }
 }
 
@@ -217,14 +218,15 @@ fn check_free(to: &Shared, source: &Log) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Removes the copies that the last broker did not finish. The logs they are copies of are whole: a copy has another
+/// Discards the copies that the last broker did not finish. The logs they are copies of are whole: a copy has another
 /// name before it takes over.
-pub(super) fn remove_unfinished(disk: &Disk) -> Result<Vec<(String, i32)>, StorageError> {
-    let mut moves = Vec::new();
+pub(super) fn remove_unfinished(shared: &Shared) -> Result<Vec<(String, i32)>, OpenError> {
+    let (disk, mut moves) = (&shared.disk, Vec::new());
     for entry in disk.list(disk.root())?.into_iter().filter(|entry| entry.is_dir) {
         let Some(name) = entry.name.strip_suffix(FUTURE) else { continue };
-        disk.remove_dir_all(&disk.root().join(&entry.name))?;
         let partition = name.rsplit_once('.').and_then(|(name, _)| partition_of(name));
+        let path = disk.root().join(&entry.name);
+        discard_unfinished_move(disk, &shared.discarded, &path, partition.unwrap_or((name, 0)))?;
         moves.extend(partition.map(|(topic, partition)| (topic.to_owned(), partition)));
     }
     Ok(moves)

@@ -16,18 +16,17 @@ use crate::checkpoint::{
     HIGH_WATERMARK, LOG_START, OffsetLines, PARTITION_METADATA, RECOVERY_POINT, encode_partition_metadata,
 };
 use crate::config::LogConfig;
+use crate::discard::{Reason, Store};
 use crate::disk::Disk;
 use crate::disk::What;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::journal::{Journal, Key};
 use crate::log::{Directory, Log, LogParts, Writer};
+use crate::names::{NAME_MAX, set_aside_name};
 use crate::producers::Producers;
 use crate::segment::{End, Segment};
 use crate::suspects::Suspects;
-
-/// Longest name of a file on Linux.
-pub(super) const NAME_MAX: usize = 255;
 
 /// By topic and partition.
 pub(super) type Logs = BTreeMap<(Arc<str>, i32), Arc<Log>>;
@@ -49,6 +48,7 @@ pub(crate) struct Shared {
     pub(crate) agenda: Agenda,
     pub(super) found_damage: FoundDamage,
     pub(super) suspects: Suspects,
+    pub(super) discarded: Store,
 }
 
 impl Shared {
@@ -118,7 +118,7 @@ impl Shared {
     ) -> Result<Arc<Log>, StorageError> {
         self.disk.create_dir(&path)?;
         let created = self.create_files(&path, topic_id, base, config.segment_bytes);
-        let active = Arc::new(created.inspect_err(|_| self.discard(&path, topic, *partition))?);
+        let active = Arc::new(created.inspect_err(|_| self.undo_creation(&path, topic, *partition))?);
         let shared: Weak<Shared> = Arc::downgrade(self);
         let mut writer = Writer::new(Producers::default(), Epochs::default(), Arc::clone(&active), 0);
         writer.fresh = true;
@@ -144,7 +144,7 @@ impl Shared {
     /// Nothing half-made stays in the way of the next try. To empty a directory takes a descriptor, and there may be
     /// none; to rename it takes none. A directory that stays all the same is an empty partition of no topic at the next
     /// start.
-    fn discard(&self, path: &Path, topic: &str, partition: i32) {
+    fn undo_creation(&self, path: &Path, topic: &str, partition: i32) {
         let Err(error) = self.disk.remove_dir_all(path) else { return };
         let aside = self.disk.root().join(set_aside_name(topic, partition, "delete"));
         if error.is_want_of_descriptors() && self.disk.rename(path, &aside).is_ok() {
@@ -167,31 +167,25 @@ impl Shared {
         Ok(active)
     }
 
-    pub(super) fn detach(&self, deleted: &[Arc<Log>]) -> Result<(), StorageError> {
-        for log in deleted {
+    pub(super) fn detach(&self, logs: &[Arc<Log>], reason: Reason) -> Result<(), StorageError> {
+        for log in logs {
             log.stop_cleaning();
+            // No startup replays the journal into a renamed directory.
+            if reason.is_kept()
+                && let Err(error) = self.leave_journal(&log.key())
+            {
+                tracing::debug!(path = %log.path().display(), %error, "cannot flush a log before its removal");
+            }
             // Before the locks of the directory are taken: a thread that cuts a log holds the log's, and waits for
             // those.
             log.mark_deleted();
         }
         // Whatever fails from here on: a new log of such a name is not to be taken for compacted.
-        let forgotten = self.forget_cleaned(deleted);
+        let forgotten = self.forget_cleaned(logs);
         let mut renamed = false;
-        {
-            let mut checkpointing = self.checkpointing.lock();
-            let mut logs = self.logs.lock();
-            for log in deleted {
-                let key = (Arc::clone(log.topic_arc()), log.partition());
-                if !logs.get(&key).is_some_and(|present| Arc::ptr_eq(present, log)) {
-                    continue; // somebody else was faster
-                }
-                let path = self.disk.root().join(set_aside_name(log.topic(), log.partition(), "delete"));
-                let waits = self.disk.set_dir_deleted(log.path(), &path)?;
-                logs.remove(&key);
-                forget(&mut checkpointing, log);
-                if waits {
-                    self.disk.trash.add(What::Directory(path), log.config().file_delete_delay_ms);
-                }
+        for log in logs {
+            if self.has(log) {
+                self.remove_log(log, reason)?;
                 renamed = true;
             }
         }
@@ -207,15 +201,30 @@ impl Shared {
         self.leave_journal(&log.key())?;
         log.mark_deleted();
         let forgotten = self.forget_cleaned(std::slice::from_ref(log));
-        let mut checkpointing = self.checkpointing.lock();
-        let mut logs = self.logs.lock();
-        let aside = self.disk.root().join(set_aside_name(log.topic(), log.partition(), "stray"));
-        self.disk.rename_dir(log.path(), &aside)?;
-        logs.retain(|_, present| !Arc::ptr_eq(present, log));
-        forget(&mut checkpointing, log);
-        drop((logs, checkpointing));
+        let aside = if self.has(log) { self.remove_log(log, Reason::Stray)? } else { None };
+        let aside = aside
+            .ok_or_else(|| StorageError::Deleted { topic: Arc::clone(log.topic_arc()), partition: log.partition() })?;
         self.disk.sync_dir(self.disk.root())?;
         forgotten.map(|()| aside)
+    }
+
+    fn has(&self, log: &Arc<Log>) -> bool {
+        self.logs.lock().get(&log.key()).is_some_and(|present| Arc::ptr_eq(present, log))
+    }
+
+    /// Frees the name of a log that is out of service. Returns the path under which it is kept, if it is.
+    fn remove_log(&self, log: &Arc<Log>, reason: Reason) -> Result<Option<PathBuf>, StorageError> {
+        log.discard_all(reason, |permit| {
+            let mut checkpointing = self.checkpointing.lock();
+            let mut logs = self.logs.lock();
+            if !logs.get(&log.key()).is_some_and(|present| Arc::ptr_eq(present, log)) {
+                return Ok(None); // another thread was faster
+            }
+            let kept = permit.remove_directory(log.path(), log.config().file_delete_delay_ms)?;
+            logs.remove(&log.key());
+            forget(&mut checkpointing, log);
+            Ok(kept)
+        })
     }
 
     /// Writes the checkpoint files if they would say something new.
@@ -302,6 +311,10 @@ impl Directory for Shared {
         self.journal.leave(&self.disk, &|keys| self.flush_named(keys), log)
     }
 
+    fn discarded(&self) -> &Store {
+        &self.discarded
+    }
+
     fn checkpoint(&self) -> Result<(), StorageError> {
         self.write_down(self.checkpointing.lock())
     }
@@ -334,11 +347,4 @@ impl Directory for Shared {
         drop(checkpointing);
         if is_there { Ok(()) } else { self.checkpoint() }
     }
-}
-
-/// A directory name that is no partition's, made from one that is.
-pub(super) fn set_aside_name(topic: &str, partition: i32, fate: &str) -> String {
-    let suffix = format!("-{partition}.{}-{fate}", Uuid::new_v4().simple());
-    let kept = topic.len().min(NAME_MAX - suffix.len());
-    format!("{}{suffix}", &topic[..kept]) // topic names are ASCII
 }

@@ -7,8 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use rustix::io::Errno;
 
-use super::Disk;
+use super::{Disk, Operation};
+use crate::error::StorageError;
 use crate::names::{SEGMENT_FILES, deleted_path};
 
 /// What waits for its time.
@@ -67,6 +69,16 @@ impl Trash {
 }
 
 impl Disk {
+    /// Gives a file a second name, so that it outlives its deletion; `false` if the file system cannot do that.
+    pub(crate) fn link(&self, from: &Path, to: &Path) -> Result<bool, StorageError> {
+        const UNSUPPORTED: [Errno; 6] =
+            [Errno::PERM, Errno::ACCESS, Errno::XDEV, Errno::MLINK, Errno::NOTSUP, Errno::NOSYS];
+        self.change(Operation::Create, to, || match self.system.hard_link(from, to) {
+            Err(error) if Errno::from_io_error(&error).is_some_and(|errno| UNSUPPORTED.contains(&errno)) => Ok(false),
+            linked => linked.map(|()| true),
+        })
+    }
+
     /// Removes what is due; `None` takes all. See [`crate::LogDir::purge`].
     pub(crate) fn empty_trash(&self, now_ms: Option<i64>) -> usize {
         if self.failure().is_some() {

@@ -1,6 +1,7 @@
 //! What a log asks and tells of the directory that it shares with others.
 
 use super::Log;
+use crate::discard::Store;
 use crate::error::StorageError;
 use crate::journal::Key;
 
@@ -31,6 +32,8 @@ pub(crate) trait Directory: Send + Sync {
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
     /// Makes sure that the journal holds nothing of the log of this name. May flush any log of the directory.
     fn leave_journal(&self, log: &Key) -> Result<(), StorageError>;
+    /// Where discarded records are listed.
+    fn discarded(&self) -> &Store;
     /// Writes the checkpoint files.
     fn checkpoint(&self) -> Result<(), StorageError>;
 }

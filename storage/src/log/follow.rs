@@ -6,6 +6,7 @@ use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, filler};
 
 use super::{Append, Log, Writer};
+use crate::discard::Reason;
 use crate::error::{AppendError, StorageError};
 use crate::producers::{Origin, TxnCheck};
 
@@ -60,7 +61,7 @@ impl Log {
         let mut writer = self.writer.lock();
         self.check_fence(&writer, epoch)?;
         self.check_writable()?;
-        self.cut_end(&mut writer, offset, Some(start))?;
+        self.cut_end(&mut writer, offset, Some(start), Reason::Diverged)?;
         Ok(())
     }
 

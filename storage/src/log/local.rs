@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::{Log, Writer};
+use crate::discard::Reason;
 use crate::disk::unless_full;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
@@ -93,21 +94,26 @@ impl Log {
     }
 
     /// Drops all local records of a log that has a remote part.
-    pub(super) fn truncate_to_local_start(&self, writer: &mut Writer) -> Result<(), StorageError> {
+    pub(super) fn truncate_to_local_start(&self, writer: &mut Writer, reason: Reason) -> Result<(), StorageError> {
         let offset = self.local_start_offset();
         let (epochs, producers) = state_in_memory(writer, offset);
         let state = self.completed_state(&self.segments.load(), offset, epochs, producers)?;
-        self.restart_with(writer, state)
+        self.restart_with(writer, state, reason)
     }
 
     /// Drops all segments, and continues at `state.offset`. A crash leaves the log as it was, a prefix of it, or restarted.
     /// So the log must end below that offset, or have that state there.
-    pub(super) fn restart_with(&self, writer: &mut Writer, state: LocalStart) -> Result<(), StorageError> {
+    pub(super) fn restart_with(
+        &self,
+        writer: &mut Writer,
+        state: LocalStart,
+        reason: Reason,
+    ) -> Result<(), StorageError> {
         self.write_local_start(&state)?;
         // From here on, recovery completes the restart, so the log must not continue as it was.
         let LocalStart { offset, log_start, epochs, producers } = state;
         let is_ahead = offset > writer.end.offset;
-        if let Err(error) = self.cut_end(writer, offset, Some(log_start)) {
+        if let Err(error) = self.cut_end(writer, offset, Some(log_start), reason) {
             if is_ahead && let Err(error) = self.remove_local_start_after_failure() {
                 self.disk.take_offline(&error);
             }

@@ -1,11 +1,13 @@
 //! The log's side of tiered storage: local retention, rolling by age, and the restart at the tiered end.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use jackdaw_protocol::records::{Batch, EndTransactionMarker};
 
 use super::{Append, Log, Outlook, Retained};
 use crate::config::LogConfig;
+use crate::discard::Reason;
 use crate::disk::unless_full;
 use crate::epochs::{Epoch, Epochs};
 use crate::error::{AppendError, StorageError};
@@ -157,14 +159,17 @@ impl Log {
         let mut writer = self.writer.lock();
         self.check_fence(&writer, leader_epoch)?;
         self.check_writable()?;
+        let local = self.local_start_offset().max(log_start)..writer.end.offset;
+        let is_tiered = local.end <= end.offset && has_same_epochs(&writer.epochs, &epochs, &local);
+        let reason = if is_tiered { Reason::Tiered } else { Reason::Diverged };
         if log_start >= end.offset {
-            return Ok(self.cut_end(&mut writer, log_start, Some(log_start))?);
+            return Ok(self.cut_end(&mut writer, log_start, Some(log_start), reason)?);
         }
         if writer.end.offset >= end.offset || self.log_start_offset() > log_start {
             // Otherwise a crash could leave records of another history after the tiered ones.
-            self.cut_end(&mut writer, log_start, Some(log_start))?;
+            self.cut_end(&mut writer, log_start, Some(log_start), reason)?;
         }
-        Ok(self.restart_with(&mut writer, LocalStart { offset: end.offset, log_start, epochs, producers })?)
+        Ok(self.restart_with(&mut writer, LocalStart { offset: end.offset, log_start, epochs, producers }, reason)?)
     }
 
     /// Whether a transaction that began below `offset` has no marker in this log.
@@ -202,4 +207,13 @@ impl Log {
         }
         Ok(())
     }
+}
+
+/// Whether two histories have the same leader epochs, and so the same records, at these offsets.
+fn has_same_epochs(one: &Epochs, other: &Epochs, offsets: &Range<i64>) -> bool {
+    let starts = one.entries().iter().chain(other.entries()).map(|entry| entry.start_offset);
+    starts
+        .chain([offsets.start])
+        .filter(|offset| offsets.contains(offset))
+        .all(|offset| one.at(offset) == other.at(offset))
 }

@@ -1,7 +1,8 @@
 //! Truncation at either end of a log: DeleteRecords advances the log start offset, and truncation lowers the log end offset.
 //!
 //! Truncation shortens the segment's file in place. It copies the part that stays only if a reader holds the bytes that go
-//! (`segment/readers.rs`), or if no batch ends at the new log end offset.
+//! (`segment/readers.rs`), or if no batch ends at the new log end offset. The part that goes is kept first: see
+//! [`crate::discard`].
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,8 +10,10 @@ use std::sync::atomic::Ordering;
 
 use jackdaw_protocol::records::filler;
 
+use super::discard::tail_part;
 use super::rollback::producers_at;
 use super::{Log, Writer};
+use crate::discard::{Part, Permit, Reason, Records};
 use crate::disk::DataFile;
 use crate::epochs::Epochs;
 use crate::error::{DeleteRecordsError, StorageError};
@@ -35,6 +38,8 @@ struct Prefix {
     /// The segment that is shortened.
     old: Arc<Segment>,
     removed: Vec<Arc<Segment>>,
+    /// What goes of `old`, if anything does.
+    tail: Option<Part>,
     end: End,
     method: Method,
     /// The indexes of what stays of `old`.
@@ -96,13 +101,19 @@ impl Log {
         Ok(wanted)
     }
 
-    /// Drops all records at and above `offset`. Slices that readers hold stay valid. Within the remote part the producers
+    /// Discards all records at and above `offset`, which stay in the log directory for a while. Slices that readers hold stay valid. Within the remote part the producers
     /// are unknown, so an offset there empties the log, which then ends at its log start offset.
     ///
     /// # Errors
     /// A full disk changes nothing. It fails a truncation that needs a new file: one that leaves no record, that removes
     /// records which a reader holds, or that ends within a batch or within the compacted part of the log.
     pub fn truncate_to(&self, offset: i64) -> Result<(), StorageError> {
+        self.truncate_for(offset, Reason::Diverged)
+    }
+
+    /// [`Log::truncate_to`] for any reason. Internal.
+    #[doc(hidden)]
+    pub fn truncate_for(&self, offset: i64, reason: Reason) -> Result<(), StorageError> {
         if offset >= self.log_end_offset() {
             return self.check_writable();
         }
@@ -116,24 +127,30 @@ impl Log {
         }
         let (start, local_start) = (self.log_start_offset(), self.local_start_offset());
         if offset > local_start {
-            self.cut_end(&mut writer, offset, None)
+            self.cut_end(&mut writer, offset, None, reason)
         } else if offset == local_start && start < local_start {
-            self.truncate_to_local_start(&mut writer)
+            self.truncate_to_local_start(&mut writer, reason)
         } else {
             let offset = offset.min(start);
-            self.cut_end(&mut writer, offset, Some(offset))
+            self.cut_end(&mut writer, offset, Some(offset), reason)
         }
     }
 
     /// Drops all records; the next one is that of `offset`, and may be read from `start` on, which may lie above: for a
     /// follower of a leader whose log begins beyond the end of this one, perhaps in the middle of a batch.
     pub fn restart_at(&self, offset: i64, start: i64) -> Result<(), StorageError> {
+        self.restart_for(offset, start, Reason::Diverged)
+    }
+
+    /// [`Log::restart_at`] for any reason. Records below `start` count as deleted, and are not kept. Internal.
+    #[doc(hidden)]
+    pub fn restart_for(&self, offset: i64, start: i64, reason: Reason) -> Result<(), StorageError> {
         let _not_cleaning = self.pause_cleaning();
         let _not_journaled = self.leave_journal()?;
         let _flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
-        self.cut_end(&mut writer, offset, Some(start.max(offset)))
+        self.cut_end(&mut writer, offset, Some(start.max(offset)), reason)
     }
 
     /// Lets the log, which has left the journal, end at `offset`; with `start_over`, nothing is kept, and the log starts there.
@@ -143,14 +160,30 @@ impl Log {
         writer: &mut Writer,
         offset: i64,
         start_over: Option<i64>,
+        reason: Reason,
     ) -> Result<(), StorageError> {
         // The next start would put the leftovers of a failed compaction in the place of the new records.
         remove_leftovers(&self.disk, &self.path)?;
-        let remains = if start_over.is_some() {
-            Remains::Nothing(self.prepare_empty(offset)?)
+        let (remains, from, parts) = if let Some(start) = start_over {
+            (Remains::Nothing(self.prepare_empty(offset)?), start, self.whole_parts(&self.segments.load(), start))
         } else {
-            Remains::Prefix(Box::new(self.prepare_prefix(writer, offset)?))
+            let mut prefix = self.prepare_prefix(writer, offset)?;
+            let parts: Vec<_> = prefix.tail.take().into_iter().chain(self.whole_parts(&prefix.removed, 0)).collect();
+            (Remains::Prefix(Box::new(prefix)), parts.first().map_or(i64::MAX, |first| first.base), parts)
         };
+        let shorten = |permit: &Permit<'_>| self.shorten(permit, writer, remains, offset, start_over);
+        self.discard_from(reason, from, Records::Files(parts), shorten)
+    }
+
+    /// Reduces the log to `remains`.
+    fn shorten(
+        &self,
+        permit: &Permit<'_>,
+        writer: &mut Writer,
+        remains: Remains,
+        offset: i64,
+        start_over: Option<i64>,
+    ) -> Result<(), StorageError> {
         let offset = match &remains {
             Remains::Prefix(prefix) => prefix.end.offset,
             Remains::Nothing(_) => offset,
@@ -163,11 +196,12 @@ impl Log {
         if start_over.is_some() {
             self.high_watermark.store(offset, Ordering::SeqCst);
         }
+        self.loaded_end.fetch_min(offset, Ordering::Relaxed);
         self.checkpoint_is_due();
         self.end.store(offset, Ordering::Release);
         let replaced = match remains {
-            Remains::Nothing(empty) => self.start_over(offset, empty).map(|()| None),
-            Remains::Prefix(prefix) => self.keep_prefix(writer, *prefix),
+            Remains::Nothing(empty) => self.start_over(permit, offset, empty).map(|()| None),
+            Remains::Prefix(prefix) => self.keep_prefix(permit, writer, *prefix),
         };
         // Once a segment is removed, the log cannot return to its former state.
         let done = replaced.and_then(|producers| self.reset_writer(writer, producers, offset, start_over.is_some()));
@@ -269,16 +303,16 @@ impl Log {
     }
 
     /// Nothing is kept: one new segment at `offset`.
-    fn start_over(&self, offset: i64, empty: PathBuf) -> Result<(), StorageError> {
+    fn start_over(&self, permit: &Permit<'_>, offset: i64, empty: PathBuf) -> Result<(), StorageError> {
         for segment in self.segments.load().iter().rev() {
-            segment.remove(self.config.load().file_delete_delay_ms)?;
+            permit.remove_segment(segment, self.config.load().file_delete_delay_ms)?;
         }
         remove_snapshots_above(&self.disk, &self.path, -1)?;
         if !self.has_remote_part() {
             self.remove_local_start()?;
         }
         let active = self.empty_segment(offset);
-        self.disk.rename(&empty, &active.path("log"))?;
+        permit.replace(&active, &empty)?;
         self.install(vec![Arc::new(active)])
     }
 
@@ -332,7 +366,9 @@ impl Log {
                 (Method::Copy(aside), indexes)
             }
         };
-        Ok(Prefix { kept, old, removed, end, method, indexes: (index, times, txns), knows_times, producers })
+        let bytes = u64::from(below.size)..u64::from(old.end().size);
+        let tail = (!bytes.is_empty()).then(|| tail_part(&old, below.next.unwrap_or(offset), bytes));
+        Ok(Prefix { kept, old, removed, tail, end, method, indexes: (index, times, txns), knows_times, producers })
     }
 
     /// Writes the batches of `below` to the new file `aside`, syncs it, and returns its indexes. A filler moves `end`.
@@ -359,10 +395,15 @@ impl Log {
     }
 
     /// Removes the later segments and shortens the last one that stays. Returns the producers, if they are known.
-    fn keep_prefix(&self, writer: &Writer, prefix: Prefix) -> Result<Option<Producers>, StorageError> {
-        let Prefix { kept: mut segments, old, removed, end, method, indexes, knows_times, producers } = prefix;
+    fn keep_prefix(
+        &self,
+        permit: &Permit<'_>,
+        writer: &Writer,
+        prefix: Prefix,
+    ) -> Result<Option<Producers>, StorageError> {
+        let Prefix { kept: mut segments, old, removed, end, method, indexes, knows_times, producers, .. } = prefix;
         for segment in removed.iter().rev() {
-            segment.remove(self.config.load().file_delete_delay_ms)?;
+            permit.remove_segment(segment, self.config.load().file_delete_delay_ms)?;
         }
         old.retire();
         for suffix in ["index", "timeindex", "txnindex", "keys", ABORT_FLAG] {
@@ -372,7 +413,7 @@ impl Log {
         let new = Segment::active(Arc::clone(&self.disk), Arc::clone(&self.path), old.base(), capacity, end, indexes);
         match &method {
             Method::InPlace(_, tail) => new.inherit_slices(tail),
-            Method::Copy(aside) => self.disk.rename(aside, &old.path("log"))?,
+            Method::Copy(aside) => permit.replace(&old, aside)?,
         }
         if knows_times {
             new.set_knows_times();
@@ -382,9 +423,7 @@ impl Log {
         self.install(segments)?;
         if let Method::InPlace(file, _) = &method {
             old.wait_for_reads();
-            file.set_len(&self.disk, u64::from(end.size))?;
-            // Before the next append: a crash must not mix the removed records with those in their place.
-            file.sync(&self.disk)?;
+            permit.shorten(file, u64::from(end.size))?;
         }
         Ok(producers)
     }
@@ -414,14 +453,17 @@ struct Below {
     end: i64,
     /// Leader epoch of the last of them; -1 if there is none.
     leader_epoch: i32,
+    /// Base offset of the batch after them.
+    next: Option<i64>,
 }
 
 fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, StorageError> {
     let start = segment.walk_start(offset - 1)?;
     let mut walker = Walker::new(file, u64::from(start), u64::from(segment.end().size), segment.base());
-    let mut below = Below { size: start, last_position: start, end: segment.base(), leader_epoch: -1 };
+    let mut below = Below { size: start, last_position: start, end: segment.base(), leader_epoch: -1, next: None };
     while let Some(step) = walker.next(|_| Want::Header).map_err(|e| as_storage(segment, e))? {
         if step.header.last_offset() >= offset {
+            below.next = Some(step.header.base_offset());
             break;
         }
         below = Below {
@@ -429,6 +471,7 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, Stora
             last_position: step.position as u32,
             end: step.header.last_offset() + 1,
             leader_epoch: step.header.leader_epoch(),
+            next: None,
         };
     }
     Ok(below)

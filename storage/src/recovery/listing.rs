@@ -8,6 +8,7 @@ use uuid::Uuid;
 use super::LoadRequest;
 use super::quarantine::QUARANTINED;
 use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epochs, decode_partition_metadata};
+use crate::discard::DESCRIPTION;
 use crate::disk::Disk;
 use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
@@ -52,7 +53,7 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
     }
     for entry in entries.iter().filter(|e| !e.is_dir) {
         let name = entry.name.as_str();
-        if name.ends_with(".deleted") || name.ends_with(".tmp") {
+        if name.ends_with(".deleted") || name.ends_with(".tmp") || name == DESCRIPTION {
             disk.remove_file(&path.join(name))?;
         } else if let Some(base) = base_of(name, "log") {
             listing.logs.insert(base, entry.len);

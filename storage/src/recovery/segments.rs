@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use super::Loader;
+use super::discard::{discard_parts, whole_part};
 use super::listing::{Kind, Listing, file_size};
 use super::resume::find_batches;
+use crate::discard::{Part, Reason};
 use crate::disk::{DataFile, unless_full};
 use crate::error::OpenError;
 use crate::index::{OffsetIndex, TimeIndex, txns_between};
@@ -209,10 +211,11 @@ impl Loader<'_> {
                 path = %log.display(), position, cut_bytes = cut, end_offset = end.offset, reason,
                 "truncated a torn write at the end of the log"
             );
-            file.set_len(self.request.disk, position)?; // nothing is mapped yet
-            // The next crash must not mix it with the records appended over it. Little waits for the disk here: a
-            // machine that lost its power has written nothing since.
-            file.sync(self.request.disk)?;
+            let whole = whole_part(&self.request.path, probe.base(), file_len);
+            let tail = Part { base: end.offset, bytes: position..file_len, is_whole: false, ..whole };
+            let start = self.request.log_start.unwrap_or(0);
+            // Nothing is mapped yet.
+            discard_parts(&self.request, Reason::Recovery, start, vec![tail], |permit| permit.shorten(file, position))?;
             self.cut_bytes += cut;
             return Ok(false);
         }

@@ -102,7 +102,9 @@ impl Model {
             }
             2 => {
                 let to = self.cut_place();
-                tell!(self, "  truncate to {to}");
+                // Setting the records aside comes first, and takes as many operations again.
+                let operations = operations + self.rng.random_range(0..14);
+                tell!(self, "  truncate to {to}, after {operations} operations");
                 self.disk.cut_power_after(operations);
                 let done = self.log.truncate_to(to).is_ok();
                 if done {

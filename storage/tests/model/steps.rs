@@ -2,12 +2,13 @@
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    Append, AppendError, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Origin, Pace,
+    Append, AppendError, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Log, Origin, Pace,
 };
 use rand::Rng;
 
 use crate::model::Model;
 use crate::model::history::{Appended, Record, read_log, records_of};
+use crate::support::{bytes_of, data_files};
 
 /// Nobody is throttled.
 struct Free;
@@ -342,7 +343,16 @@ impl Model {
     fn truncate(&mut self) {
         let to = self.cut_place();
         tell!(self, "truncate to {to}, from {}", self.end);
+        let dir = self.dir.as_ref().unwrap();
+        let (earlier, from) = (dir.discarded(), to.max(self.log.local_start_offset()));
+        let removed = read_batches_from(&self.log, from);
         self.log.truncate_to(to).unwrap();
+        let entries = dir.discarded().into_iter().filter(|kept| !earlier.contains(kept));
+        let kept: Vec<u8> = entries
+            .flat_map(|kept| data_files(&dir.path().join(&*kept.name)))
+            .flat_map(|file| bytes_of(&file))
+            .collect();
+        assert!(kept.ends_with(&removed), "[DATA_LOSS] the truncated batches are not set aside");
         self.cut_to(to);
     }
 
@@ -367,4 +377,16 @@ impl Model {
         self.end = to;
         self.durable_end = self.durable_end.min(to);
     }
+}
+
+/// The bytes of the batches from `offset` on.
+fn read_batches_from(log: &Log, mut offset: i64) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    while offset < log.log_end_offset() {
+        let slice = log.read(offset, 1 << 20, true, i64::MAX).unwrap().bytes;
+        bytes.extend_from_slice(&slice);
+        let Some(last) = Batch::split_all(slice).last() else { break };
+        offset = last.unwrap().header().last_offset() + 1;
+    }
+    bytes
 }

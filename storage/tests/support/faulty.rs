@@ -308,6 +308,14 @@ impl FileSystem for Faulty {
         Ok(())
     }
 
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let mut state = self.0.lock().unwrap();
+        state.check_room()?;
+        System.hard_link(from, to)?;
+        state.name_changed(to, Change::Put(name_of(to), std::fs::metadata(to)?.ino()));
+        Ok(())
+    }
+
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         System.remove_file(path)?;
         self.0.lock().unwrap().name_changed(path, Change::Remove(name_of(path)));

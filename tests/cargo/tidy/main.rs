@@ -8,6 +8,7 @@
 mod apis;
 mod circles;
 mod crates;
+mod discards;
 mod features;
 mod layout;
 mod names;

@@ -1,0 +1,47 @@
+//! The discarded records of a log directory, for the broker. All of this is internal: see [`crate::discard`].
+
+use std::sync::Arc;
+
+use super::LogDir;
+use crate::discard::{Kept, Limits, Reason};
+use crate::error::StorageError;
+use crate::log::Log;
+
+impl LogDir {
+    /// [`LogDir::detach`] for another reason than the deletion of the topic.
+    #[doc(hidden)]
+    pub fn discard(&self, logs: &[Arc<Log>], reason: Reason) -> Result<(), StorageError> {
+        self.shared.detach(logs, reason)
+    }
+
+    /// The entries of discarded records. Never waits for the disk.
+    #[doc(hidden)]
+    pub fn discarded(&self) -> Vec<Arc<Kept>> {
+        self.shared.discarded.list()
+    }
+
+    /// How often committed records were discarded since the directory was opened.
+    #[doc(hidden)]
+    pub fn discard_incidents(&self) -> u64 {
+        self.shared.discarded.incidents()
+    }
+
+    /// Sets the limits for discarded records. Never waits for the disk.
+    #[doc(hidden)]
+    pub fn set_discard_limits(&self, limits: Limits) {
+        self.shared.discarded.set_limits(limits);
+    }
+
+    /// Removes the entries that have expired, and evicts what exceeds the limits. To be called about once a second. Costs
+    /// nothing without entries.
+    #[doc(hidden)]
+    pub fn expire_discarded(&self, now_ms: i64) -> Result<(), StorageError> {
+        self.shared.discarded.expire(&self.shared.disk, now_ms)
+    }
+
+    /// Deletes the records below `offset` of the entry `name`, and the entry itself if none is left.
+    #[doc(hidden)]
+    pub fn delete_discarded_before(&self, name: &str, offset: i64) -> Result<(), StorageError> {
+        self.shared.discarded.delete_before(&self.shared.disk, name, offset)
+    }
+}

@@ -1,0 +1,204 @@
+//! The only way to truncate, restart or remove a log: [`discard`] keeps the records, and then permits their removal.
+//!
+//! The records of one call are an *entry*: a directory `TOPIC-PARTITION.ID-discarded` in the log directory, with segment files
+//! and a description. `entry` has the description, `keep` writes the files, and `store` knows the entries and releases them.
+//! Retention, compaction and DeleteRecords remove segments by themselves, because they are meant to erase records.
+//!
+//! Internal: the broker and the tools use this module, and it may change in any release.
+
+mod entry;
+mod keep;
+mod store;
+
+use std::cell::Cell;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use uuid::Uuid;
+
+use crate::disk::{DataFile, Disk, What};
+use crate::error::StorageError;
+use crate::names::set_aside_name;
+use crate::segment::Segment;
+
+pub use entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
+pub(crate) use keep::Part;
+pub(crate) use store::Store;
+pub use store::{Kept, Limits};
+
+/// Which records are discarded, and why.
+pub(crate) struct Request<'a> {
+    pub(crate) disk: &'a Disk,
+    pub(crate) topic: &'a Arc<str>,
+    pub(crate) partition: i32,
+    pub(crate) topic_id: Uuid,
+    pub(crate) reason: Reason,
+    /// Without the offsets that retention or a user has deleted.
+    pub(crate) offsets: Range<i64>,
+    pub(crate) high_watermark: i64,
+    /// Records below it may be committed although the high watermark is lower, because that is from a checkpoint.
+    pub(crate) unconfirmed_end: i64,
+}
+
+/// Where those records are.
+pub(crate) enum Records<'a> {
+    /// In these files of a log that continues, by offset.
+    Files(Vec<Part>),
+    /// In a partition's directory, which nothing writes to any more.
+    Directory(&'a Path),
+}
+
+/// Keeps the records durably, as far as there is space, and then calls `remove`, which takes them out of their log.
+/// `store` is `None` if the log has outlived its directory: the next startup then finds the entry.
+///
+/// # Errors
+/// Those of `remove`. If the disk fails or no file can be opened before that, the log is unchanged.
+pub(crate) fn discard<T>(
+    store: Option<&Store>,
+    request: &Request<'_>,
+    records: Records<'_>,
+    remove: impl FnOnce(&Permit<'_>) -> Result<T, StorageError>,
+) -> Result<T, StorageError> {
+    let mut permit = Permit { request, destination: None, is_linked: false, outcome: Cell::new(Outcome::Unchanged) };
+    let is_stray = request.reason == Reason::Stray;
+    if !is_stray && (!request.reason.is_kept() || request.offsets.is_empty()) {
+        return remove(&permit);
+    }
+    let detached = Store::default();
+    let (store, disk) = (store.unwrap_or(&detached), request.disk);
+    let name = set_aside_name(request.topic, request.partition, if is_stray { STRAY } else { DISCARDED });
+    let (path, mut entry) = (disk.root().join(&name), request.entry());
+    let mut failure = match &records {
+        Records::Files(parts) => keep::files(disk, store, parts, &mut entry, &path)?,
+        Records::Directory(directory) => keep::directory(disk, store, directory, &mut entry)?,
+    };
+    match records {
+        Records::Files(_) => permit.is_linked = entry.has_records(),
+        Records::Directory(_) => permit.destination = (is_stray || failure.is_none()).then(|| path.clone()),
+    }
+    let result = remove(&permit);
+    match permit.outcome.get() {
+        Outcome::Unchanged => store::remove_unlisted(disk, &entry, &path),
+        outcome => {
+            if outcome == Outcome::Erased {
+                entry.kept_from = entry.end_offset;
+                failure.get_or_insert_with(|| keep::FULL.to_owned());
+            }
+            report(&entry, &path, failure.filter(|_| !is_stray));
+            store.add(disk, name, entry);
+        }
+    }
+    result
+}
+
+impl Request<'_> {
+    /// The description, while nothing is kept yet.
+    fn entry(&self) -> Entry {
+        let first_offset = self.offsets.start;
+        let severity = match self.reason.may_lose_records() {
+            true if first_offset < self.high_watermark => Severity::Incident,
+            true if first_offset < self.unconfirmed_end => Severity::Unconfirmed,
+            _ => Severity::Ordinary,
+        };
+        Entry {
+            topic: Arc::clone(self.topic),
+            partition: self.partition,
+            topic_id: self.topic_id,
+            reason: self.reason,
+            severity,
+            time_ms: -1,
+            first_offset,
+            end_offset: self.offsets.end,
+            kept_from: self.offsets.end,
+            high_watermark: self.high_watermark,
+        }
+    }
+}
+
+fn report(entry: &Entry, path: &Path, failure: Option<String>) {
+    let Entry { topic, partition, first_offset, high_watermark, .. } = entry;
+    let (reason, last_offset) = (entry.reason.name(), entry.end_offset - 1);
+    let kept_in = entry.has_records().then(|| tracing::field::display(path.display()));
+    if entry.severity == Severity::Incident {
+        tracing::error!(
+            %topic, partition, reason, first_offset, last_offset, high_watermark, kept_in,
+            "discarded committed records (below this replica's high watermark); `jackdaw log discarded` lists and prints \
+             those that are kept"
+        );
+    } else if entry.has_records() && entry.reason != Reason::Stray {
+        tracing::info!(%topic, partition, reason, first_offset, last_offset, kept_in, "set discarded records aside");
+    }
+    if let Some(cause) = failure {
+        entry.report_erased(*first_offset..entry.kept_from, &cause);
+    }
+}
+
+/// What became of the records' place in the log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Unchanged,
+    Removed,
+    /// Their directory had to be deleted instead of renamed.
+    Erased,
+}
+
+/// The operations that take records out of a log. Only [`discard`] creates a permit.
+pub(crate) struct Permit<'a> {
+    request: &'a Request<'a>,
+    /// The name under which the partition's directory is kept.
+    destination: Option<PathBuf>,
+    is_linked: bool,
+    outcome: Cell<Outcome>,
+}
+
+impl Permit<'_> {
+    /// Removes a segment from its log.
+    pub(crate) fn remove_segment(&self, segment: &Segment, delay_ms: i64) -> Result<(), StorageError> {
+        self.outcome.set(Outcome::Removed);
+        // A second name would keep the blocks allocated when the entry is evicted.
+        segment.remove(if self.is_linked { 0 } else { delay_ms })
+    }
+
+    /// Shortens a segment's file in place, and syncs it.
+    pub(crate) fn shorten(&self, file: &DataFile, len: u64) -> Result<(), StorageError> {
+        self.outcome.set(Outcome::Removed);
+        file.set_len(self.request.disk, len)?;
+        // Before the next append: a crash must not mix the removed records with those in their place.
+        file.sync(self.request.disk)
+    }
+
+    /// Replaces a segment's file by `copy`, which has the part that stays.
+    pub(crate) fn replace(&self, segment: &Segment, copy: &Path) -> Result<(), StorageError> {
+        self.outcome.set(Outcome::Removed);
+        self.request.disk.rename(copy, &segment.path("log"))
+    }
+
+    /// Renames a partition's directory: to its entry, whose path is returned, or else for deletion after `delay_ms`. The caller
+    /// syncs the log directory.
+    pub(crate) fn remove_directory(&self, path: &Path, delay_ms: i64) -> Result<Option<PathBuf>, StorageError> {
+        let Request { disk, topic, partition, reason, .. } = self.request;
+        if let Some(destination) = &self.destination {
+            match disk.rename_dir(path, destination) {
+                Ok(()) => {
+                    self.outcome.set(Outcome::Removed);
+                    return Ok(Some(destination.clone()));
+                }
+                Err(error) if error.is_full_disk() && *reason != Reason::Stray => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let deleted = disk.root().join(set_aside_name(topic, *partition, "delete"));
+        if disk.set_dir_deleted(path, &deleted)? {
+            disk.trash.add(What::Directory(deleted), delay_ms);
+        }
+        self.outcome.set(Outcome::Erased);
+        Ok(None)
+    }
+
+    /// Removes a directory that is not kept, at once.
+    pub(crate) fn erase_directory(&self, path: &Path) -> Result<(), StorageError> {
+        self.outcome.set(Outcome::Erased);
+        self.request.disk.remove_dir_all(path)
+    }
+}

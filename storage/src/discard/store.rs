@@ -1,0 +1,325 @@
+//! The entries of one log directory: how long they stay, how much space they may take, and which are evicted first.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use super::entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
+use super::keep::{FULL, describe};
+use crate::disk::{Disk, unless_full};
+use crate::error::StorageError;
+use crate::names::set_aside_name;
+
+/// Bounds the memory and the inodes that small entries take.
+const MAX_ENTRIES: usize = 10_000;
+const OVER_SHARE: &str = "they exceed log.discarded.max.disk.percent";
+const LOW_SPACE: &str = "the disk is nearly full";
+
+/// How long discarded records are kept, and how much space they may take.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// `log.discarded.retention.ms`
+    pub retention_ms: i64,
+    /// `log.discarded.max.disk.percent`
+    pub disk_percent: u8,
+}
+
+impl Default for Limits {
+    /// Until the settings are known, only the free space limits what is kept.
+    fn default() -> Limits {
+        Limits { retention_ms: i64::MAX, disk_percent: 100 }
+    }
+}
+
+/// An entry in a log directory. An incident stays until it expires, even if none of its records could be kept.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Kept {
+    /// The name of its directory.
+    pub name: Arc<str>,
+    /// Its description.
+    pub entry: Entry,
+    /// The size of its segments and their indexes.
+    pub bytes: u64,
+    /// False if not even the description could be written.
+    is_on_disk: bool,
+}
+
+/// The entries of one log directory.
+#[derive(Default)]
+pub(crate) struct Store {
+    /// Never locked across IO.
+    entries: Mutex<BTreeMap<Arc<str>, Arc<Kept>>>,
+    /// Held while the files of listed entries change.
+    changing: Mutex<()>,
+    limits: Mutex<Limits>,
+    incidents: AtomicU64,
+}
+
+/// The files of one segment in an entry.
+#[derive(Default)]
+struct SegmentFiles {
+    names: Vec<String>,
+    bytes: u64,
+}
+
+impl SegmentFiles {
+    /// A producer snapshot may have an offset at which no segment begins.
+    fn has_data(&self) -> bool {
+        self.names.iter().any(|name| name.ends_with(".log"))
+    }
+}
+
+/// By base offset.
+fn segments(disk: &Disk, path: &Path) -> Result<BTreeMap<i64, SegmentFiles>, StorageError> {
+    let mut segments = BTreeMap::<i64, SegmentFiles>::new();
+    for file in disk.list(path)? {
+        let Some(base) = file.name.split_once('.').and_then(|(digits, _)| digits.parse().ok()) else { continue };
+        let segment = segments.entry(base).or_default();
+        segment.bytes += file.len;
+        segment.names.push(file.name);
+    }
+    Ok(segments)
+}
+
+fn size_of_files(disk: &Disk, path: &Path) -> Result<u64, StorageError> {
+    Ok(segments(disk, path)?.values().map(|segment| segment.bytes).sum())
+}
+
+impl Store {
+    /// Lists the entries on the disk. One that cannot be read is reported and left alone.
+    pub(crate) fn load(&self, disk: &Disk) -> Result<(), StorageError> {
+        for name in disk.directories()? {
+            let Some((_, kind @ (DISCARDED | STRAY))) = name.rsplit_once('-') else { continue };
+            let path = disk.root().join(&name);
+            let read = || match disk.read_file(&path.join(DESCRIPTION)).map_err(|error| error.to_string())? {
+                Some(bytes) => {
+                    Ok((Entry::decode(&bytes)?, size_of_files(disk, &path).map_err(|error| error.to_string())?))
+                }
+                None => Err(format!("{DESCRIPTION} is missing")),
+            };
+            match read() {
+                // A stray stays one, even if an interrupted removal has described it otherwise.
+                Ok((entry, _)) if kind == STRAY && entry.reason != Reason::Stray => {}
+                Ok((entry, bytes)) => self.put(Kept { name: name.as_str().into(), entry, bytes, is_on_disk: true }),
+                Err(_) if kind == STRAY => {}
+                Err(error) => tracing::warn!(
+                    path = %path.display(), error,
+                    "cannot read an entry of discarded records, so it does not expire; delete it if it is not needed"
+                ),
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn list(&self) -> Vec<Arc<Kept>> {
+        self.entries.lock().values().cloned().collect()
+    }
+
+    /// Since the directory was opened.
+    pub(crate) fn incidents(&self) -> u64 {
+        self.incidents.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_limits(&self, limits: Limits) {
+        *self.limits.lock() = limits;
+    }
+
+    fn put(&self, kept: Kept) {
+        self.entries.lock().insert(Arc::clone(&kept.name), Arc::new(kept));
+    }
+
+    /// Lists a new entry.
+    pub(super) fn add(&self, disk: &Disk, name: String, entry: Entry) {
+        let is_incident = entry.severity == Severity::Incident;
+        self.incidents.fetch_add(u64::from(is_incident), Ordering::Relaxed);
+        let path = disk.root().join(&name);
+        if entry.has_records() || is_incident {
+            // A size that cannot be measured now is measured at the next startup.
+            let bytes = size_of_files(disk, &path).unwrap_or(0);
+            let is_on_disk = disk.exists(&path).unwrap_or(true);
+            self.put(Kept { name: name.into(), entry, bytes, is_on_disk });
+        } else if entry.reason != Reason::Stray {
+            remove_unlisted(disk, &entry, &path);
+        }
+    }
+
+    /// Why nothing can be kept at present.
+    pub(super) fn rejection(&self, disk: &Disk) -> Option<&'static str> {
+        if disk.is_full() {
+            return Some(FULL);
+        }
+        (self.limits.lock().retention_ms == 0).then_some("log.discarded.retention.ms is 0")
+    }
+
+    /// Finds space for a copy of `bytes`, if necessary by evicting less valuable entries. Returns the cause if there is none.
+    pub(super) fn reserve(
+        &self,
+        disk: &Disk,
+        bytes: u64,
+        severity: Severity,
+    ) -> Result<Option<&'static str>, StorageError> {
+        let (total, usable) = disk.total_and_usable()?;
+        if bytes > self.share_of(total) {
+            return Ok(Some(OVER_SHARE));
+        }
+        let missing = bytes.saturating_mul(2).saturating_sub(usable);
+        if missing > 0 {
+            let _changing = self.changing.lock();
+            let mut victims = self.by_value();
+            victims.retain(|kept| kept.entry.severity < severity);
+            if victims.iter().map(|kept| kept.bytes).sum::<u64>() < missing {
+                return Ok(Some(LOW_SPACE));
+            }
+            self.evict(disk, &victims, missing, LOW_SPACE)?;
+        }
+        Ok(None)
+    }
+
+    fn share_of(&self, total: u64) -> u64 {
+        total / 100 * u64::from(self.limits.lock().disk_percent)
+    }
+
+    /// The entries that may be evicted, the least valuable first.
+    fn by_value(&self) -> Vec<Arc<Kept>> {
+        let mut entries = self.list();
+        entries.retain(|kept| kept.entry.reason != Reason::Stray);
+        entries.sort_by_key(|kept| (kept.entry.severity, kept.entry.time_ms));
+        entries
+    }
+
+    /// Removes the entries that have expired or were deleted by hand, and evicts what exceeds the budget.
+    pub(crate) fn expire(&self, disk: &Disk, now_ms: i64) -> Result<(), StorageError> {
+        let _changing = self.changing.lock();
+        let (entries, retention_ms) = (self.by_value(), self.limits.lock().retention_ms);
+        if entries.is_empty() {
+            return Ok(());
+        }
+        for (rank, kept) in entries.iter().enumerate() {
+            let entry = &kept.entry;
+            // An operator closes an incident by deleting its directory.
+            let is_open = |path: &Path| if kept.is_on_disk { disk.exists(path) } else { Ok(true) };
+            if entry.time_ms < 0 {
+                self.put(Kept { entry: Entry { time_ms: now_ms, ..entry.clone() }, ..Kept::clone(kept) });
+            } else if now_ms.saturating_sub(entry.time_ms) >= retention_ms
+                || (entry.severity == Severity::Incident && !is_open(&disk.root().join(&*kept.name))?)
+            {
+                self.remove(disk, kept)?;
+            } else if rank + MAX_ENTRIES < entries.len() {
+                entry.report_erased(entry.kept_from..entry.end_offset, "the log directory has too many entries");
+                self.remove(disk, kept)?;
+            }
+        }
+        let (entries, (total, usable)) = (self.by_value(), disk.total_and_usable()?);
+        let bytes: u64 = entries.iter().map(|kept| kept.bytes).sum();
+        // They take no more than they leave free, so they are released well before the disk is full.
+        let (over_share, over_free) =
+            (bytes.saturating_sub(self.share_of(total)), bytes.saturating_sub(usable).div_ceil(2));
+        self.evict(
+            disk,
+            &entries,
+            over_share.max(over_free),
+            if over_share >= over_free { OVER_SHARE } else { LOW_SPACE },
+        )
+    }
+
+    /// Evicts entries from a full disk, one severity at a time, until it has space again. Returns whether it has.
+    pub(crate) fn release(&self, disk: &Disk) -> bool {
+        let _changing = self.changing.lock();
+        Severity::ALL.into_iter().any(|severity| {
+            let mut victims = self.by_value();
+            victims.retain(|kept| kept.entry.severity == severity && kept.bytes > 0);
+            // The next probe retries after a failure.
+            !victims.is_empty() && self.evict(disk, &victims, u64::MAX, FULL).is_ok() && disk.probe_space()
+        })
+    }
+
+    /// Frees `excess` bytes, segment by segment, from the first of `victims` on.
+    fn evict(&self, disk: &Disk, victims: &[Arc<Kept>], mut excess: u64, cause: &str) -> Result<(), StorageError> {
+        for kept in victims.iter().filter(|kept| kept.bytes > 0) {
+            let (entry, path) = (&kept.entry, disk.root().join(&*kept.name));
+            if excess == 0 {
+                break;
+            }
+            let mut offset = entry.end_offset;
+            if !disk.exists(&path)? {
+                excess = excess.saturating_sub(kept.bytes);
+                self.remove(disk, kept)?;
+                continue;
+            }
+            for (base, segment) in segments(disk, &path)? {
+                if excess == 0 && segment.has_data() {
+                    offset = offset.min(base);
+                    break;
+                }
+                excess = excess.saturating_sub(segment.bytes);
+            }
+            if offset > entry.kept_from {
+                entry.report_erased(entry.kept_from..offset, cause);
+            }
+            if offset >= entry.end_offset && entry.severity != Severity::Incident {
+                self.remove(disk, kept)?;
+            } else {
+                self.trim(disk, kept, offset)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the records below `offset` of the entry `name`, and the entry itself if none is left.
+    pub(crate) fn delete_before(&self, disk: &Disk, name: &str, offset: i64) -> Result<(), StorageError> {
+        let _changing = self.changing.lock();
+        let Some(kept) = self.entries.lock().get(name).cloned() else { return Ok(()) };
+        if offset >= kept.entry.end_offset {
+            self.remove(disk, &kept)
+        } else if offset <= kept.entry.kept_from {
+            Ok(())
+        } else if disk.exists(&disk.root().join(name))? {
+            self.trim(disk, &kept, offset)
+        } else {
+            self.remove(disk, &kept)
+        }
+    }
+
+    /// Removes the segments that end at or below `offset`, and hides the other records below it, as a log does.
+    fn trim(&self, disk: &Disk, kept: &Kept, offset: i64) -> Result<(), StorageError> {
+        let path = disk.root().join(&*kept.name);
+        let segments = segments(disk, &path)?;
+        let containing = segments.range(..=offset).rev().find(|(_, segment)| segment.has_data());
+        let first = if offset >= kept.entry.end_offset { i64::MAX } else { containing.map_or(0, |(base, _)| *base) };
+        for name in segments.range(..first).flat_map(|(_, segment)| &segment.names) {
+            disk.remove_file(&path.join(name))?;
+        }
+        let bytes = segments.range(first..).map(|(_, segment)| segment.bytes).sum();
+        let entry = Entry { kept_from: offset.max(kept.entry.kept_from), ..kept.entry.clone() };
+        // Last, because it needs the space. After a failure the files say what is kept, and a deletion is retried.
+        let described = describe(disk, &entry, &path);
+        let entry = if described.is_ok() || bytes == 0 { entry } else { kept.entry.clone() };
+        self.put(Kept { entry, bytes, ..kept.clone() });
+        unless_full(described).map(drop)
+    }
+
+    fn remove(&self, disk: &Disk, kept: &Kept) -> Result<(), StorageError> {
+        erase(disk, &kept.entry, &disk.root().join(&*kept.name))?;
+        self.entries.lock().remove(&kept.name);
+        Ok(())
+    }
+}
+
+/// Removes the directory of an entry that is not listed, if it exists. After a failure, the next startup finds it.
+pub(super) fn remove_unlisted(disk: &Disk, entry: &Entry, path: &Path) {
+    if let Err(error) = erase(disk, entry, path) {
+        tracing::debug!(path = %path.display(), %error, "cannot remove an unused entry of discarded records");
+    }
+}
+
+/// Renames the directory first, so that a crash leaves no incomplete entry.
+fn erase(disk: &Disk, entry: &Entry, path: &Path) -> Result<(), StorageError> {
+    let deleted = disk.root().join(set_aside_name(&entry.topic, entry.partition, "delete"));
+    if disk.exists(path)? && disk.set_dir_deleted(path, &deleted)? {
+        disk.remove_dir_all(&deleted)?;
+    }
+    Ok(())
+}

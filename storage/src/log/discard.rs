@@ -1,0 +1,60 @@
+//! What a log hands to [`crate::discard`]: the offsets that it gives up, and their files.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::Log;
+use crate::discard::{Part, Permit, Reason, Records, Request, discard};
+use crate::error::StorageError;
+use crate::segment::Segment;
+
+impl Log {
+    /// Keeps the records from `from` on, and calls `remove` to take them out of the log.
+    pub(super) fn discard_from<T>(
+        &self,
+        reason: Reason,
+        from: i64,
+        records: Records<'_>,
+        remove: impl FnOnce(&Permit<'_>) -> Result<T, StorageError>,
+    ) -> Result<T, StorageError> {
+        let request = Request {
+            disk: &self.disk,
+            topic: &self.topic,
+            partition: self.partition,
+            topic_id: self.topic_id(),
+            reason,
+            offsets: from.max(self.local_start_offset())..self.log_end_offset(),
+            high_watermark: self.high_watermark(),
+            unconfirmed_end: self.loaded_end.load(Ordering::Relaxed),
+        };
+        let directory = self.shared.upgrade();
+        discard(directory.as_deref().map(|directory| directory.discarded()), &request, records, remove)
+    }
+
+    /// The same for the whole log, which is out of service.
+    pub(crate) fn discard_all<T>(
+        &self,
+        reason: Reason,
+        remove: impl FnOnce(&Permit<'_>) -> Result<T, StorageError>,
+    ) -> Result<T, StorageError> {
+        self.discard_from(reason, 0, Records::Directory(&self.path), remove)
+    }
+
+    /// Those of `segments` that have records at or above `from`, as whole files.
+    pub(super) fn whole_parts(&self, segments: &[Arc<Segment>], from: i64) -> Vec<Part> {
+        let from = from.max(self.local_start_offset());
+        let wanted = segments.iter().filter(|segment| segment.end().size > 0 && segment.end().offset > from);
+        let part = |segment: &Arc<Segment>| Part {
+            is_whole: true,
+            is_settled: segment.is_sealed() && segment.end().offset < self.flushed_offset(),
+            ..tail_part(segment, segment.base(), 0..u64::from(segment.end().size))
+        };
+        wanted.map(part).collect()
+    }
+}
+
+/// The `bytes` at the end of a segment whose file stays in the log.
+pub(super) fn tail_part(segment: &Segment, first_offset: i64, bytes: Range<u64>) -> Part {
+    Part { path: segment.path("log"), base: first_offset, bytes, is_whole: false, is_settled: false }
+}
