@@ -1,6 +1,6 @@
 //! `jackdaw log`: look at the files of a data directory, check them, and take them from and to Apache Kafka.
 //!
-//! - `dump`, `verify`: read only; they lock nothing and may look at the directory of a running broker.
+//! - `dump`, `verify`, `discarded`: read only; they lock nothing and may look at the directory of a running broker.
 //! - `import`, `export`: offline; both refuse a directory that a broker has locked.
 //! - `quorum` reads what the metadata quorum wrote, and `bucket` checks the objects of tiered storage.
 //! - `files` reads, `copy` copies, `schema` decodes the records of internal topics; `source` is a log directory of Kafka,
@@ -8,6 +8,7 @@
 
 pub(crate) mod bucket;
 mod copy;
+mod discarded;
 mod dump;
 mod export;
 mod files;
@@ -37,6 +38,7 @@ pub(crate) struct LogArgs {
 enum LogCommand {
     Dump(dump::DumpArgs),
     Verify(verify::VerifyArgs),
+    Discarded(discarded::DiscardedArgs),
     Import(import::ImportArgs),
     Export(export::ExportArgs),
 }
@@ -46,6 +48,7 @@ pub(crate) fn run(args: LogArgs) -> ExitCode {
     match args.command {
         LogCommand::Dump(args) => dump::run(&args),
         LogCommand::Verify(args) => verify::run(&args),
+        LogCommand::Discarded(args) => discarded::run(&args),
         LogCommand::Import(args) => import::run(&args),
         LogCommand::Export(args) => export::run(&args),
     }

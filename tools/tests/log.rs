@@ -1,5 +1,6 @@
 //! `jackdaw log`, run as a user runs it, on files that a broker wrote.
 
+mod discarded;
 mod exchange;
 mod look;
 mod quorum;

@@ -168,6 +168,12 @@ impl Printer {
     }
 }
 
+/// Prints one record as `consume --json` does, which `produce --json` reads.
+pub(crate) fn print_json(message: &Message<'_>, is_terminal: bool, out: &mut impl Write) -> io::Result<()> {
+    let printer = Printer::Json(JsonStyle::default());
+    if is_terminal { printer.print_escaped(message, out) } else { printer.print(message, out) }
+}
+
 impl Piece {
     fn print(&self, message: &Message<'_>, out: &mut impl Write) -> io::Result<()> {
         match self {

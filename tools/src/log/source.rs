@@ -206,6 +206,8 @@ fn passed_over(entry: &Entry) -> Option<String> {
         "its topic was being deleted"
     } else if entry.name.ends_with("-stray") {
         "Kafka marked it as stray"
+    } else if entry.name.ends_with("-discarded") {
+        "it holds records that the broker has discarded"
     } else if entry.name.ends_with("-future") {
         "it is an incomplete copy from a move between log directories; the original is complete"
     } else if entry.name == "lost+found" {

@@ -134,6 +134,7 @@ fn stray(name: &str) -> &'static str {
     match name.rsplit_once('-').map(|(_, fate)| fate) {
         Some("delete") => "a partition that is being deleted",
         Some("stray") => "a stray partition; the broker does not use it",
+        Some("discarded") => "discarded records; `jackdaw log discarded` lists them",
         Some("future") => "a partition that is being moved here from another log directory",
         Some("staging") => "an interrupted import; the next import removes it",
         _ => "not a partition directory",
