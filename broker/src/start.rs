@@ -49,8 +49,8 @@ use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
 use crate::share_leader::ShareLeader;
 use crate::tasks::{
-    credential_upkeep, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention, sketches,
-    state_change_log, upload,
+    credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention,
+    sketches, state_change_log, upload,
 };
 use crate::tiering::Tiering;
 use crate::topics::Topics;
@@ -372,6 +372,7 @@ impl Running {
         broker.set_metadata_state(MetadataState::Current);
         tokio::task::block_in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
         tasks.push(tokio::spawn(housekeeping::run(broker.clone())));
+        tasks.push(tokio::spawn(discarded::run(broker.clone())));
         tasks.push(tokio::spawn(state_change_log::run(broker.clone())));
         tasks.push(tokio::spawn(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
         tasks.push(tokio::spawn(broker.groups.clone().run_timers()));

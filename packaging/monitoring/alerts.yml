@@ -117,6 +117,16 @@ groups:
           summary: "{{ $labels.topic }}-{{ $labels.partition }} on {{ $labels.instance }} is corrupt"
           description: A range of offsets cannot be read from this replica.
 
+      - alert: JackdawCommittedRecordsDiscarded
+        expr: >-
+          sum by (job, instance) (jackdaw_discard_open_incidents) > 0
+          or sum by (job, instance) (increase(jackdaw_discard_incidents_total[15m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has discarded committed records"
+          description: Acknowledged records may be missing from a partition. The broker keeps them for a limited time.
+
       - alert: JackdawCompactionFailed
         expr: jackdaw_cleaner_uncleanable_partitions > 0
         for: 5m

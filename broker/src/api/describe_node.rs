@@ -7,11 +7,12 @@ use std::cmp::Reverse;
 
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
 use jackdaw_protocol::messages::describe_node_response::{
-    ApiStatistics, ErrorCount, ListenerCertificate, TopicTraffic,
+    ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
 };
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::ProcessUsage;
+use jackdaw_storage::discard::Severity;
 
 use super::shared::group::wire;
 use super::shared::response_budget::ResponseLimit;
@@ -22,6 +23,8 @@ use crate::topics::{Registry, Topic};
 
 /// The most topics in a response.
 const MAX_TOPICS: usize = 100_000;
+/// The most incidents of one log directory in a response.
+const MAX_INCIDENTS: usize = 20;
 
 impl Handler for DescribeNodeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {
@@ -69,6 +72,30 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_omitted_topics(clamp(omitted_topics))
         .with_latency_bounds_us(BOUNDS_MICROS.map(u64::cast_signed).to_vec())
         .with_apis(broker.requests.read().iter().map(api).collect())
+        .with_discard_incidents(discard_incidents(ctx))
+}
+
+fn discard_incidents(ctx: &Context<'_>) -> Vec<DiscardIncident> {
+    let mut incidents = Vec::new();
+    for dir in ctx.broker.flushers().iter().map(|flusher| flusher.dir()) {
+        let all = dir.discarded();
+        let mut entries: Vec<_> =
+            all.iter().map(|kept| &kept.entry).filter(|it| it.severity == Severity::Incident).collect();
+        entries.sort_by_key(|entry| entry.time_ms);
+        incidents.extend(entries.into_iter().take(MAX_INCIDENTS).map(|entry| {
+            let is_visible = ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, &entry.topic);
+            DiscardIncident::default()
+                .with_log_dir(wire(&dir.path().to_string_lossy()))
+                .with_topic(is_visible.then(|| wire(&entry.topic)))
+                .with_partition(entry.partition)
+                .with_reason(StrBytes::from_static_str(entry.reason.name()))
+                .with_time_ms(entry.time_ms)
+                .with_first_offset(entry.first_offset)
+                .with_end_offset(entry.end_offset)
+                .with_kept_from(entry.kept_from)
+        }));
+    }
+    incidents
 }
 
 fn clamp(count: usize) -> i32 {

@@ -10,6 +10,7 @@ use jackdaw_broker_core::controller::mirrors::EPOCH_MARGIN;
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::mirroring::progress::{MirrorProgress, Tracker};
 use jackdaw_protocol::records::{Batch, EndTransactionMarker, producer_reset};
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AppendError, Log, Origin, StorageError, TxnCheck};
 use parking_lot::MutexGuard;
 
@@ -154,9 +155,9 @@ impl Partition {
         })
     }
 
-    /// Deletes the records from `offset` on. The followers then diverge from this log, and truncate theirs.
+    /// Discards the records from `offset` on. The followers then diverge from this log, and truncate theirs.
     pub(crate) fn rewind_mirror(self: &Arc<Self>, epoch: i32, offset: i64) -> Result<(), MirrorError> {
-        self.change_mirror_end(epoch, |log| log.truncate_to(offset))
+        self.change_mirror_end(epoch, |log| log.truncate_for(offset, Reason::MirrorRewind))
     }
 
     /// Only a mirror truncates a log that it leads. No producer was acknowledged in this leader epoch, and the leader epochs in

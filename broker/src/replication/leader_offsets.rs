@@ -1,4 +1,4 @@
-//! Reads high watermarks and the timestamps of records from the leaders of partitions, with ListOffsets.
+//! Reads high watermarks, log start offsets and the timestamps of records from the leaders of partitions, with ListOffsets.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -22,6 +22,7 @@ use crate::peer::Peer;
 /// The first version with tagged fields.
 const LIST_OFFSETS_VERSION: i16 = 6;
 const LATEST_TIMESTAMP: i64 = -1;
+const EARLIEST_TIMESTAMP: i64 = -2;
 /// A consumer's replica id, for which the latest offset is the high watermark.
 const CONSUMER: BrokerId = BrokerId(-1);
 
@@ -96,6 +97,16 @@ impl Leaders<'_> {
         responses
             .filter_map(|(key, it)| Some((key, read_longs(it.unknown_tagged_fields.get(&RECORD_TIMES_TAG)?))))
             .collect()
+    }
+
+    /// The log start offsets of partitions that other brokers lead.
+    pub(crate) async fn log_start_offsets(
+        &self,
+        partitions: impl IntoIterator<Item = (Uuid, i32)>,
+    ) -> ByPartition<i64> {
+        let earliest = |(id, index)| (id, latest(index).with_timestamp(EARLIEST_TIMESTAMP));
+        let responses = self.list(partitions.into_iter().map(earliest).collect()).await;
+        responses.into_iter().map(|(key, response)| (key, response.offset)).collect()
     }
 
     async fn list(&self, partitions: Vec<(Uuid, ListOffsetsPartition)>) -> ByPartition<ListOffsetsPartitionResponse> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{Log, LogDir};
 use uuid::Uuid;
 
@@ -175,7 +176,7 @@ fn is_covered(log: &Log, kept: &Log) -> bool {
 
 fn remove_copy(log: &Arc<Log>, dir: &LogDir) {
     let (topic, partition, path) = (log.topic(), log.partition(), log.path().display());
-    match dir.detach(std::slice::from_ref(log)) {
+    match dir.discard(std::slice::from_ref(log), Reason::Duplicate) {
         Ok(_) => {
             tracing::warn!(topic, partition, %path, "removed a duplicate copy of a partition, left by a move between log directories")
         }

@@ -1,9 +1,13 @@
 //! The thread of a log directory that creates and deletes its logs. A slow disk delays only those.
 
+use std::collections::HashMap;
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Weak};
 
+use jackdaw_broker_core::config::MirrorMode;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::StorageError;
+use jackdaw_storage::discard::Reason;
 
 use super::hosting::Hosting;
 use super::log_queues::{Job, LogId};
@@ -117,12 +121,14 @@ impl Hosting {
     fn delete_logs(&self, partitions: &[Arc<Partition>]) {
         // From here on, none of them changes its directory.
         self.end_moves_of(partitions);
-        let mut by_dir = vec![Vec::new(); self.dirs.len()];
+        let (image, mut groups) = (self.registry.load().image.clone(), HashMap::<_, Vec<_>>::new());
         for partition in partitions {
-            by_dir[self.dir_of(partition)].push(partition.log().clone());
+            let group = (self.dir_of(partition), reason_of_removal(&image, partition));
+            groups.entry(group).or_default().push(partition.log().clone());
         }
-        for (flusher, logs) in self.dirs.iter().zip(&by_dir).filter(|(_, logs)| !logs.is_empty()) {
-            if let Err(error) = flusher.dir().detach(logs) {
+        for ((dir, reason), logs) in groups {
+            let flusher = &self.dirs[dir];
+            if let Err(error) = flusher.dir().discard(&logs, reason) {
                 let dir = flusher.dir().path().display();
                 tracing::error!(%dir, %error, "cannot delete obsolete logs");
             }
@@ -135,6 +141,17 @@ impl Hosting {
         }
         update.publish();
     }
+}
+
+/// Why this broker no longer hosts `partition` in `image`.
+fn reason_of_removal(image: &Image, partition: &Partition) -> Reason {
+    if image.topic_by_id(partition.topic_id()).is_some() {
+        return Reason::Reassigned;
+    }
+    // A rewind removes a mirror topic and creates its successor in one command.
+    let has_successor = image.topic(partition.topic()).is_some_and(|topic| image.mirrors.topic(topic.id).is_some());
+    let was_mirror = partition.topic_config().mirror == MirrorMode::Following;
+    if was_mirror && has_successor { Reason::MirrorRecreated } else { Reason::Deleted }
 }
 
 #[cfg(test)]

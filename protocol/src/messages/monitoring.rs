@@ -115,6 +115,22 @@ api! {
             latency_bounds_us: Vec<i64>,
             /// The APIs that have had a request.
             apis: Vec<ApiStatistics>,
+            /// Committed records that the broker has discarded: the first few incidents of each log directory.
+            discard_incidents: Vec<DiscardIncident> [tag 0],
+        }
+        pub struct DiscardIncident {
+            log_dir: StrBytes,
+            /// Null if the principal may not describe the topic.
+            topic: Option<StrBytes> = None,
+            partition: i32,
+            reason: StrBytes,
+            /// Milliseconds since the epoch.
+            time_ms: i64,
+            first_offset: i64,
+            /// The offset after the last discarded record.
+            end_offset: i64,
+            /// The first offset that the broker still keeps.
+            kept_from: i64,
         }
         pub struct ListenerCertificate {
             listener: StrBytes,

@@ -8,6 +8,7 @@ mod admin;
 mod bad_input;
 mod compaction;
 mod configs;
+mod discarded;
 mod failover;
 mod formation;
 mod groups;

@@ -1,6 +1,7 @@
 //! Checks of machines, configuration and cluster. `facts` gathers what they need, and each check is a pure function.
 
 mod consumers;
+mod discarded;
 mod facts;
 mod finding;
 mod machines;
@@ -30,6 +31,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("versions", machines::versions, &[Source::Stats]),
     ("client misuse", misuse::findings, &[Source::Clients]),
     ("mirrors", mirrors::findings, &[Source::Mirrors]),
+    ("discarded records", discarded::findings, &[Source::Stats]),
     ("tiered storage", tiering::findings, &[Source::Tiering]),
 ];
 

@@ -32,6 +32,23 @@ pub(crate) struct NodeStats {
     pub(crate) latency_bounds_us: Vec<u64>,
     /// The APIs that have had a request, by name.
     pub(crate) apis: BTreeMap<String, ApiCounters>,
+    /// By log directory. Only the doctor reports them.
+    #[serde(skip)]
+    pub(crate) discard_incidents: Vec<DiscardIncident>,
+}
+
+/// Committed records that a broker has discarded.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct DiscardIncident {
+    pub(crate) log_dir: String,
+    /// `None` if the principal may not describe it.
+    pub(crate) topic: Option<String>,
+    pub(crate) partition: i32,
+    pub(crate) reason: String,
+    pub(crate) time_ms: i64,
+    pub(crate) first_offset: i64,
+    pub(crate) end_offset: i64,
+    pub(crate) kept_from: i64,
 }
 
 /// The certificate of a listener.
@@ -92,6 +109,16 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         };
         (it.name.to_string(), counters)
     };
+    let incidents = response.discard_incidents.iter().map(|it| DiscardIncident {
+        log_dir: it.log_dir.to_string(),
+        topic: it.topic.as_ref().map(ToString::to_string),
+        partition: it.partition,
+        reason: it.reason.to_string(),
+        time_ms: it.time_ms,
+        first_offset: it.first_offset,
+        end_offset: it.end_offset,
+        kept_from: it.kept_from,
+    });
     Ok(NodeStats {
         version: response.version.to_string(),
         uptime_ms: count(response.uptime_ms),
@@ -109,6 +136,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         omitted_topics: count(response.omitted_topics),
         latency_bounds_us: response.latency_bounds_us.iter().copied().map(count).collect(),
         apis: response.apis.iter().map(api).collect(),
+        discard_incidents: incidents.collect(),
     })
 }
 

@@ -4,6 +4,8 @@
 
 use std::path::PathBuf;
 
+use jackdaw_storage::discard::Limits;
+
 use super::group::{ConsumerGroupSettings, ShareCoordinatorSettings, ShareGroupSettings, StreamsGroupSettings};
 use super::listener::Listener;
 use super::memory::MemoryLimits;
@@ -264,6 +266,13 @@ impl Config {
     /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
     pub fn mutation_quota_windows(&self) -> (usize, usize) {
         (self.values.size("controller.quota.window.num"), self.values.size("controller.quota.window.size.seconds"))
+    }
+
+    /// `log.discarded.retention.ms` and `log.discarded.max.disk.percent`. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn discard_limits(&self) -> Limits {
+        let disk_percent = u8::try_from(self.values.int("log.discarded.max.disk.percent")).unwrap_or(100);
+        Limits { retention_ms: self.values.long("log.discarded.retention.ms"), disk_percent }
     }
 
     /// Where metrics are served, host and port; none means nowhere.

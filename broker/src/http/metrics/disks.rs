@@ -1,10 +1,11 @@
-//! The metrics of log directories: space, failures and corruption.
+//! The metrics of log directories: space, failures, corruption and discarded records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
 use jackdaw_storage::DamagedRange;
+use jackdaw_storage::discard::{Reason, Severity};
 
 use crate::broker::Broker;
 use crate::metrics::scrape::{Labels, Scrape};
@@ -67,6 +68,22 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState])
     let help = "Log directories that reject appends because the disk is full";
     scrape.gauge("jackdaw_log_dirs_full", help, dirs().filter(|dir| dir.is_full()).count());
     collect_corruption(scrape, states);
+    collect_discarded(scrape, broker);
+}
+
+fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
+    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir());
+    let rows: Vec<_> = dirs().map(|dir| (labels(dir.path()), dir.discarded())).collect();
+    let help = "Size of the discarded records that the log directory keeps, without stray partitions";
+    scrape.gauge_rows("jackdaw_discarded_bytes", help, &rows, |entries| {
+        entries.iter().filter(|kept| kept.entry.reason != Reason::Stray).map(|kept| kept.bytes).sum::<u64>()
+    });
+    let help = "Entries of discarded committed records that have neither expired nor been deleted";
+    scrape.gauge_rows("jackdaw_discard_open_incidents", help, &rows, |entries| {
+        entries.iter().filter(|kept| kept.entry.severity == Severity::Incident).count()
+    });
+    let help = "Times that a replica discarded records below its high watermark";
+    scrape.counter("jackdaw_discard_incidents_total", help, dirs().map(|dir| dir.discard_incidents()).sum::<u64>());
 }
 
 fn collect_corruption(scrape: &mut Scrape, states: &[DirState]) {

@@ -44,6 +44,8 @@ const OWN: &[&str] = &[
     "log.check.compressed.records",
     "log.cleaner.replica.wait.ms",
     "replica.stall.time.max.ms",
+    "log.discarded.max.disk.percent",
+    "log.discarded.retention.ms",
     "log.journal.max.bytes",
     "log.write.caching",
     "max.partitions.per.broker",

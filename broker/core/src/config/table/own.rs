@@ -2,7 +2,7 @@
 
 use super::{MAX_LONG, row};
 use crate::config::definition::Importance::{High, Low, Medium};
-use crate::config::definition::Type::{Boolean, List, Long, String};
+use crate::config::definition::Type::{Boolean, Int, List, Long, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
 
@@ -89,6 +89,26 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         ClusterWide,
         "Jackdaw only. How long past delete.retention.ms compaction keeps a tombstone or transaction marker that an \
          assigned replica lacks. A replica that returns after its removal copies the partition again.",
+    ),
+    row(
+        "log.discarded.max.disk.percent",
+        Int,
+        Some("10"),
+        Check::Range(0, 100),
+        Low,
+        ClusterWide,
+        "Jackdaw only. The share of its file system that the discarded records of a log directory may take. They also \
+         never take more than is free. The least valuable ones are evicted first.",
+    ),
+    row(
+        "log.discarded.retention.ms",
+        Long,
+        Some("86400000"),
+        Check::Range(0, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. How long a broker keeps the records that it truncates from a log, and the replicas that it no \
+         longer hosts, for `jackdaw log discarded`. 0 keeps none.",
     ),
     row(
         "log.journal.max.bytes",

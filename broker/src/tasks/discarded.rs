@@ -1,0 +1,106 @@
+//! Removes discarded records: when they expire or exceed their budget, and when they are deleted from their partition.
+//!
+//! Deletions are found by comparing each entry with the present state, so those that this broker has missed count too.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_storage::discard::{Entry, Kept, Reason};
+use jackdaw_storage::{LogDir, StorageError};
+
+use crate::broker::Broker;
+use crate::cluster::channel::Channel;
+use crate::replication::leader_offsets::{ByPartition, Leaders};
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Every so many rounds, the log start offsets of partitions that this broker does not host are requested from their leaders.
+const REMOTE_ROUNDS: u64 = 5;
+const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Runs until its task is dropped. The metadata must have caught up before, because an unknown topic counts as deleted.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    join_all(broker.flushers().iter().map(|flusher| tend(&broker, flusher.dir()))).await;
+}
+
+/// Each log directory has its own loop, so a slow disk delays no other.
+async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
+    let (mut known_strays, mut has_warned) = (HashSet::new(), false);
+    for round in 0_u64.. {
+        dir.set_discard_limits(broker.config().discard_limits());
+        // Before the image is read, which then knows the topics of all these entries.
+        let entries = dir.discarded();
+        if !entries.is_empty() && dir.is_online() {
+            let deletions = deletions(broker, &entries, &mut known_strays, round.is_multiple_of(REMOTE_ROUNDS)).await;
+            let (on_thread, now_ms) = (dir.clone(), broker.clock.now_ms());
+            let removed = tokio::task::spawn_blocking(move || remove(&on_thread, &deletions, now_ms)).await;
+            // The panic hook reports a panic, and the directory reports that it is full or offline.
+            let error = removed.ok().and_then(Result::err).filter(|error| !error.is_full_disk() && dir.is_online());
+            if let Some(error) = error.as_ref().filter(|_| !has_warned) {
+                tracing::warn!(dir = %dir.path().display(), %error, "cannot remove discarded records; retrying");
+            }
+            has_warned = error.is_some();
+        }
+        broker.pause(INTERVAL).await;
+    }
+}
+
+/// An entry's name, and the offset below which its records are deleted.
+type Deletion = (Arc<str>, i64);
+
+fn remove(dir: &LogDir, deletions: &[Deletion], now_ms: i64) -> Result<(), StorageError> {
+    let deleted = deletions.iter().map(|(name, offset)| dir.delete_discarded_before(name, *offset));
+    deleted.fold(Ok(()), Result::and).and(dir.expire_discarded(now_ms))
+}
+
+/// `known_strays` are the strays whose topic has existed since startup.
+async fn deletions(
+    broker: &Broker,
+    entries: &[Arc<Kept>],
+    known_strays: &mut HashSet<Arc<str>>,
+    asks_leaders: bool,
+) -> Vec<Deletion> {
+    let (image, mut deletions, mut remote) = (broker.topics.image(), Vec::new(), Vec::new());
+    for kept in entries {
+        let (entry, is_stray) = (&kept.entry, kept.entry.reason == Reason::Stray);
+        let Some(topic) = topic_of(&image, entry) else {
+            // The metadata may have been rolled back, and the stray be the only copy.
+            if !is_stray || known_strays.contains(&kept.name) {
+                deletions.push((kept.name.clone(), i64::MAX));
+            }
+            continue;
+        };
+        if is_stray && topic.id == entry.topic_id {
+            known_strays.insert(kept.name.clone());
+        }
+        // A stray may be taken back whole, and the offsets of a recreated mirror topic are those of other records.
+        if is_stray || entry.reason == Reason::MirrorRecreated {
+            continue;
+        }
+        match broker.topics.partition_by_id(topic.id, entry.partition) {
+            Some(local) => deletions.extend(deletion(kept, local.log().log_start_offset())),
+            None if asks_leaders => remote.push(((topic.id, entry.partition), kept)),
+            None => {}
+        }
+    }
+    let leaders = Leaders { broker, connection: Channel::broker, timeout: REMOTE_TIMEOUT };
+    let partitions: HashSet<_> = remote.iter().map(|(partition, _)| *partition).collect();
+    let starts: ByPartition<i64> = leaders.log_start_offsets(partitions).await;
+    deletions.extend(remote.iter().filter_map(|(partition, kept)| deletion(kept, *starts.get(partition)?)));
+    deletions
+}
+
+fn deletion(kept: &Kept, log_start: i64) -> Option<Deletion> {
+    (log_start > kept.entry.kept_from).then(|| (kept.name.clone(), log_start))
+}
+
+/// The topic with which the entry is deleted.
+fn topic_of<'a>(image: &'a Image, entry: &Entry) -> Option<&'a Arc<TopicImage>> {
+    if entry.topic_id.is_nil() || entry.reason == Reason::MirrorRecreated {
+        image.topic(&entry.topic)
+    } else {
+        image.topic_by_id(entry.topic_id)
+    }
+}

@@ -1,0 +1,136 @@
+//! Records that a replica discards: how an operator learns of them and brings them back, and when they are removed.
+
+use std::process::Command;
+
+use jackdaw_test_support::commands::{self, Ended};
+use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
+use jackdaw_test_support::scrape::{LISTENER, Scrape};
+use jackdaw_test_support::{Cluster, ClusterOptions, broker, requests};
+use serde_json::{Value, json};
+
+use crate::{expected, numbered, texts};
+
+const TOPIC: &str = "orders";
+const FINDING: &str = "[committed-records-discarded]";
+
+/// Node 1 is the controller. Broker 2 leads the topic, and broker 3 follows and has its three records.
+fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions, configs: &[(&str, &str)]) -> Cluster {
+    let mut cluster = options(ClusterOptions::nodes(1).and_brokers(2).set(LISTENER.0, LISTENER.1)).start();
+    cluster.start_node(2);
+    cluster.start_node(3);
+    let mut create = requests::create_request(TOPIC, -1, configs);
+    create.topics[0].replication_factor = -1;
+    create.topics[0].assignments =
+        vec![CreatableReplicaAssignment::default().with_broker_ids(vec![2.into(), 3.into()])];
+    cluster.wait_for("the topic", |cluster| {
+        matches!(cluster.ask_any(7, &create)?.topics[0].error_code, 0 | 36).then_some(())
+    });
+    cluster.wait_isr(TOPIC, 0, &[2, 3]);
+    cluster.produce(TOPIC, 0, &numbered(0, 3));
+    cluster
+}
+
+/// Broker 2 gets three more records while broker 3 is down. Then broker 3 leads without them, and broker 2 follows.
+fn lose_three_records(cluster: &mut Cluster) {
+    cluster.stop(3);
+    cluster.wait_isr(TOPIC, 0, &[2]);
+    assert_eq!(cluster.try_produce(TOPIC, 0, 1, &numbered(3, 3)).unwrap().error_code, 0);
+    cluster.stop(2);
+    cluster.start_node(3);
+    cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
+    cluster.start_node(2);
+    cluster.wait_isr(TOPIC, 0, &[2, 3]);
+}
+
+fn jackdaw(arguments: &[&str], input: &str) -> Ended {
+    commands::run(Command::new(broker::binary()).args(arguments), input)
+}
+
+/// The entries of broker 2, oldest first.
+fn entries(cluster: &Cluster) -> Vec<Value> {
+    let listed = jackdaw(&["log", "discarded", "--json", cluster.data_dir(2).to_str().unwrap()], "");
+    serde_json::from_str(&listed.expect(0).out).unwrap()
+}
+
+fn wait_entries(cluster: &Cluster, fields: &[&str], expected: &Value) {
+    cluster.wait_for(&format!("the entries {expected}"), |cluster| {
+        let selected = |entry: &Value| fields.iter().map(|field| entry[field].clone()).collect::<Value>();
+        (entries(cluster).iter().map(selected).collect::<Value>() == *expected).then_some(())
+    });
+}
+
+fn doctor(cluster: &Cluster) -> String {
+    cluster.try_jackdaw(&["doctor"]).unwrap_or_else(|findings| findings)
+}
+
+fn incidents(cluster: &Cluster) -> (Vec<f64>, Vec<f64>) {
+    let scrape = Scrape::of(&cluster.said(2));
+    (scrape.all("jackdaw_discard_open_incidents"), scrape.all("jackdaw_discard_incidents_total"))
+}
+
+#[test]
+fn records_that_an_unclean_election_discards_are_reported_and_brought_back() {
+    let mut cluster =
+        start(|options| options, &[("min.insync.replicas", "1"), ("unclean.leader.election.enable", "true")]);
+    lose_three_records(&mut cluster);
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(3));
+    wait_entries(&cluster, &["reason", "incident", "first_offset", "end_offset"], &json!([["diverged", true, 3, 6]]));
+    assert!(cluster.said(2).lines().any(|line| line.contains("ERROR") && line.contains("discarded committed records")));
+    assert_eq!(incidents(&cluster), (vec![1.0], vec![1.0]));
+
+    cluster.restart(2);
+    let report = cluster.wait_for("the finding", |cluster| Some(doctor(cluster)).filter(|it| it.contains(FINDING)));
+    assert!(report.contains("offsets 3 to 5 of orders-0"), "{report}");
+    let entry = entries(&cluster)[0]["path"].as_str().unwrap().to_owned();
+    let records = jackdaw(&["log", "discarded", "--records", &entry], "").expect(0).out;
+    jackdaw(&["produce", TOPIC, "--json", "-b", &cluster.bootstrap()], &records).expect(0);
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(6), "[DATA_LOSS]");
+
+    std::fs::remove_dir_all(entry).unwrap();
+    cluster.wait_for("the incident to be closed", |cluster| (!doctor(cluster).contains(FINDING)).then_some(()));
+}
+
+#[test]
+fn a_failover_and_a_reassignment_are_no_incidents_and_deletions_reach_what_they_set_aside() {
+    let mut cluster = start(|options| options, &[("min.insync.replicas", "2")]);
+    lose_three_records(&mut cluster);
+    cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3,1", "--yes"]);
+    let fields = ["reason", "incident", "kept_from"];
+    wait_entries(&cluster, &fields, &json!([["diverged", false, 3], ["reassigned", false, 0]]));
+    assert_eq!(incidents(&cluster), (vec![0.0], vec![0.0]));
+    assert!(!cluster.all_said().contains("discarded committed records") && !doctor(&cluster).contains(FINDING));
+
+    // Broker 2 no longer hosts the partition, and is down.
+    cluster.stop(2);
+    cluster.produce(TOPIC, 0, &numbered(3, 3));
+    requests::delete_records(&mut cluster.client(cluster.leader(TOPIC, 0)), TOPIC, 0, 4);
+    cluster.start_node(2);
+    wait_entries(&cluster, &fields, &json!([["diverged", false, 4]]));
+    let entry = entries(&cluster)[0]["path"].as_str().unwrap().to_owned();
+    let records = jackdaw(&["log", "discarded", "--records", &entry], "").out;
+    assert!(records.lines().count() == 2 && !records.contains("record 3"), "{records}");
+
+    cluster.stop(2);
+    requests::delete_topic(&mut cluster.client(1), TOPIC);
+    cluster.start_node(2);
+    wait_entries(&cluster, &fields, &json!([]));
+}
+
+#[test]
+fn discarded_records_are_removed_by_their_limits() {
+    let cluster = start(|options| options, &[("min.insync.replicas", "1")]);
+    for (limit, restored) in [
+        ("log.discarded.max.disk.percent=0", "log.discarded.max.disk.percent=10"),
+        ("log.discarded.retention.ms=1", "log.discarded.retention.ms=86400000"),
+    ] {
+        cluster.wait_isr(TOPIC, 0, &[2, 3]);
+        cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3", "--yes"]);
+        wait_entries(&cluster, &["reason"], &json!([["reassigned"]]));
+        cluster.jackdaw(&["config", "set", limit]);
+        wait_entries(&cluster, &["reason"], &json!([]));
+        cluster.jackdaw(&["config", "set", restored]);
+        cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3,2", "--yes"]);
+    }
+    let log = cluster.said(2);
+    assert!(log.lines().any(|line| line.contains("could not keep") && line.contains("last_offset=2")), "{log}");
+}
