@@ -140,6 +140,13 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
          seq 1000 | jackdaw produce orders; end jackdaw-data; cp -r jackdaw-data backup; corrupt jackdaw-data",
     ),
     ("docs/troubleshooting.md", "3. Start the broker again", "begin jackdaw-data 'jackdaw serve'"),
+    (
+        "docs/troubleshooting.md",
+        "## Bring discarded records back",
+        "entry=jackdaw-data/orders-0.5f0c9a7e-discarded; mkdir $entry; cp backup/orders-0/*.log $entry; \
+         printf '%s\\n' version=1 topic=orders partition=0 topic.id=AAAAAAAAAAAAAAAAAAAAAA reason=diverged severity=incident \
+         time.ms=0 first.offset=0 end.offset=1000 kept.from=0 high.watermark=1000 >$entry/discarded.properties",
+    ),
     ("docs/transactions.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
     (
