@@ -1,7 +1,7 @@
 //! One partition: its log, its role, and the requests that wait for its records or acknowledgements.
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
-//!   them to the log.
+//!   them to the log. `role_change`: changes of role while a write is in flight.
 //! - `tiered`, `tier_state`, `head_check` (pure): the head, and what a replica does if its log lacks tiered records.
 //! - `mirror`: a leader that appends the batches of another cluster. `mirror_gate`: whether it does.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
@@ -45,6 +45,7 @@ pub(crate) mod read;
 mod removal;
 pub(crate) mod retained_sets;
 mod role;
+mod role_change;
 mod stall;
 pub mod throttle;
 mod tier_state;
@@ -137,8 +138,11 @@ pub struct Partition {
     role: ArcSwap<Role>,
     /// Held while the role changes, and by whoever needs it to stay.
     changing_role: Mutex<()>,
-    /// Held while a leader raises the high watermark: it must not have another role by then.
+    /// Held while the role or the location is replaced, and while a leader raises the high watermark. Never held during a wait
+    /// for the append lock.
     raising_alone: Mutex<()>,
+    /// The high watermark has risen while a slow write held the append lock, and the last stable offset has not followed.
+    is_stable_offset_due: AtomicBool,
     config: ArcSwap<TopicConfig>,
     /// The configuration asks for syncs that nobody waits for.
     flushes: AtomicBool,
@@ -202,6 +206,7 @@ impl Partition {
             role: ArcSwap::from_pointee(Role::alone()),
             changing_role: Mutex::new(()),
             raising_alone: Mutex::new(()),
+            is_stable_offset_due: AtomicBool::new(false),
             flushes: AtomicBool::new(asks_for_flushes(&config)),
             mirror: MirrorGate::new(config.mirror),
             config: ArcSwap::new(config),
@@ -265,7 +270,14 @@ impl Partition {
     /// Goes on with a copy of the log in another directory. To be called while nothing can be appended to the old one,
     /// of which the new one holds all.
     pub fn move_to(self: &Arc<Self>, log: Arc<Log>, flusher: Arc<Flusher>) {
-        self.location.store(Arc::new(LogLocation::new(log, flusher)));
+        {
+            // The role and the high watermark change without the append lock, so the copy may lack the latest values.
+            let _role_stays = self.raising_alone.lock();
+            log.raise_fence(self.leader_epoch());
+            log.raise_high_watermark(self.log().high_watermark());
+            self.location.store(Arc::new(LogLocation::new(log, flusher)));
+        }
+        self.advance_stable_offset(&self.location.load());
         self.wake_fetches();
         self.notify_fetcher();
     }
@@ -321,11 +333,16 @@ impl Partition {
         look(&self.config.load())
     }
 
-    /// Puts a changed topic configuration into effect.
+    /// Puts a changed topic configuration into effect. A change of the mirror mode waits for the mirror's write in flight.
     pub fn set_config(&self, config: Arc<TopicConfig>) {
+        self.mirror.try_set(config.mirror, std::time::Duration::MAX);
+        self.update_config(config);
+    }
+
+    /// [`Partition::set_config`] that never waits: it leaves the mirror mode to [`Partition::try_update_role`].
+    pub(crate) fn update_config(&self, config: Arc<TopicConfig>) {
         self.log().update_config(config.shared_log());
         let flushes = asks_for_flushes(&config);
-        self.mirror.set(config.mirror);
         self.config.store(config);
         self.flushes.store(flushes, Ordering::Release);
         self.notify_fetcher();
@@ -385,7 +402,7 @@ impl Partition {
             results.get(first),
             Some(Err(AppendError::Storage(StorageError::Moved { .. }) | AppendError::Fenced { .. }))
         );
-        if has_changed && !(Arc::ptr_eq(&self.location.load(), location) && Arc::ptr_eq(&self.role.load(), &role)) {
+        if has_changed && !(Arc::ptr_eq(&self.location.load(), location) && Arc::ptr_eq(&self.settled_role(), &role)) {
             results.truncate(first);
             return self.append_now(records, gate, now_ms, results);
         }
@@ -425,6 +442,9 @@ impl Partition {
             && error.is_full_disk()
         {
             self.tell_full();
+        }
+        if location.log.is_fenced(role.epoch) {
+            self.reject_if_deposed(role.epoch, &mut results[first..]);
         }
         role.epoch
     }

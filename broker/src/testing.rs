@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod hang;
+
 use std::io::{Error, ErrorKind};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -9,6 +11,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::messages::{Decodable, StrBytes, TopicName};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
@@ -20,6 +23,7 @@ use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::partition::{Flusher, Partition};
 use crate::start::Running;
+pub(crate) use hang::Hang;
 
 /// A broker on a directory of its own.
 pub(crate) struct TestBroker {
@@ -33,10 +37,18 @@ impl TestBroker {
         TestBroker::start_in(tempfile::tempdir().unwrap(), overrides).await
     }
 
+    /// With the log directories `a` and `b`, and a hook that can hang their operations.
+    pub(crate) async fn with_two_dirs(overrides: &[(&str, &str)]) -> (TestBroker, Hang) {
+        let dir = tempfile::tempdir().unwrap();
+        let (hang, log_dirs) = (Hang::below(dir.path()), format!("{0}/a,{0}/b", dir.path().display()));
+        (TestBroker::start_in(dir, &[overrides, &[("log.dirs", &log_dirs)]].concat()).await, hang)
+    }
+
     async fn start_in(dir: tempfile::TempDir, overrides: &[(&str, &str)]) -> TestBroker {
+        let has_log_dirs = overrides.iter().any(|(key, _)| *key == "log.dirs");
         let sources = ConfigSources {
             overrides: overrides.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
-            data_dir: Some(dir.path().join("data")),
+            data_dir: (!has_log_dirs).then(|| dir.path().join("data")),
             listen: vec!["127.0.0.1:0".to_owned()],
             ..ConfigSources::default()
         };
@@ -127,16 +139,28 @@ impl TestBroker {
 
     /// Appends a batch of one record for each timestamp to partition 0.
     pub(crate) fn append(&self, topic: &str, timestamps: &[i64]) {
-        let mut builder = BatchBuilder::new(Codec::None);
-        for timestamp in timestamps {
-            builder.push(*timestamp, Some(b"k"), Some(b"v"), &[]);
-        }
-        let batch = Batch::check(builder.build()).unwrap();
         let mut results = Vec::new();
         let partition = self.broker().topics.find(topic, 0).unwrap();
-        partition.append(&[batch], Origin::Client, self.broker().clock.now_ms(), &mut results);
+        partition.append(&[batch(timestamps)], Origin::Client, self.broker().clock.now_ms(), &mut results);
         results.remove(0).unwrap();
     }
+
+    /// Commits records, and waits for their publication but not for their logs.
+    pub(crate) async fn publish(&self, records: Vec<Record>) {
+        let topics = &self.broker().topics;
+        topics.store().change(|_| (records, ())).unwrap();
+        let version = topics.quorum().version();
+        until("the metadata is published", || topics.published_version() >= version).await;
+    }
+}
+
+/// A batch of one record for each timestamp.
+pub(crate) fn batch(timestamps: &[i64]) -> Batch {
+    let mut builder = BatchBuilder::new(Codec::None);
+    for timestamp in timestamps {
+        builder.push(*timestamp, Some(b"k"), Some(b"v"), &[]);
+    }
+    Batch::check(builder.build()).unwrap()
 }
 
 /// Takes half of its records from a partition, which had been synced. To be done while the broker is stopped.

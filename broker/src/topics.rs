@@ -6,8 +6,9 @@
 //! - The metadata store: `metadata_store` (commits changes), `command_lock`, `quorum` (this node's role in the metadata
 //!   quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
-//!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `moves`; at
-//!   startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects` (logs that may have lost records).
+//!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
+//!   (roles of busy logs), `moves`; at startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects`
+//!   (logs that may have lost records).
 
 mod changes;
 mod command_lock;
@@ -28,6 +29,7 @@ mod publish;
 mod published;
 pub(crate) mod quorum;
 pub mod registry;
+mod role_retries;
 pub mod seed;
 pub mod store;
 mod strays;
@@ -293,6 +295,12 @@ impl Topics {
     /// Blocks until the metadata that this node has applied so far is published, and returns its version.
     pub(crate) fn wait_published(&self) -> u64 {
         self.hosting.wait_published(None)
+    }
+
+    /// The version of the metadata that is in effect everywhere on this node.
+    #[cfg(test)]
+    pub(crate) fn published_version(&self) -> u64 {
+        self.hosting.published.version()
     }
 
     /// The metadata store, for changes that must not wait for this node's log directories.

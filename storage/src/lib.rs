@@ -96,6 +96,8 @@ pub use disk::{MapFaults, check_records, copy_records, write_records};
 pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;
+#[doc(hidden)]
+pub use log::PausedLog;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
 pub use retention::total::{History, Span};

@@ -12,6 +12,7 @@ mod copy;
 mod corruption;
 mod directory;
 mod discard;
+mod fence;
 mod flush;
 mod follow;
 mod journaled;
@@ -35,7 +36,7 @@ mod undo;
 mod upload;
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -54,6 +55,7 @@ use crate::tiering::Tiering;
 
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
+pub use fence::PausedLog;
 pub(crate) use flush::{EpochFile, FlushJob};
 pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
@@ -96,6 +98,8 @@ pub struct Log {
     /// indexes or epochs a full disk has left unwritten.
     durable: AtomicI64,
     writer: Mutex<Writer>,
+    /// Appends in a leader epoch below this one are rejected.
+    fence: AtomicI32,
     /// Held while syncing, never together with waiting for an append.
     flush_lock: Mutex<()>,
     /// Held while bytes of the log are on their way into the journal, and by whoever wants none to be. Taken before the
@@ -156,7 +160,7 @@ pub(crate) struct Writer {
     prepared: Option<Box<Prepared>>,
     /// It was asked for.
     next_asked: bool,
-    /// The leader of an epoch below appends nothing.
+    /// The log's fence when the current append began: one value for all of its batches.
     fence: i32,
     scratch: append::Scratch,
 }
@@ -237,6 +241,7 @@ impl Log {
             flushed: AtomicI64::new(parts.flushed),
             durable: AtomicI64::new(-1),
             writer: Mutex::new(writer),
+            fence: AtomicI32::new(i32::MIN),
             flush_lock: Mutex::new(()),
             journal_lock: Mutex::new(()),
             checkpointed: AtomicI64::new(-1),
@@ -308,18 +313,10 @@ impl Log {
 
     /// Raises the high watermark, never beyond the log end, never down; returns the value now in force.
     pub fn set_high_watermark(&self, offset: i64) -> i64 {
-        let wanted = offset.min(self.log_end_offset());
-        let before = self.high_watermark.fetch_max(wanted, Ordering::SeqCst);
-        if wanted > before {
-            self.checkpoint_is_due();
-            self.stir();
+        if self.raise_high_watermark(offset) && self.has_unreplicated_marker() {
+            self.advance_stable_offset(std::time::Duration::MAX);
         }
-        if wanted > before && self.has_unreplicated.load(Ordering::Acquire) {
-            let mut writer = self.writer.lock();
-            writer.producers.on_high_watermark(self.high_watermark());
-            self.publish_stability(&writer.producers);
-        }
-        before.max(wanted)
+        self.high_watermark()
     }
 
     /// Below it, every transaction has ended: the bound of readers of committed records. Never above the high

@@ -70,7 +70,7 @@ impl DiskQueue {
         self.slow_appends.load(Ordering::Relaxed) > 0
     }
 
-    fn mark_slow(&self) {
+    pub(super) fn mark_slow(&self) {
         self.slow_appends.store(limits::SLOW_DIRECTORY_APPENDS, Ordering::Relaxed);
     }
 

@@ -301,6 +301,7 @@ fn begin(wanted: &[Wanted]) -> Vec<Arc<Log>> {
 
 /// Ends the waits of a partition. Where its log was moved to another directory meanwhile, they go on there.
 fn synced((partition, _): &Wanted, result: Result<i64, StorageError>) {
+    partition.advance_due_stable_offset();
     match result {
         Err(StorageError::Moved { .. }) => partition.ask_for_sync(),
         result => partition.synced(result.map_err(NotDurable::from)),

@@ -34,6 +34,11 @@ impl LogLocation {
     pub(super) fn is_stalled(&self) -> bool {
         self.stall.attempt(|timeout| self.log.is_unlocked_within(timeout).then_some(())).is_none()
     }
+
+    /// [`Log::advance_stable_offset`], unless the append lock is stalled.
+    pub(super) fn try_advance_stable_offset(&self) -> bool {
+        self.stall.attempt(|timeout| self.log.advance_stable_offset(timeout).then_some(())).is_some()
+    }
 }
 
 /// A partition's log at one moment. One that was moved away meanwhile can still be read, and takes nothing more.

@@ -1,6 +1,7 @@
 //! Whether a partition follows a mirror's source or accepts local writes.
 
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
 
 use jackdaw_broker_core::config::MirrorMode;
 use jackdaw_broker_core::mirroring::progress::Tracker;
@@ -25,10 +26,12 @@ impl MirrorGate {
     }
 
     /// A change waits for the operation in flight, so that a stop never aborts the transaction of a local producer.
-    pub(super) fn set(&self, mode: MirrorMode) {
+    /// Returns false if that takes longer than `patience`.
+    pub(super) fn try_set(&self, mode: MirrorMode, patience: Duration) -> bool {
         if !self.is(mode) {
-            let _idle = self.lock.lock();
+            let Some(_idle) = self.lock.try_lock_for(patience) else { return false };
             self.mode.store(mode as u8, Ordering::Release);
         }
+        true
     }
 }

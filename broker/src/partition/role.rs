@@ -1,14 +1,15 @@
 //! What this broker is to a partition: its leader or a follower, and until when.
 //!
 //! A role belongs to a leader epoch. Every append, a leader's or a follower's, is made in an epoch, and the log refuses
-//! epochs that have ended: so a change of role needs no lock that appends would have to take.
+//! epochs that have ended. `role_change` has the rules for a change while a write is in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::{AppendError, Log, StorageError};
+use jackdaw_storage::{AppendError, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::fetch_waiters::UNKNOWN_BYTES;
@@ -59,6 +60,8 @@ pub(super) struct Role {
     /// This broker has led in all epochs from this one on.
     pub(super) leading_since: i32,
     pub(super) kind: Kind,
+    /// The log was busy when the last role ended, so the replica does not follow `leader` yet.
+    pub(super) is_suspended: bool,
 }
 
 pub(super) enum Kind {
@@ -82,7 +85,7 @@ pub(super) struct Leading {
 impl Role {
     /// As the only replica in epoch 0: what a partition begins as.
     pub(super) fn alone() -> Role {
-        Role { epoch: 0, leader: -1, leading_since: 0, kind: Kind::Alone }
+        Role { epoch: 0, leader: -1, leading_since: 0, kind: Kind::Alone, is_suspended: false }
     }
 
     pub(super) fn leads(&self) -> bool {
@@ -90,8 +93,8 @@ impl Role {
     }
 
     /// Whether it follows this leader, or none, in this epoch.
-    fn follows(&self, leader: i32, epoch: i32) -> bool {
-        !self.leads() && (self.leader, self.epoch) == (leader, epoch)
+    pub(super) fn follows(&self, leader: i32, epoch: i32) -> bool {
+        !self.leads() && !self.is_suspended && (self.leader, self.epoch) == (leader, epoch)
     }
 
     pub(super) fn not_leader(&self) -> NotServed {
@@ -124,36 +127,43 @@ pub enum RoleTask {
 
 impl Partition {
     /// Takes the role that the metadata give this broker. To be called after each change of the partition, in order; an
-    /// older state than one seen before changes nothing. Where the leader changes, it may wait for a truncation of the log that
-    /// is under way; else that would hold up all that the cluster agrees on.
+    /// older state than one seen before changes nothing. Where the leader changes, it waits for a write or truncation
+    /// that is in flight.
     pub fn update_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> RoleTask {
-        let node = view.node();
-        let leader = match view.is_in_former_life() {
-            true if image.leader == node => PartitionImage::NO_LEADER,
-            _ => image.leader,
-        };
-        let before = self.role.load_full();
+        let (leader, before) = (view.leader_of(image), self.role.load_full());
         if before.follows(leader, image.leader_epoch) {
             return self.task_of(&before);
         }
-        self.change_role(self.changing_role.lock(), view, image, leader)
+        self.change_role(self.changing_role.lock(), view, image, leader, Duration::MAX).unwrap_or(RoleTask::Wait)
     }
 
     /// [`Partition::update_role`] under its lock. A new leader whose log lacks tiered records waits as if there were no leader.
+    /// Returns `None`, and changes nothing, if the change needs the append lock and that is not free within `patience`.
     pub(super) fn change_role(
         self: &Arc<Self>,
         changing: MutexGuard<'_, ()>,
         view: &Arc<View>,
         image: &PartitionImage,
         leader: i32,
-    ) -> RoleTask {
+        patience: Duration,
+    ) -> Option<RoleTask> {
         let (node, before) = (view.node(), self.role.load_full());
         if image.leader_epoch < before.epoch {
-            return self.task_of(&before);
+            return Some(self.task_of(&before));
         }
         let is_new_leader = leader == node && (before.leader, before.epoch) != (node, image.leader_epoch);
-        let leader =
-            if is_new_leader && self.defers_leadership(view, image) { PartitionImage::NO_LEADER } else { leader };
+        // An append in flight raises the high watermark by the role that it began in.
+        let becomes_alone = *image.replicas == [node] && before.leading().is_some();
+        let checks_head = is_new_leader && self.tier.get().is_some();
+        let needs_idle_log = leader != node || !before.leads() || becomes_alone || checks_head;
+        let location = self.location.load_full();
+        let mut paused = if needs_idle_log { Some(location.log.pause(patience)?) } else { None };
+        if !Arc::ptr_eq(&location, &self.location.load()) {
+            drop(paused);
+            return self.change_role(changing, view, image, leader, patience);
+        }
+        let is_deferred = checks_head && paused.as_ref().is_some_and(|log| self.defers_leadership(view, image, log));
+        let leader = if is_deferred { PartitionImage::NO_LEADER } else { leader };
         let is_same = image.leader_epoch == before.epoch && leader == before.leader;
         let kind = if leader != node {
             Kind::Following
@@ -165,21 +175,17 @@ impl Partition {
             let learned = state.learned(image.partition_epoch, &image.replicas, &image.isr, view.now());
             drop(state);
             if image.replicas.len() == leading.replicas {
-                drop(changing);
+                drop((paused, changing));
                 if learned {
                     self.replica_fetchers.wake_all();
                     self.sync_if_no_followers();
                 }
                 // With fewer replicas that have to be in sync by the settings, more is committed.
                 self.update_replicas();
-                return RoleTask::Lead;
+                return Some(RoleTask::Lead);
             }
             self.leading(view, image, leading.state.clone())
         } else {
-            if !before.leads() {
-                // The leader of before may commit what is still appended on its behalf: that has to end first.
-                self.on_log(|log| log.fence(image.leader_epoch));
-            }
             let node = (node, view.node_epoch());
             let epoch = (image.leader_epoch, self.log().log_end_offset());
             let (replicas, isr) = (&image.replicas, &image.isr);
@@ -188,13 +194,18 @@ impl Partition {
             self.leading(view, image, Arc::new(Mutex::new(state)))
         };
         if is_same && matches!((&kind, &before.kind), (Kind::Alone, Kind::Alone)) {
-            return self.task_of(&before);
+            return Some(self.task_of(&before));
         }
         let is_continued = before.leads() && before.leader == node;
         let leading_since = if is_continued { before.leading_since } else { image.leader_epoch };
-        let role = Role { epoch: image.leader_epoch, leader, leading_since, kind };
+        let role = Role { epoch: image.leader_epoch, leader, leading_since, kind, is_suspended: false };
         let task = self.task_of(&role);
-        self.set_role(role);
+        if let Some(log) = paused.as_mut().filter(|_| task != RoleTask::Lead) {
+            log.forget_empty_epochs();
+        }
+        // A step of tiering may find that the replica was suspended in a later epoch.
+        let Some(before) = self.set_role(role) else { return Some(RoleTask::Wait) };
+        drop(paused);
         self.entered(&before, task);
         if task == RoleTask::Lead && !before.leads() && image.replicas.len() > 1 {
             let (topic, partition, leader_epoch) = (&*self.topic, self.index, image.leader_epoch);
@@ -208,19 +219,7 @@ impl Partition {
         self.sync_if_no_followers();
         self.update_replicas();
         self.check_log_start(view);
-        task
-    }
-
-    /// Also a leader that goes on appends nothing in its last epoch once anybody knows the next: epochs do not fall in a log.
-    fn set_role(&self, role: Role) {
-        let (_nobody_raises, role) = (self.raising_alone.lock(), Arc::new(role));
-        let tell = |log: &Log| {
-            // One that was moved just now is not asked any more.
-            if std::ptr::eq(log, Arc::as_ptr(&self.location.load().log)) {
-                self.role.store(role.clone());
-            }
-        };
-        self.on_log(|log| log.fence_and(role.epoch, || tell(log)));
+        Some(task)
     }
 
     fn leading(&self, view: &Arc<View>, image: &PartitionImage, state: Arc<Mutex<Leader>>) -> Kind {
@@ -233,21 +232,20 @@ impl Partition {
         }))
     }
 
-    fn entered(&self, before: &Role, task: RoleTask) {
+    fn entered(self: &Arc<Self>, before: &Role, task: RoleTask) {
         if task == RoleTask::Lead {
             if matches!(self.role.load().kind, Kind::Alone) {
-                self.on_log(|log| log.set_high_watermark(log.log_end_offset()));
+                self.on_log(|log| log.raise_high_watermark(log.log_end_offset()));
             }
-            return;
-        }
-        if before.leads() {
+            self.advance_stable_offset(&self.location.load());
+        } else if before.leads() {
             self.synced(Err(NotDurable::NotLeader));
         }
-        self.log().forget_empty_epochs();
     }
 
     fn task_of(&self, role: &Role) -> RoleTask {
         match (&role.kind, role.leader) {
+            _ if role.is_suspended => RoleTask::Wait,
             (Kind::Following, PartitionImage::NO_LEADER) => RoleTask::Wait,
             (Kind::Following, leader) => RoleTask::Follow { leader, epoch: role.epoch },
             (Kind::Alone | Kind::Leading(_), _) => RoleTask::Lead,
@@ -265,7 +263,7 @@ impl Partition {
     pub fn check_replica(&self, known_epoch: i32) -> Result<(), NotServed> {
         let role = self.role.load();
         check_epoch(known_epoch, role.epoch)?;
-        if role.leader == PartitionImage::NO_LEADER && !role.leads() {
+        if role.is_suspended || role.leader == PartitionImage::NO_LEADER && !role.leads() {
             return Err(role.not_leader());
         }
         Ok(())
@@ -515,25 +513,29 @@ impl Partition {
     }
 
     /// Where there is no other replica, what was appended is committed; false where there is one by now.
-    pub(super) fn raise_alone(&self, location: &Arc<LogLocation>, end: i64) -> bool {
-        let _stays_alone = self.raising_alone.lock();
-        let is_alone = matches!(self.role.load().kind, Kind::Alone);
-        if is_alone {
-            location.log.set_high_watermark(end);
-            if !Arc::ptr_eq(location, &self.location.load()) {
-                self.on_log(|log| log.set_high_watermark(end));
-            }
+    pub(super) fn raise_alone(self: &Arc<Self>, location: &Arc<LogLocation>, end: i64) -> bool {
+        let stays_alone = self.raising_alone.lock();
+        if !matches!(self.role.load().kind, Kind::Alone) {
+            return false;
         }
-        is_alone
+        location.log.raise_high_watermark(end);
+        // The log does not move while the lock is held.
+        let current = self.location.load();
+        if !Arc::ptr_eq(location, &current) {
+            current.log.raise_high_watermark(end);
+        }
+        drop(stays_alone);
+        self.advance_stable_offset(&current);
+        true
     }
 
     /// Readers see what is below; acks=all that waited for it is answered.
-    fn raise_high_watermark(&self, role: &Arc<Role>, offset: i64) {
-        let (role_stays, before) = (self.raising_alone.lock(), self.log().high_watermark());
-        let is_raised =
-            Arc::ptr_eq(role, &self.role.load()) && self.on_log(|log| log.set_high_watermark(offset)) > before;
+    fn raise_high_watermark(self: &Arc<Self>, role: &Arc<Role>, offset: i64) {
+        let (role_stays, location) = (self.raising_alone.lock(), self.location.load());
+        let is_raised = Arc::ptr_eq(role, &self.role.load()) && location.log.raise_high_watermark(offset);
         drop(role_stays);
         if is_raised {
+            self.advance_stable_offset(&location);
             self.fetchers.committed(offset);
             self.acknowledge();
         }
@@ -606,7 +608,7 @@ impl Partition {
 
     pub(super) fn follows_in(&self, epoch: i32) -> bool {
         let role = self.role.load();
-        role.epoch == epoch && !role.leads()
+        role.epoch == epoch && !role.leads() && !role.is_suspended
     }
 }
 

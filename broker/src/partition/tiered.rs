@@ -4,10 +4,11 @@
 //! (`replication/tiered.rs`). A new leader whose log lacks tiered records has no role until its steps are done.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
-use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, Tiering};
+use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, PausedLog, Tiering};
 
 use super::head_check::{HeadCheck, check_head, missed_disabling};
 use super::tier_state::TierState;
@@ -45,11 +46,11 @@ pub(crate) struct Footer {
 }
 
 /// The next step of a replica that is to lead in `epoch`; `None` if it may lead.
-fn step_before_leading(log: &Log, head: &Head, epoch: i32) -> Option<TierStep> {
-    match check_head(head, log.log_end_offset(), |offset| log.epoch_at(offset)) {
+fn step_before_leading(log: &Log, paused: &PausedLog<'_>, head: &Head, epoch: i32) -> Option<TierStep> {
+    match check_head(head, log.log_end_offset(), |offset| paused.epoch_at(offset)) {
         HeadCheck::RestartAt(offset) => Some(TierStep::RestartAt { epoch, offset }),
         HeadCheck::RestartAtTieredEnd => Some(TierStep::RestartAtTieredEnd { epoch, head: head.clone() }),
-        HeadCheck::Matches if !head.is_empty() && log.has_open_transaction_before(head.end) => {
+        HeadCheck::Matches if !head.is_empty() && paused.has_open_transaction_before(head.end) => {
             Some(TierStep::EndTransactions { epoch, head: head.clone() })
         }
         HeadCheck::Matches => None,
@@ -115,16 +116,21 @@ impl Partition {
     }
 
     /// Whether this broker must not take the leadership in `image` yet. The caller holds `changing_role`.
-    pub(super) fn defers_leadership(self: &Arc<Self>, view: &View, image: &PartitionImage) -> bool {
+    pub(super) fn defers_leadership(
+        self: &Arc<Self>,
+        view: &View,
+        image: &PartitionImage,
+        paused: &PausedLog<'_>,
+    ) -> bool {
         let Some(tier) = self.tier.get() else { return false };
         let (log, head) = (self.log(), self.head().unwrap_or_default());
         // A corrupt log cannot restart, and the controller elects another replica.
-        if log.quarantine().is_none() && step_before_leading(&log, &head, image.leader_epoch).is_some() {
+        if log.quarantine().is_none() && step_before_leading(&log, paused, &head, image.leader_epoch).is_some() {
             self.schedule_steps(view, |state| state.deferred = Some(image.clone()));
             return true;
         }
         tier.lock().deferred = None;
-        self.on_log(|log| log.set_high_watermark(head.next_offset()));
+        log.raise_high_watermark(head.next_offset());
         false
     }
 
@@ -166,7 +172,8 @@ impl Partition {
             return None;
         }
         if let Some(image) = state.deferred.filter(|image| self.follows_in(image.leader_epoch)) {
-            return Some(step_before_leading(&log, &head, image.leader_epoch).unwrap_or(TierStep::Lead));
+            let paused = log.pause(Duration::MAX)?;
+            return Some(step_before_leading(&log, &paused, &head, image.leader_epoch).unwrap_or(TierStep::Lead));
         }
         // With an older head than the leader's, the follower fetches again and gets the same error.
         let is_behind = !head.is_empty() && log.log_end_offset() < head.end;
@@ -203,7 +210,7 @@ impl Partition {
             (TierStep::Lead, _) => {
                 let deferred = tier.lock().deferred.take();
                 if let Some(image) = deferred {
-                    self.change_role(changing, view, &image, image.leader);
+                    self.change_role(changing, view, &image, image.leader, Duration::MAX);
                 }
                 return Ok(());
             }

@@ -133,7 +133,7 @@ pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) 
         return if has_disk(partition) { Position::Unsynced } else { Position::Unavailable };
     }
     let max_bytes = max_bytes(partition.with_config(|config| config.max_message_bytes));
-    Position::Synced(ask(&log, *epoch, i32::try_from(max_bytes).unwrap_or(i32::MAX)))
+    Position::Synced(partition.read_locked(|| ask(&log, *epoch, i32::try_from(max_bytes).unwrap_or(i32::MAX))))
 }
 
 /// Logs a failed sync, once for each cause.

@@ -20,6 +20,7 @@ use super::moves::Moves;
 use super::published::Published;
 use super::quorum::MetadataQuorum;
 use super::registry::{FindError, Registry};
+use super::role_retries::RoleRetries;
 use super::{log_worker, publish};
 use crate::partition::{Flusher, Partition, View};
 
@@ -40,6 +41,7 @@ pub(super) struct Hosting {
     /// The log directories that could not be opened.
     pub(super) failed_dirs: Vec<FailedDir>,
     pub(super) moves: Moves,
+    pub(super) role_retries: RoleRetries,
     pub(super) quorum: Arc<MetadataQuorum>,
     /// Locked while the registry changes, and never while a log is created, deleted or moved.
     pub(super) queues: Mutex<LogQueues>,
@@ -67,7 +69,7 @@ impl Hosting {
     ) -> std::io::Result<Arc<Hosting>> {
         let (node_id, view) = (config.load().node_id, View::new(&config.load(), clock.clone()));
         let (senders, receivers): (Vec<_>, Vec<_>) = dirs.iter().map(|_| mpsc::channel()).unzip();
-        let hosting = Arc::new(Hosting {
+        let hosting = Arc::new_cyclic(|this| Hosting {
             node_id,
             view,
             clock,
@@ -75,6 +77,7 @@ impl Hosting {
             dirs,
             failed_dirs,
             moves: Moves::default(),
+            role_retries: RoleRetries::new(this.clone()),
             changes: Changes::default(),
             quorum,
             queues: Mutex::new(LogQueues::new(senders)),
@@ -104,6 +107,7 @@ impl Hosting {
         if let Some(publisher) = publisher {
             let _ = publisher.join();
         }
+        self.role_retries.stop();
         self.queues.lock().stop_workers();
         let workers = std::mem::take(&mut *self.log_workers.lock());
         for worker in workers {

@@ -87,10 +87,10 @@ impl Hosting {
             match (result, wanted) {
                 (Some(Ok(partition)), Some(topic)) => {
                     if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
-                        partition.set_config(topic.config.clone());
+                        partition.update_config(topic.config.clone());
                     }
                     partition.set_head(&self.view, update.registry.image.tiered.head(topic.id(), index as i32));
-                    partition.update_role(&self.view, &topic.image.partitions[index]);
+                    self.update_role(partition, &topic.image.partitions[index]);
                     partition.sync_soon();
                     topic.creating.remove(&index);
                     topic.failed.remove(&index);

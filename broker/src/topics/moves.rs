@@ -321,7 +321,7 @@ impl Hosting {
             queues.loads[from_dir] -= 1;
             queues.loads[running.dir] += 1;
             // A concurrent publication may have given new settings only to the old log.
-            partition.set_config(partition.topic_config());
+            partition.update_config(partition.topic_config());
         }
         // The last of it was copied and not synced, and nobody may write any more.
         partition.sync_soon();

@@ -168,7 +168,7 @@ impl Opener<'_, '_> {
         }
         if same_config.is_none() {
             for partition in topic.partitions() {
-                partition.set_config(topic.config.clone());
+                partition.update_config(topic.config.clone());
                 partition.set_head(&self.update.hosting.view, self.tiered.head(image.id, partition.index()));
             }
         }
@@ -203,7 +203,7 @@ impl Opener<'_, '_> {
             hosting.changes.count(was, partition);
         }
         if let Some(open) = topic.hosted[index].clone() {
-            open.update_role(&hosting.view, partition);
+            hosting.update_role(&open, partition);
             if !is_ours(partition) {
                 Arc::make_mut(&mut topic.hosted)[index] = None;
                 self.update.delete_log(open);
@@ -253,6 +253,8 @@ impl Opener<'_, '_> {
         let is_suspect = self.at_startup && found.as_ref().is_none_or(|(_, log)| hosting.is_suspect(log));
         if is_suspect && must_withhold(hosting.node_id, partition, self.may_join_as_before) {
             if let Some((_, log)) = &found {
+                // Now, because this may write a file, and a later publication must not wait for a disk.
+                log.learn_topic_id(topic.id());
                 // Without its partition, compaction would not know what the other replicas still need.
                 log.update_config(LogConfig { compact: false, ..LogConfig::clone(&topic.config.shared_log()) });
             }
@@ -279,7 +281,7 @@ impl Opener<'_, '_> {
         let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
         let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
         open.set_head(&hosting.view, self.tiered.head(topic.id(), index as i32));
-        open.update_role(&hosting.view, &topic.image.partitions[index]);
+        hosting.update_role(&open, &topic.image.partitions[index]);
         if is_new {
             open.sync_soon();
         }

@@ -169,6 +169,7 @@ impl Log {
         }
         writer.active.data_file().map_err(|e| (0, e))?;
         writer.producers.set_time(now_ms);
+        writer.fence = self.fence.load(Ordering::Acquire);
         let config = self.config.load();
         writer.scratch.clear();
         let (mut written, mut has_rejected) = (0, false);

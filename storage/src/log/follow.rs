@@ -26,8 +26,8 @@ impl Log {
     /// The same, and `tell` is called before anybody can append again: whoever learns of the epoch from it appends behind all
     /// those who do not know it yet. Else epochs might fall in the log, and no follower takes that.
     pub fn fence_and(&self, epoch: i32, tell: impl FnOnce()) {
-        let mut writer = self.writer.lock();
-        writer.fence = writer.fence.max(epoch);
+        let _no_append = self.writer.lock();
+        self.raise_fence(epoch);
         tell();
     }
 
@@ -99,8 +99,10 @@ impl Log {
         writer.epochs_dirty |= writer.epochs.truncate_end(end);
     }
 
-    pub(super) fn check_fence(&self, writer: &Writer, epoch: i32) -> Result<(), AppendError> {
-        if epoch < writer.fence { Err(AppendError::Fenced { epoch, current: writer.fence }) } else { Ok(()) }
+    /// The result holds for the change that the caller begins under the append lock.
+    pub(super) fn check_fence(&self, _locked: &Writer, epoch: i32) -> Result<(), AppendError> {
+        let current = self.fence.load(Ordering::Acquire);
+        if epoch < current { Err(AppendError::Fenced { epoch, current }) } else { Ok(()) }
     }
 
     /// Moves the log start to `offset`, which the leader's has reached, as far as the high watermark allows; returns the

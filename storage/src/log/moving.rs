@@ -112,7 +112,7 @@ impl Log {
             new.epochs_dirty = true;
             new.names_dirty = true;
             new.fresh = true;
-            new.fence = writer.fence;
+            to.raise_fence(self.fence.load(Ordering::Acquire));
             new.first_append_ms = writer.first_append_ms;
             let snapshot = to.path.join(file_name(new.end.offset, "snapshot"));
             to.disk.write_file(&snapshot, &encode_snapshot(&new.producers))?;

@@ -528,28 +528,19 @@ fn a_log_that_is_moved_while_the_leader_changes_takes_nothing_of_the_last_one() 
 }
 
 #[test]
-fn nobody_learns_of_a_leaders_next_epoch_while_somebody_else_may_still_append_in_the_last_one() {
+fn a_log_that_is_moved_while_its_leader_begins_the_next_epoch_rejects_appends_in_the_last_one() {
     let (from, to) = (here(1), here(1));
     to.flusher.dir().detach(&[to.partition.log().clone()]).unwrap();
     from.is(1, 3);
     let future = to.flusher.dir().begin_move(&from.partition.log()).unwrap();
-    let (begins, begun) = std::sync::mpsc::channel();
-    let (mut changing, mut known) = (None, None);
     let moved = future.take_over(|log| {
-        let (partition, view) = (from.partition.clone(), from.view.clone());
-        changing = Some(std::thread::spawn(move || {
-            begins.send(()).unwrap();
-            partition.update_role(&view, &image(1, 4, &[1, 2, 3]))
-        }));
-        begun.recv().unwrap();
-        // It comes as far as it can: whoever appends to the old log waits now.
-        (0..1000).for_each(|_| std::thread::yield_now());
-        known = Some(from.partition.leader_epoch());
+        // The old log's append lock is held, and the new log has copied its fence.
+        assert!(from.partition.try_update_role(&from.view, &image(1, 4, &[1, 2, 3])));
         from.partition.move_to(log.clone(), to.flusher.clone());
     });
     moved.unwrap();
-    assert_eq!(changing.unwrap().join().unwrap(), RoleTask::Lead);
-    assert_eq!((known, from.partition.leader_epoch()), (Some(3), 4));
+    assert!(from.partition.log().is_fenced(3));
+    assert_eq!(from.append("a").1, 4);
 }
 
 #[tokio::test(flavor = "multi_thread")]

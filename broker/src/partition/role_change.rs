@@ -1,0 +1,132 @@
+//! Changes of role that never wait for a disk.
+//!
+//! A new role needs an idle log, unless a leader only continues: a write or truncation of the old role would change the log
+//! end offset that the new one starts from. If the log is not idle, the replica is *suspended*: its old role ends at once,
+//! and it has none until a later attempt succeeds (`topics/role_retries.rs`).
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_storage::{AppendError, Appended};
+
+use super::location::LogLocation;
+use super::role::{Kind, Role};
+use super::{NotDurable, Partition, RoleTask, View};
+
+/// How long a change waits for a lock of a log whose directory is known to be slow.
+const SLOW_DIRECTORY_PATIENCE: Duration = Duration::from_millis(1);
+
+impl Partition {
+    /// [`Partition::update_role`] that waits no longer than an append to the page cache takes. It also applies the mirror mode
+    /// of the topic's settings. After `false`, [`Partition::retry_role`] must follow until it succeeds.
+    #[must_use]
+    pub(crate) fn try_update_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> bool {
+        let is_slow = self.log().flusher().queue().is_slow();
+        let patience = if is_slow { SLOW_DIRECTORY_PATIENCE } else { limits::SLOW_APPEND };
+        let is_done = self.update_role_within(view, image, patience);
+        if !is_done {
+            self.log().flusher().queue().mark_slow();
+        }
+        is_done
+    }
+
+    /// [`Partition::try_update_role`] without any wait.
+    pub(crate) fn retry_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> bool {
+        self.update_role_within(view, image, Duration::ZERO)
+    }
+
+    fn update_role_within(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage, patience: Duration) -> bool {
+        let leader = view.leader_of(image);
+        if self.mirror.try_set(self.with_config(|config| config.mirror), patience) {
+            if self.role.load().follows(leader, image.leader_epoch) {
+                return true;
+            }
+            if let Some(changing) = self.changing_role.try_lock_for(patience) {
+                if self.change_role(changing, view, image, leader, patience).is_some() {
+                    return true;
+                }
+            } else if self.leader_and_epoch() == (leader, image.leader_epoch) {
+                // Only the ISR or the replicas differ, and the current role is still right.
+                return false;
+            }
+        }
+        self.suspend(view, leader, image.leader_epoch);
+        false
+    }
+
+    /// Ends the current role without taking the next one.
+    fn suspend(self: &Arc<Self>, view: &View, leader: i32, epoch: i32) {
+        let leader = if leader == view.node() { PartitionImage::NO_LEADER } else { leader };
+        let before = self.role.load_full();
+        if before.is_suspended && (before.leader, before.epoch) == (leader, epoch) {
+            return;
+        }
+        let role = Role { epoch, leader, leading_since: epoch, kind: Kind::Following, is_suspended: true };
+        let Some(before) = self.set_role(role) else { return };
+        if before.leads() {
+            self.synced(Err(NotDurable::NotLeader));
+        }
+        view.set_role_task(self, RoleTask::Wait);
+        self.wake_fetches();
+    }
+
+    /// Whether the replica has no role because its log is busy.
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.role.load().is_suspended
+    }
+
+    /// Replaces the role, unless that has a later epoch, and returns the previous one. The fence rises first, so that no
+    /// append in the old epoch follows one in the new epoch.
+    pub(super) fn set_role(&self, role: Role) -> Option<Arc<Role>> {
+        let _role_stays = self.raising_alone.lock();
+        if role.epoch < self.leader_epoch() {
+            return None;
+        }
+        self.log().raise_fence(role.epoch);
+        Some(self.role.swap(Arc::new(role)))
+    }
+
+    /// The role, after any change that has raised the fence so far.
+    pub(super) fn settled_role(&self) -> Arc<Role> {
+        let _role_stays = self.raising_alone.lock();
+        self.role.load_full()
+    }
+
+    /// Fails the results of an append in `epoch` if this broker has stopped leading meanwhile. The batches stay in the log as
+    /// an unreplicated tail, which the next leader's epochs truncate.
+    #[cold]
+    pub(super) fn reject_if_deposed(&self, epoch: i32, results: &mut [Result<Appended, AppendError>]) {
+        let role = self.settled_role();
+        if !role.leads() || role.leading_since > epoch {
+            results.fill(Err(AppendError::Fenced { epoch, current: role.epoch }));
+        }
+    }
+
+    /// Must follow each rise of the high watermark. If a slow write holds the append lock, a sync thread does it later.
+    #[inline]
+    pub(super) fn advance_stable_offset(self: &Arc<Self>, location: &LogLocation) {
+        if location.log.has_unreplicated_marker() && !location.try_advance_stable_offset() {
+            self.is_stable_offset_due.store(true, Ordering::Release);
+            self.ask_for_sync();
+        }
+    }
+
+    /// Completes [`Partition::advance_stable_offset`]. Waits for the append lock.
+    pub(super) fn advance_due_stable_offset(&self) {
+        if self.is_stable_offset_due.load(Ordering::Acquire) && self.is_stable_offset_due.swap(false, Ordering::AcqRel)
+        {
+            self.on_log(|log| log.advance_stable_offset(Duration::MAX));
+            self.wake_fetches();
+        }
+    }
+}
+
+impl View {
+    /// The leader in `image`, as this broker must treat it: it leads nothing before its own registration is applied.
+    pub(super) fn leader_of(&self, image: &PartitionImage) -> i32 {
+        if self.is_in_former_life() && image.leader == self.node() { PartitionImage::NO_LEADER } else { image.leader }
+    }
+}

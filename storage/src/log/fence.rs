@@ -1,0 +1,84 @@
+//! What a change of leader needs of a log, without an unbounded wait for the append lock, which a hung write holds.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use parking_lot::MutexGuard;
+
+use super::{Log, Writer};
+
+/// Internal to Jackdaw. The append lock of a log: no append or truncation is in flight until this is dropped.
+#[doc(hidden)]
+pub struct PausedLog<'a>(MutexGuard<'a, Writer>);
+
+impl PausedLog<'_> {
+    /// See [`Log::forget_empty_epochs`].
+    pub fn forget_empty_epochs(&mut self) {
+        let end = self.0.end.offset;
+        self.0.epochs_dirty |= self.0.epochs.truncate_end(end);
+    }
+
+    /// See [`Log::epoch_at`].
+    pub fn epoch_at(&self, offset: i64) -> Option<i32> {
+        self.0.epochs.at(offset)
+    }
+
+    /// See [`Log::has_open_transaction_before`].
+    pub fn has_open_transaction_before(&self, offset: i64) -> bool {
+        let producers = &self.0.producers;
+        producers.first_unstable_offset().is_some_and(|first| first < offset)
+            && producers.states().iter().any(|producer| producer.txn_start_offset.is_some_and(|first| first < offset))
+    }
+}
+
+impl Log {
+    /// Internal to Jackdaw. Takes the append lock, unless that takes longer than `timeout`; [`Duration::MAX`] waits for it.
+    #[doc(hidden)]
+    pub fn pause(&self, timeout: Duration) -> Option<PausedLog<'_>> {
+        self.writer.try_lock().or_else(|| self.writer.try_lock_for(timeout)).map(PausedLog)
+    }
+
+    /// Internal to Jackdaw. [`Log::fence`] without the wait: an append in flight may still complete in an older epoch. It
+    /// holds the append lock, so it precedes every append in `epoch`.
+    #[doc(hidden)]
+    pub fn raise_fence(&self, epoch: i32) {
+        self.fence.fetch_max(epoch, Ordering::AcqRel);
+    }
+
+    /// Internal to Jackdaw. Whether new appends in this leader epoch are rejected.
+    #[doc(hidden)]
+    #[inline]
+    pub fn is_fenced(&self, epoch: i32) -> bool {
+        epoch < self.fence.load(Ordering::Acquire)
+    }
+
+    /// Internal to Jackdaw. [`Log::set_high_watermark`] without a lock; [`Log::advance_stable_offset`] must follow. Returns
+    /// whether it rose.
+    #[doc(hidden)]
+    pub fn raise_high_watermark(&self, offset: i64) -> bool {
+        let wanted = offset.min(self.log_end_offset());
+        let is_raised = wanted > self.high_watermark.fetch_max(wanted, Ordering::SeqCst);
+        if is_raised {
+            self.checkpoint_is_due();
+            self.stir();
+        }
+        is_raised
+    }
+
+    /// Internal to Jackdaw. Whether the last stable offset waits for a transaction marker to fall below the high watermark.
+    #[doc(hidden)]
+    #[inline]
+    pub fn has_unreplicated_marker(&self) -> bool {
+        self.has_unreplicated.load(Ordering::Acquire)
+    }
+
+    /// Internal to Jackdaw. Moves the last stable offset past the transactions whose markers are below the high watermark.
+    /// Returns false if the append lock is not free within `timeout`.
+    #[doc(hidden)]
+    pub fn advance_stable_offset(&self, timeout: Duration) -> bool {
+        let Some(PausedLog(mut writer)) = self.pause(timeout) else { return false };
+        writer.producers.on_high_watermark(self.high_watermark());
+        self.publish_stability(&writer.producers);
+        true
+    }
+}
