@@ -193,12 +193,9 @@ impl Groups {
     /// Forgets the offsets that any group committed in a topic that is deleted now; `successor` is the topic that has its
     /// name since, whose offsets stay.
     pub fn topic_deleted(&self, topic: &str, successor: Option<Uuid>) {
-        self.topics_deleted(&Successors::from([(topic.into(), successor)]));
-    }
-
-    fn topics_deleted(&self, successors: &Successors) {
+        let successors = Successors::from([(topic.into(), successor)]);
         for cell in self.shards.all() {
-            self.shards.housekeeping(&cell, |shard, step| shard.topics_deleted(successors, step));
+            self.shards.housekeeping(&cell, |shard, step| shard.topics_deleted(&successors, step));
         }
     }
 
@@ -210,9 +207,7 @@ impl Groups {
         if registry.image.version < before.version {
             return;
         }
-        let gone = registry.image.topics_removed_since(&before);
-        let successor = |name: &str| registry.image.topic(name).map(|topic| topic.id);
-        let gone: Successors = gone.map(|topic| (topic.name.clone(), successor(&topic.name))).collect();
+        let gone: Vec<_> = registry.image.topics_removed_since(&before).map(|topic| topic.name.clone()).collect();
         let (resized, list_changed) = registry.image.topics_resized_since(&before);
         *before = registry.image.clone();
         self.shards.outside.image.store(registry.image.clone());
@@ -221,12 +216,15 @@ impl Groups {
         drop(before);
         if !resized.is_empty() {
             let list_version = list_changed.then_some(registry.image.version);
-            for cell in self.shards.all() {
-                self.shards.housekeeping(&cell, |shard, _| shard.topics_changed(&resized, list_version));
-            }
+            self.shards.housekeep_all(move |_, shard, _| shard.topics_changed(&resized, list_version));
         }
         if !gone.is_empty() {
-            self.topics_deleted(&gone);
+            self.shards.housekeep_all(move |outside, shard, step| {
+                // By the latest metadata: on a slow disk, the topics may have been recreated by now.
+                let image = outside.image.load();
+                let successor = |name: &Arc<str>| (name.clone(), image.topic(name).map(|topic| topic.id));
+                shard.topics_deleted(&gone.iter().map(successor).collect(), step);
+            });
         }
     }
 

@@ -10,11 +10,12 @@
 //! "not here", and stays away until the log is read again: once it takes writes and somebody asks for one of its keys, or
 //! at a restart.
 
+mod background;
 mod opening;
 mod waiting;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -22,8 +23,9 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Origin, TxnCheck};
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
+use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::batches;
@@ -32,6 +34,7 @@ use super::outcome::Outcome;
 use super::placement::partition_for;
 use super::timers::Timers;
 use crate::partition::{AppendMutex, Partition};
+use background::Background;
 
 /// Keys whose expiry is looked at under one hold of the lock.
 const EXPIRE_AT_ONCE: usize = 256;
@@ -50,6 +53,9 @@ pub(crate) struct Shards<M: Machine> {
     earlier: Arc<Notify>,
     /// There are partitions to be read.
     to_load: Notify,
+    background: Arc<Background>,
+    /// Machines that are no longer served, and that a slow append keeps from stopping.
+    resigning: Mutex<Vec<Arc<Cell<M>>>>,
     pub(crate) outside: M::Outside,
 }
 
@@ -62,6 +68,10 @@ struct Cells<M: Machine> {
 pub(crate) struct Cell<M: Machine> {
     pub(crate) partition: Arc<Partition>,
     inner: AppendMutex<Inner<M>>,
+    /// The machine is stopped, or will be as soon as its lock is free.
+    is_stopped: AtomicBool,
+    /// The machine is loading and no thread reads its partition yet, so no append holds its lock.
+    needs_load: AtomicBool,
     /// The next deadline, on the monotonic clock in milliseconds; [`NEVER`] if there is none.
     due_ms: AtomicU64,
     /// That of the last append.
@@ -118,6 +128,8 @@ impl<M: Machine> Shards<M> {
             cells: ArcSwapOption::empty(),
             earlier: Arc::new(Notify::new()),
             to_load: Notify::new(),
+            background: Arc::default(),
+            resigning: Mutex::default(),
             outside,
         }
     }
@@ -155,20 +167,28 @@ impl<M: Machine> Shards<M> {
     }
 
     /// The timer task: fires the timers of all machines, removes what has expired, and has partitions read, until it is
-    /// dropped.
+    /// dropped. It appends nothing itself, so a disk that hangs delays only its own partitions.
     pub(crate) async fn run(self: &Arc<Self>, load: impl Fn() + Clone + Send + 'static) {
         let expire_every_ms = || M::expire_every_ms(&self.config.load());
         let mut expire_at_ms = self.now_ms() + expire_every_ms();
+        let mut expiry = JoinSet::new();
         loop {
             let woken = self.earlier.notified();
             let now_ms = self.now_ms();
             for cell in self.all() {
                 if cell.due_ms.load(Ordering::Acquire) <= now_ms {
-                    self.fire(&cell, now_ms);
+                    // `fire` publishes the next deadline.
+                    cell.due_ms.store(NEVER, Ordering::Release);
+                    let shards = self.clone();
+                    drop(tokio::task::spawn_blocking(move || shards.fire(&cell, now_ms)));
                 }
             }
             if expire_at_ms <= now_ms {
-                self.expire().await;
+                expiry.try_join_next();
+                if expiry.is_empty() {
+                    let shards = self.clone();
+                    expiry.spawn(async move { shards.expire().await });
+                }
                 expire_at_ms = now_ms + expire_every_ms();
             }
             let resume_at_ms = if self.resume_failed() { self.now_ms() + RESUME_EVERY_MS } else { NEVER };
@@ -190,7 +210,8 @@ impl<M: Machine> Shards<M> {
     pub(crate) async fn expire(&self) {
         for cell in self.all() {
             let mut after = None;
-            loop {
+            // A machine with a slow append is left for the next time.
+            while cell.inner.lock_unless_stalled().is_some() {
                 let mut next = None;
                 self.housekeeping(&cell, |machine, step| next = machine.expire(after.take(), EXPIRE_AT_ONCE, step));
                 if next.is_none() {
@@ -370,6 +391,8 @@ impl<M: Machine> Cell<M> {
         Cell {
             partition,
             inner: AppendMutex::new(inner),
+            is_stopped: AtomicBool::new(false),
+            needs_load: AtomicBool::new(true),
             due_ms: AtomicU64::new(NEVER),
             leader_epoch,
             led_in: AtomicI32::new(led_in),
@@ -462,7 +485,16 @@ impl<M: Machine> Cell<M> {
     }
 
     fn stop(&self) {
+        self.mark_stopped();
         self.inner.lock().stop();
+    }
+
+    fn mark_stopped(&self) {
+        self.is_stopped.store(true, Ordering::Release);
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Acquire)
     }
 }
 

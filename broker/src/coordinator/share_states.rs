@@ -79,9 +79,7 @@ impl ShareStates {
         self.shards.follow(registry, node);
         drop(following);
         if registry.image.topics_removed_since(&before).next().is_some() {
-            for cell in self.shards.all() {
-                self.shards.housekeeping(&cell, |shard, step| shard.forget_deleted_topics(step));
-            }
+            self.shards.housekeep_all(|_, shard, step| shard.forget_deleted_topics(step));
         }
     }
 

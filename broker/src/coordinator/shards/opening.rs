@@ -20,7 +20,7 @@ impl<M: Machine> Shards<M> {
     /// Follows the metadata: takes over the partitions that this broker leads now, and gives up those that others lead,
     /// whose parked requests are sent to look for the coordinator again. It does not wait: until a partition is read, which
     /// happens elsewhere, what it coordinates is answered with [`Unserved::Loading`].
-    pub(in crate::coordinator) fn follow(&self, registry: &Registry, node: i32) {
+    pub(in crate::coordinator) fn follow(self: &Arc<Self>, registry: &Registry, node: i32) {
         match registry.topic(M::TOPIC) {
             Some(topic) => self.lead(topic.id(), &led(topic, node)),
             None => self.lead_nothing(),
@@ -28,7 +28,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// The partitions that this broker leads from now on, by their index.
-    fn lead(&self, topic_id: Uuid, led: &[Option<Led>]) {
+    fn lead(self: &Arc<Self>, topic_id: Uuid, led: &[Option<Led>]) {
         let before = self.cells.load_full();
         let known = before.as_ref().filter(|cells| cells.topic_id == topic_id);
         let commit_timeout = self.with_config(|config| Duration::from_millis(M::commit_timeout_ms(config)));
@@ -49,29 +49,36 @@ impl<M: Machine> Shards<M> {
             before.iter().flat_map(|cells| cells.by_partition.iter().flatten()).filter(|cell| !kept(cell)).collect();
         // First: what one of them still wrote would be missing in the next machine of its partition, which may be read as
         // soon as it is known.
-        ended.iter().for_each(|cell| cell.stop());
-        self.cells.store(Some(Arc::new(Cells { topic_id, by_partition: by_partition.clone() })));
-        for cell in by_partition.iter().flatten() {
+        ended.iter().for_each(|cell| self.resign(cell));
+        let is_new = |(index, cell): &(usize, &Arc<Cell<M>>)| {
+            let old = known.and_then(|cells| cells.by_partition.get(*index)?.as_ref());
+            old.is_none_or(|old| !Arc::ptr_eq(old, cell))
+        };
+        let led_cells = by_partition.iter().enumerate().filter_map(|(index, cell)| Some((index, cell.as_ref()?)));
+        let new: Vec<_> = led_cells.filter(is_new).map(|(_, cell)| cell).collect();
+        for cell in &new {
             // A partition without records needs no reading: after this, the first key of a new cluster does not wait.
             if cell.partition.log().log_end_offset() == cell.partition.log().log_start_offset() {
                 cell.load(self);
-            } else if cell.inner.lock().status == Status::Loading {
-                self.to_load.notify_one();
             }
+        }
+        self.cells.store(Some(Arc::new(Cells { topic_id, by_partition: by_partition.clone() })));
+        if !new.is_empty() {
+            self.to_load.notify_one();
         }
     }
 
-    fn lead_nothing(&self) {
+    fn lead_nothing(self: &Arc<Self>) {
         // Its id stays, so that only who looks for a coordinator has the topic made again.
         let Some(before) = self.cells.load_full() else { return };
         self.cells.store(Some(Arc::new(Cells { topic_id: before.topic_id, by_partition: Vec::new() })));
-        before.by_partition.iter().flatten().for_each(|cell| cell.stop());
+        before.by_partition.iter().flatten().for_each(|cell| self.resign(cell));
     }
 
     /// Reads the partitions that [`Shards::follow`] found records in, and shows each to `loaded`. Waits for the disk; the
     /// groups or transactions of a partition are served as soon as it is read.
     pub(in crate::coordinator) fn load(&self, mut loaded: impl FnMut(&Arc<Cell<M>>)) {
-        for cell in self.all().iter().filter(|cell| cell.inner.lock().status == Status::Loading) {
+        for cell in self.all().iter().filter(|cell| cell.needs_load.load(Ordering::Acquire)) {
             cell.load(self);
             loaded(cell);
         }
@@ -114,7 +121,7 @@ impl<M: Machine> Shards<M> {
             if cell.may_resume(self.now_ms()) {
                 self.to_load.notify_one();
             }
-            left |= cell.inner.lock().status == Status::Failed;
+            left |= cell.inner.lock_unless_stalled().is_none_or(|inner| inner.status == Status::Failed);
         }
         left
     }
@@ -130,7 +137,8 @@ struct Led {
 fn led(topic: &Topic, node: i32) -> Vec<Option<Led>> {
     let led = |(index, image): (usize, &PartitionImage)| {
         let partition = topic.partition(i32::try_from(index).ok()?).ok().filter(|_| image.leader == node)?;
-        Some(Led { partition: partition.clone(), epoch: image.leader_epoch })
+        // Until it has its role, a write or truncation may still change its log.
+        (!partition.is_suspended()).then(|| Led { partition: partition.clone(), epoch: image.leader_epoch })
     };
     topic.image.partitions.iter().enumerate().map(led).collect()
 }
@@ -139,7 +147,7 @@ impl<M: Machine> Cell<M> {
     /// Whether it could not be written or read and can be again: then it is to be read.
     fn may_resume(&self, now_ms: u64) -> bool {
         let flusher = self.partition.flusher();
-        let mut inner = self.inner.lock();
+        let Some(mut inner) = self.inner.lock_unless_stalled() else { return false };
         if inner.status != Status::Failed || now_ms < inner.again_ms {
             return false;
         }
@@ -147,6 +155,7 @@ impl<M: Machine> Cell<M> {
             return false;
         }
         inner.status = Status::Loading;
+        self.needs_load.store(true, Ordering::Release);
         true
     }
 
@@ -156,7 +165,7 @@ impl<M: Machine> Cell<M> {
         let before = self.led_in();
         let goes_on = Arc::ptr_eq(&self.partition, &led.partition)
             && (before..=before.saturating_add(1)).contains(&led.epoch)
-            && self.inner.lock().status != Status::Stopped;
+            && !self.is_stopped();
         if goes_on {
             self.led_in.store(led.epoch, Ordering::Release);
         }
@@ -165,8 +174,12 @@ impl<M: Machine> Cell<M> {
 
     /// Reads the partition without holding the lock: nothing else touches a machine that is loading.
     fn load(self: &Arc<Cell<M>>, shards: &Shards<M>) {
+        if shards.has_predecessor(self) {
+            return;
+        }
         {
             let mut inner = self.inner.lock();
+            self.needs_load.store(false, Ordering::Release);
             if inner.status != Status::Loading || std::mem::replace(&mut inner.is_being_read, true) {
                 return;
             }

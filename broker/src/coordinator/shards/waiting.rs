@@ -61,6 +61,10 @@ impl<M: Machine> Cell<M> {
                 Ok(Ok(())) => return answer,
                 Err(_) | Ok(Err(NotDurable::CutOff)) => Missing::Time,
                 Ok(Err(error @ NotDurable::TooFewReplicas { .. })) => Missing::Replicas(error),
+                // The publication of that change stops the machine, whose lock a hung append may hold.
+                Ok(Err(NotDurable::NotLeader)) if cell.inner.lock_unless_stalled().is_none() => {
+                    return Err(Unserved::NotHere.into());
+                }
                 Ok(Err(error)) => return Err(cell.fail(&mut cell.inner.lock(), &error).into()),
             };
             otherwise(missing).map_or(answer, |error| Err(error.into()))
