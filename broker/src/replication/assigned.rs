@@ -4,10 +4,18 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 
 use super::round::{Followed, Key};
-use crate::partition::Rechecks;
+use crate::partition::{Partition, Rechecks};
+
+/// Identifies a log directory, by the address of its flusher.
+pub(super) type DirId = usize;
+
+/// The directory that the partition's log is in now.
+pub(super) fn dir_of(partition: &Partition) -> DirId {
+    Arc::as_ptr(partition.log().flusher()).addr()
+}
 
 #[derive(Default)]
 struct State {
@@ -24,9 +32,30 @@ pub(super) struct Assigned {
     state: Mutex<State>,
     urgent: Notify,
     rechecks: Arc<Rechecks>,
+    /// The fetcher's log directory, and where it reports the partitions that have left it.
+    home: Option<(DirId, mpsc::UnboundedSender<Key>)>,
 }
 
 impl Assigned {
+    pub(super) fn for_dir(dir: DirId, report_move: mpsc::UnboundedSender<Key>) -> Assigned {
+        Assigned { home: Some((dir, report_move)), ..Assigned::default() }
+    }
+
+    /// Reports the partition if its log has moved to another directory. It stays assigned until [`Assigned::take`].
+    pub(super) fn report_if_moved(&self, key: Key, partition: &Partition) {
+        if let Some((dir, report_move)) = &self.home
+            && *dir != dir_of(partition)
+        {
+            // It fails only at shutdown.
+            let _ = report_move.send(key);
+        }
+    }
+
+    /// The directory that the log of an assigned partition is in now.
+    pub(super) fn current_dir(&self, key: &Key) -> Option<DirId> {
+        self.state.lock().partitions.get(key).map(|followed| dir_of(&followed.partition))
+    }
+
     /// Adds or replaces a partition.
     pub(super) fn put(&self, key: Key, followed: Followed) {
         followed.partition.link_fetcher(&self.rechecks);

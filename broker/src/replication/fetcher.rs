@@ -1,4 +1,4 @@
-//! A fetcher: one task that follows one leader for its share of the partitions.
+//! A fetcher: one task that follows one leader for its share of the partitions in one log directory.
 //!
 //! A round syncs what the last one appended, requests records from the end of each log, and appends them. So a fetch offset
 //! means that this broker's disk has everything below it. A round touches only the partitions that changed (`replicas`).
@@ -17,7 +17,7 @@ use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use uuid::Uuid;
 
-use super::assigned::Assigned;
+use super::assigned::{Assigned, DirId, dir_of};
 use super::progress::Progress;
 use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
 use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult, Truncation};
@@ -46,9 +46,6 @@ const DISK_PATIENCE: Duration = Duration::from_millis(250);
 const JOB_POLL: Duration = Duration::from_millis(5);
 /// The truncations that one fetcher runs at once.
 const TRUNCATIONS_MAX: usize = 4;
-
-/// Identifies a log directory, by the address of its flusher.
-type DirId = usize;
 
 /// What the requests of all partitions depend on. When it changes, all are checked.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -160,9 +157,18 @@ impl Fetcher {
             if followed.is_none() {
                 self.progress.forget(&key);
             }
+            if let Some(followed) = &followed {
+                // A move before this assignment has notified another fetcher.
+                self.assigned.report_if_moved(key, &followed.partition);
+            }
             self.replicas.assign(key, followed);
         }
-        self.assigned.take_rechecks().into_iter().for_each(|key| self.replicas.mark_stale(key));
+        for key in self.assigned.take_rechecks() {
+            if let Some(replica) = self.replicas.get(&key) {
+                self.assigned.report_if_moved(key, &replica.followed.partition);
+            }
+            self.replicas.mark_stale(key);
+        }
         while let Some(Ok(ended)) = self.jobs.try_join_next() {
             self.end_job(ended);
         }
@@ -419,7 +425,7 @@ impl Fetcher {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
                 let Some(followed) = self.replicas.get(&key).map(|replica| replica.followed.clone()) else { continue };
-                let dir = Arc::as_ptr(followed.partition.log().flusher()).addr();
+                let dir = dir_of(&followed.partition);
                 if self.late_jobs.iter().any(|(late, _)| *late == dir) {
                     // The leader repeats a response with records by itself.
                     if data.records.as_ref().is_none_or(bytes::Bytes::is_empty) {

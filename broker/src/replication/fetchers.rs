@@ -1,21 +1,24 @@
 //! Which fetcher follows which partition: as the roles of partitions change, so do the fetchers.
+//!
+//! A round waits for the syncs of its partitions, so each log directory has its own fetchers.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::assigned::Assigned;
+use super::assigned::{Assigned, DirId, dir_of};
 use super::fetcher::Fetcher;
 use super::round::{Followed, Key, Told, Turn};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, RoleTask};
 
-/// A leader, and one of the fetchers that follow it.
-type Place = (i32, usize);
+/// A leader, a log directory of this broker, and one of the fetchers that copy from the first to the second.
+type Place = (i32, DirId, usize);
 
 struct Fetchers {
     broker: Arc<Broker>,
@@ -25,6 +28,9 @@ struct Fetchers {
     /// `num.replica.fetchers`, as it is in force here.
     count: usize,
     tasks: JoinSet<()>,
+    /// Fetchers report the partitions whose logs have moved to another directory.
+    report_move: mpsc::UnboundedSender<Key>,
+    moved: mpsc::UnboundedReceiver<Key>,
 }
 
 /// How often it is looked whether there shall be more fetchers, or fewer.
@@ -37,6 +43,10 @@ pub(super) async fn run(broker: Arc<Broker>) {
         // A partition that keeps its leader has no new task when `num.replica.fetchers` is changed.
         let tasks = tokio::select! {
             tasks = broker.topics.view().role_tasks() => tasks,
+            Some(key) = fetchers.moved.recv() => {
+                fetchers.relocate(key);
+                Vec::new()
+            }
             _ = broker.pause(LOOK_EVERY) => Vec::new(),
         };
         fetchers.spread(broker.config().num_replica_fetchers);
@@ -48,7 +58,10 @@ pub(super) async fn run(broker: Arc<Broker>) {
 
 impl Fetchers {
     fn new(broker: Arc<Broker>) -> Fetchers {
+        let (report_move, moved) = mpsc::unbounded_channel();
         Fetchers {
+            report_move,
+            moved,
             count: broker.config().num_replica_fetchers,
             broker,
             throttle: Arc::default(),
@@ -58,27 +71,34 @@ impl Fetchers {
         }
     }
 
-    /// Gives partitions to so many fetchers of each leader.
+    /// Gives partitions to so many fetchers of each leader and log directory.
     fn spread(&mut self, count: usize) {
         if std::mem::replace(&mut self.count, count) == count {
             return;
         }
-        for (key, old) in self.places.clone() {
-            let place = (old.0, self.index_of(&key));
-            if place != old
-                && let Some(followed) = self.by_place.get(&old).and_then(|assigned| assigned.take(&key))
-            {
-                self.places.insert(key, place);
-                let turn = followed.turn.next();
-                self.fetcher(place).put(key, Followed { turn, ..followed });
-            }
+        let keys: Vec<Key> = self.places.keys().copied().collect();
+        keys.into_iter().for_each(|key| self.relocate(key));
+    }
+
+    /// Hands a partition to the fetcher that it belongs to now, within its leader epoch.
+    fn relocate(&mut self, key: Key) {
+        let Some(&old) = self.places.get(&key) else { return };
+        let Some(assigned) = self.by_place.get(&old) else { return };
+        let Some(dir) = assigned.current_dir(&key) else { return };
+        let place = (old.0, dir, self.index_of(&key));
+        if place != old
+            && let Some(followed) = assigned.take(&key)
+        {
+            self.places.insert(key, place);
+            let turn = followed.turn.next();
+            self.fetcher(place).put(key, Followed { turn, ..followed });
         }
     }
 
     fn assign(&mut self, partition: Arc<Partition>, task: RoleTask) {
         let key = (partition.topic_id(), partition.index());
         let place = match task {
-            RoleTask::Follow { leader, .. } => Some((leader, self.index_of(&key))),
+            RoleTask::Follow { leader, .. } => Some((leader, dir_of(&partition), self.index_of(&key))),
             RoleTask::Lead | RoleTask::Wait => None,
         };
         if let Some(old) = self.places.remove(&key)
@@ -101,7 +121,7 @@ impl Fetchers {
 
     fn fetcher(&mut self, place: Place) -> &Arc<Assigned> {
         self.by_place.entry(place).or_insert_with(|| {
-            let assigned = Arc::<Assigned>::default();
+            let assigned = Arc::new(Assigned::for_dir(place.1, self.report_move.clone()));
             let fetcher = Fetcher::new(self.broker.clone(), place.0, assigned.clone(), self.throttle.clone());
             self.tasks.spawn(fetcher.run());
             assigned

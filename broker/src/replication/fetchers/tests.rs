@@ -1,7 +1,9 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use super::*;
-use crate::testing::TestBroker;
+use crate::partition::Flusher;
+use crate::testing::{TestBroker, until};
+use crate::topics::absolute;
 
 async fn of_sixteen_partitions() -> (TestBroker, Fetchers) {
     of_sixteen_partitions_with(&[]).await
@@ -29,8 +31,8 @@ async fn as_many_fetchers_follow_a_leader_as_are_set() {
 async fn another_number_of_fetchers_holds_for_partitions_that_keep_their_leader_too() {
     let (_broker, mut fetchers) = of_sixteen_partitions().await;
     let sizes = |fetchers: &Fetchers| {
-        let sizes = fetchers.by_place.iter().map(|(place, assigned)| (*place, assigned.len()));
-        sizes.filter(|(_, len)| *len > 0).collect::<HashMap<Place, usize>>()
+        let sizes = fetchers.by_place.iter().map(|(place, assigned)| ((place.0, place.2), assigned.len()));
+        sizes.filter(|(_, len)| *len > 0).collect::<HashMap<_, _>>()
     };
     assert_eq!(sizes(&fetchers), HashMap::from([((2, 0), 16)]));
     fetchers.spread(2);
@@ -41,7 +43,8 @@ async fn another_number_of_fetchers_holds_for_partitions_that_keep_their_leader_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_is_followed_by_its_next_fetcher_when_the_round_of_the_last_one_is_over() {
     let (_broker, mut fetchers) = of_sixteen_partitions().await;
-    let of = |fetchers: &Fetchers, index| fetchers.by_place.get(&(2, index)).map_or_else(Vec::new, |at| at.all());
+    let dir = fetchers.places.values().next().unwrap().1;
+    let of = |fetchers: &Fetchers, index| fetchers.by_place.get(&(2, dir, index)).map_or_else(Vec::new, |at| at.all());
     let round = of(&fetchers, 0);
     // There, back, and there again, before the round ends.
     [2, 1, 2].into_iter().for_each(|count| fetchers.spread(count));
@@ -52,4 +55,28 @@ async fn a_partition_is_followed_by_its_next_fetcher_when_the_round_of_the_last_
     while !moved.iter().all(|followed| followed.turn.has_come()) {
         tokio::task::yield_now().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_log_directory_has_its_own_fetcher_also_after_a_replica_moves() {
+    let (broker, _) = TestBroker::with_two_dirs(&[]).await;
+    broker.create("t", 16, &[]);
+    let (topics, mut fetchers) = (&broker.broker().topics, Fetchers::new(broker.broker().clone()));
+    for index in 0..16 {
+        fetchers.assign(topics.partition("t", index).unwrap(), RoleTask::Follow { leader: 2, epoch: 0 });
+    }
+    let sizes = |fetchers: &Fetchers| {
+        let size = |flusher: &Arc<Flusher>| {
+            fetchers.by_place.get(&(2, Arc::as_ptr(flusher).addr(), 0)).map(|fetcher| fetcher.len())
+        };
+        topics.dirs().iter().map(size).collect::<Vec<_>>()
+    };
+    assert_eq!(sizes(&fetchers), [Some(8), Some(8)]);
+
+    let (moved, to) = (topics.partitions_in(0).remove(0), &topics.dirs()[1]);
+    topics.move_partition("t", moved.index(), absolute(to.dir().path()).to_str().unwrap()).unwrap();
+    until("the move ends", || Arc::ptr_eq(&moved.flusher(), to)).await;
+    let key = tokio::time::timeout(Duration::from_secs(20), fetchers.moved.recv()).await.unwrap().unwrap();
+    fetchers.relocate(key);
+    assert_eq!(sizes(&fetchers), [Some(7), Some(9)]);
 }
