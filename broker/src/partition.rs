@@ -11,6 +11,7 @@
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
+//! - `hang_watch`: whether a log directory hangs.
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
 //! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
@@ -34,6 +35,7 @@ mod fetcher_link;
 mod flush_scheduler;
 mod flusher;
 pub mod follower;
+mod hang_watch;
 pub mod head_check;
 mod lag_watch;
 pub mod leader;

@@ -1,5 +1,7 @@
 //! The order in which the parts of a broker start and stop.
 
+mod shutdown;
+
 use std::sync::Arc;
 use std::time::Duration;
 

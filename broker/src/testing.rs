@@ -82,6 +82,11 @@ impl TestBroker {
         TestBroker::start_in(dir, overrides).await
     }
 
+    /// For a test of the shutdown. The directory must outlive the broker.
+    pub(crate) fn into_parts(self) -> (Running, tempfile::TempDir) {
+        (self.running, self.dir)
+    }
+
     pub(crate) fn broker(&self) -> &Arc<Broker> {
         &self.running.broker
     }
@@ -150,7 +155,7 @@ impl TestBroker {
         let topics = &self.broker().topics;
         topics.store().change(|_| (records, ())).unwrap();
         let version = topics.quorum().version();
-        until("the metadata is published", || topics.published_version() >= version).await;
+        until("the metadata is published", || topics.progress().version >= version).await;
     }
 }
 

@@ -40,14 +40,16 @@ mod update;
 #[doc(hidden)]
 pub use crate::compat::topics::*;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::stall::MetadataProgress;
 use uuid::Uuid;
 
 use crate::partition::{Flusher, Partition, View};
@@ -76,6 +78,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub struct Topics {
     store: MetadataStore,
     hosting: Arc<Hosting>,
+    is_stalled: AtomicBool,
 }
 
 impl Topics {
@@ -92,7 +95,7 @@ impl Topics {
     ) -> Result<Arc<Topics>, OpenError> {
         let store = MetadataStore::new(quorum.clone(), config.clone(), clock.clone());
         let hosting = Hosting::start(quorum, dirs, failed_dirs, config, clock).map_err(MetadataError::Thread)?;
-        Ok(Arc::new(Topics { store, hosting }))
+        Ok(Arc::new(Topics { store, hosting, is_stalled: AtomicBool::new(false) }))
     }
 
     /// Opens what this broker hosts, and sets aside what no topic accounts for: to be called when the node knows what the
@@ -297,10 +300,30 @@ impl Topics {
         self.hosting.wait_published(None)
     }
 
-    /// The version of the metadata that is in effect everywhere on this node.
-    #[cfg(test)]
-    pub(crate) fn published_version(&self) -> u64 {
-        self.hosting.published.version()
+    /// How far the metadata is in effect everywhere on this node. Never waits for the publisher.
+    pub(crate) fn progress(&self) -> MetadataProgress {
+        let steps = self.hosting.publish_steps.load(Ordering::Relaxed);
+        MetadataProgress { version: self.hosting.published.version(), steps }
+    }
+
+    /// Whether this node has stopped applying metadata, so that its leaders and ACLs may be stale.
+    #[inline]
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.is_stalled.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_stalled(&self, is_stalled: bool) {
+        self.is_stalled.store(is_stalled, Ordering::Relaxed);
+    }
+
+    /// The topic names and partition indexes whose creation or deletion waits for a log directory that hangs. Never waits for
+    /// the publisher: `None` during a long publication.
+    pub(crate) fn hung_log_changes(&self) -> Option<HashSet<(Arc<str>, usize)>> {
+        let dirs = &self.hosting.dirs;
+        if !dirs.iter().any(|flusher| flusher.is_hung()) {
+            return Some(HashSet::new());
+        }
+        Some(self.hosting.queues.try_lock_for(CHECK_INTERVAL)?.busy_in(|dir| dirs[dir].is_hung()))
     }
 
     /// The metadata store, for changes that must not wait for this node's log directories.

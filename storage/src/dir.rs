@@ -8,6 +8,7 @@ mod flush;
 mod foreign;
 mod future;
 mod identity;
+mod in_flight;
 mod journal;
 mod known_times;
 mod recovery_point;

@@ -10,6 +10,7 @@ mod budget;
 mod file;
 mod file_system;
 mod image;
+mod in_flight;
 mod kernel;
 mod lock;
 mod map;
@@ -33,6 +34,7 @@ pub(crate) use file::DataFile;
 use file::write_all;
 use file_system::System;
 pub use file_system::{FileSystem, OpenMode};
+use in_flight::InFlight;
 pub use kernel::map_budget;
 pub(crate) use lock::DirLock;
 pub(crate) use map::Map;
@@ -149,6 +151,10 @@ pub(crate) struct Disk {
     /// One sync of the file system may stand for those of many files.
     syncs_together: bool,
     syncs: SyncQueue,
+    /// Changes and syncs of one file.
+    pub(crate) operations: InFlight,
+    /// Those of a whole directory or file system.
+    pub(crate) bulk_operations: InFlight,
     /// Cleared when the file system turns out not to know `fallocate`.
     can_allocate: AtomicBool,
     space: Space,
@@ -179,6 +185,8 @@ impl Disk {
             root: root.to_path_buf(),
             syncs_together: system.sync_all_tells(&root_file),
             syncs: SyncQueue::default(),
+            operations: InFlight::default(),
+            bulk_operations: InFlight::default(),
             root_file,
             system,
             failure: OnceLock::new(),
@@ -232,7 +240,20 @@ impl Disk {
         path: &Path,
         action: impl FnOnce() -> io::Result<T>,
     ) -> Result<T, StorageError> {
+        self.change_counted(&self.operations, operation, path, action)
+    }
+
+    /// [`Disk::change`] that counts as one of `in_flight` while it runs.
+    #[inline]
+    fn change_counted<T>(
+        &self,
+        in_flight: &InFlight,
+        operation: Operation,
+        path: &Path,
+        action: impl FnOnce() -> io::Result<T>,
+    ) -> Result<T, StorageError> {
         self.check_online()?;
+        let _running = in_flight.begin();
         self.system.before(operation, path).and_then(|()| action()).map_err(|source| {
             let is_fatal = operation.is_fatal(&source);
             // A refused reservation says nothing yet: the write may fit.
@@ -294,6 +315,7 @@ impl Disk {
     /// offline.
     pub(crate) fn write_expendable(&self, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
         self.check_online()?;
+        let _running = self.operations.begin();
         let write = || {
             self.system.before(Operation::Write, path)?;
             self.remove_if_there(path)?;
@@ -377,7 +399,7 @@ impl Disk {
     }
 
     pub(crate) fn remove_dir_all(&self, path: &Path) -> Result<(), StorageError> {
-        self.change(Operation::Remove, path, || match self.system.remove_dir_all(path) {
+        self.change_counted(&self.bulk_operations, Operation::Remove, path, || match self.system.remove_dir_all(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
         })
@@ -415,6 +437,8 @@ impl Disk {
 
     /// Whether `path` exists. Only NotFound means that it does not: any other error is returned.
     pub(crate) fn exists(&self, path: &Path) -> Result<bool, StorageError> {
+        // The creation of a log begins with this.
+        let _running = self.operations.begin();
         path.try_exists().map_err(|e| StorageError::io("stat", path, e))
     }
 

@@ -234,7 +234,11 @@ async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -
     };
     tracing::info!("stopping: beginning a controlled shutdown");
     notify::tell(notify::STOPPING);
-    running.stop().await;
+    if let Err(error) = running.stop_unless_stuck().await {
+        fail(&error);
+        // Dropping the runtime would wait for the stuck thread.
+        std::process::exit(1);
+    }
     tracing::info!("stopped: the shutdown is complete");
     refused.map_or(ExitCode::SUCCESS, |refused| fail(&refused))
 }

@@ -22,6 +22,8 @@ pub mod metadata;
 pub mod mirroring;
 pub mod quota;
 pub mod share;
+#[doc(hidden)]
+pub mod stall;
 mod topic_partition;
 pub mod txn;
 

@@ -121,7 +121,7 @@ fn describe(
     let log_dir = topics.dirs()[dir].dir();
     let result = result(log_dir.path());
     let offline = || ResponseError::KafkaStorageError.code();
-    if !log_dir.is_online() {
+    if !topics.dirs()[dir].is_available() {
         return result.with_error_code(offline());
     }
     let (total, usable) = match log_dir.total_and_usable_bytes() {

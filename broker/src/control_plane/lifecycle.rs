@@ -3,6 +3,8 @@
 //!
 //! If the controller is in this process, the same requests are dispatched without a socket.
 
+pub(crate) mod stalls;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,6 +19,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record_versions;
+use jackdaw_broker_core::stall::MetadataWatch;
 use jackdaw_protocol::extensions::{
     CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG, SUSPECTS_TAG,
     VERSION_TAG, write_brokers, write_partitions,
@@ -25,13 +28,12 @@ use jackdaw_protocol::messages::broker_registration_request::Listener;
 use jackdaw_protocol::messages::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerId, BrokerRegistrationRequest, ResponseError, StrBytes,
 };
-use jackdaw_storage::LogDir;
 use uuid::Uuid;
 
 use super::call::{ChannelError, call_controller};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
-use crate::partition::Partition;
+use crate::partition::{Flusher, Partition};
 
 /// What one attempt to reach a controller may take.
 const ATTEMPT: Duration = Duration::from_secs(5);
@@ -173,8 +175,9 @@ fn extras(broker: &Broker) -> Bytes {
 /// Is heard by the controller, until the task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let (mut trouble, mut sweep) = (Trouble::default(), Sweep::default());
-    let mut reported_at = broker.clock.monotonic();
+    let (mut reported_at, mut metadata) = (broker.clock.monotonic(), MetadataWatch::default());
     loop {
+        stalls::check_dirs(&broker);
         let is_report_due = broker.clock.monotonic() >= reported_at + REPORT_INTERVAL;
         if is_report_due && broker.topics.has_withheld_replicas() && !broker.lifecycle.is_stopping() {
             if let Err(refused) = join(&broker).await {
@@ -188,7 +191,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let said = heartbeat(&broker, broker.lifecycle.is_stopping(), &offline);
         // A failed heartbeat starts the sweep again.
         let previous = std::mem::take(&mut sweep);
-        let wait = match beat(&broker, &said).await {
+        let response = beat(&broker, &said).await;
+        stalls::check_metadata(&broker, &mut metadata, response.as_ref().ok().and_then(controller_version));
+        let wait = match response {
             Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
                 None => {
                     trouble.over();
@@ -292,6 +297,7 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
         .with_broker_id(BrokerId(broker.node_id()))
         .with_broker_epoch(broker.lifecycle.epoch())
         .with_current_metadata_offset(applied)
+        .with_want_fence(broker.topics.is_stalled())
         .with_want_shut_down(want_shut_down)
         .with_offline_log_dirs(failed.map(|dir| dir.directory_id()).collect());
     let cordoned = broker.topics.is_all_cordoned();
@@ -326,20 +332,24 @@ async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<
     let answer = call_controller(broker, request, session / 2).await?;
     broker.topics.view().controller_answered();
     // By now it has to know what was decided while it was not heard.
-    let tags = &answer.unknown_tagged_fields;
-    let version = tags.get(&SURE_TAG).or_else(|| tags.get(&VERSION_TAG)).and_then(|bytes| bytes.first_chunk().copied());
-    let knows_all = version.is_some_and(|version| broker.topics.image().version >= u64::from_be_bytes(version));
+    let knows_all = controller_version(&answer).is_some_and(|version| broker.topics.image().version >= version);
     if answer.error_code == 0 && !answer.is_fenced && knows_all && !was_own && !is_own(broker) {
         broker.topics.view().heard(at);
     }
     Ok(answer)
 }
 
-/// Partitions that this broker has a replica of and cannot serve: their log directory has failed, or their logs could
+/// The version of the controller's metadata, if the response has it.
+fn controller_version(response: &BrokerHeartbeatResponse) -> Option<u64> {
+    let tags = &response.unknown_tagged_fields;
+    tags.get(&SURE_TAG).or_else(|| tags.get(&VERSION_TAG))?.first_chunk().copied().map(u64::from_be_bytes)
+}
+
+/// Partitions that this broker has a replica of and cannot serve: their log directory has failed or hangs, or their logs could
 /// not be created, or are corrupt and take no records. Returns those for the next heartbeat, and the number of all.
 fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
-    let is_sound = |dir: &LogDir| dir.is_online() && !dir.has_quarantined_logs();
-    let all_sound = broker.flushers().iter().all(|flusher| is_sound(flusher.dir()));
+    let is_sound = |flusher: &Arc<Flusher>| flusher.is_available() && !flusher.dir().has_quarantined_logs();
+    let all_sound = broker.flushers().iter().all(is_sound);
     let registry = broker.topics.registry();
     if all_sound
         && !broker.topics.may_miss_logs()
@@ -349,8 +359,10 @@ fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
         return (Vec::new(), 0);
     }
     let node = broker.node_id();
+    // Otherwise the next heartbeat names them.
+    let hung = broker.topics.hung_log_changes().unwrap_or_default();
     let is_served =
-        |partition: &Arc<Partition>| partition.flusher().dir().is_online() && partition.log().quarantine().is_none();
+        |partition: &Arc<Partition>| partition.flusher().is_available() && partition.log().quarantine().is_none();
     let has_heir = |partition: &PartitionImage| {
         let mut holders = partition.isr.iter().chain(partition.elr());
         holders.any(|holder| *holder != node && registry.image.is_active(*holder))
@@ -361,7 +373,7 @@ fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
             let counts = partition.leader == node || partition.isr.contains(&node);
             let alone = partition.replicas.len() < 2;
             let is_replica = partition.replicas.contains(&node);
-            let is_new = topic.is_creating(index as usize);
+            let is_new = topic.is_creating(index as usize) && !hung.contains(&(topic.name().clone(), index as usize));
             if is_replica && !alone && !is_new && !topic.partition(index).is_ok_and(is_served) {
                 offline.push(((!counts, !has_heir(partition)), (topic.id(), index)));
             }

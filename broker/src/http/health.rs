@@ -40,7 +40,10 @@ pub(super) fn readiness(phase: Phase, broker: Option<&Broker>) -> Result<String,
         let controller = controller.ok_or(no_controller)?;
         return Ok(format!("controller {node} is serving; {controller}"));
     }
-    if !broker.topics.takes_writes() {
+    if broker.topics.is_stalled() {
+        return Err(format!("broker {node} has stopped applying metadata"));
+    }
+    if !broker.flushers().iter().any(|flusher| flusher.is_available()) {
         return Err("all log directories are offline".to_owned());
     }
     let controller = controller.as_deref().unwrap_or(no_controller);

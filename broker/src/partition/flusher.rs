@@ -17,6 +17,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::disk_queue::DiskQueue;
 use super::flush_scheduler::{Turn, Turns};
+use super::hang_watch::HangWatch;
 use super::location::LogLocation;
 use super::workers::Workers;
 use super::{NotDurable, Partition};
@@ -51,6 +52,7 @@ pub struct Flusher {
     dir: Arc<LogDir>,
     clock: Arc<Clock>,
     queue: DiskQueue,
+    pub(super) hang: HangWatch,
     asked: Mutex<Asked>,
     wake: Condvar,
     /// How long it took to make logs durable through the journal.
@@ -75,6 +77,7 @@ impl Flusher {
             dir,
             queue: DiskQueue::new(clock.clone(), workers),
             clock,
+            hang: HangWatch::default(),
             asked: Mutex::default(),
             wake: Condvar::new(),
             journal_syncs: Histogram::default(),

@@ -175,7 +175,7 @@ impl Fetcher {
         let largest = self.broker.topics.view().largest_batch();
         let conditions = Conditions {
             sizes: (largest, self.broker.config().effective_replica_fetch_max_bytes(largest)),
-            online_dirs: self.broker.flushers().iter().filter(|flusher| flusher.dir().is_online()).count(),
+            online_dirs: self.broker.flushers().iter().filter(|flusher| flusher.is_available()).count(),
         };
         if std::mem::replace(&mut self.conditions, conditions) != conditions {
             self.replicas.mark_all_stale();

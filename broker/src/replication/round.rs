@@ -116,7 +116,7 @@ pub(super) enum Position {
     Synced(Params),
     /// It needs a sync first.
     Unsynced,
-    /// Its log directory is offline or closing, or its log is corrupt.
+    /// Its log directory is offline, hangs or is closing, or its log is corrupt.
     Unavailable,
 }
 
@@ -125,7 +125,7 @@ pub(super) enum Position {
 pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Position {
     let Followed { partition, epoch, .. } = followed;
     let log = partition.log();
-    if !log.flusher().dir().is_online() || log.quarantine().is_some() {
+    if !log.flusher().is_available() || log.quarantine().is_some() {
         return Position::Unavailable;
     }
     // Only this fetcher appends, so the end stays where it is.

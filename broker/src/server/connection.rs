@@ -26,7 +26,7 @@ use crate::api::produce::ProduceRun;
 use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::{Barred, Login};
 use crate::authorizer;
-use crate::broker::Broker;
+use crate::broker::{Broker, Serving};
 use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::buffers;
 use crate::net::connections::{HELD_UP, Refused, Vitals};
@@ -51,6 +51,8 @@ enum Closing {
     Refused(#[from] Refused),
     #[error("{0}")]
     Barred(#[from] Barred),
+    #[error("this broker has stopped applying metadata")]
+    StaleMetadata,
 }
 
 impl Closing {
@@ -254,6 +256,10 @@ impl Connection {
     fn take_frame(&mut self, bytes: Bytes) -> Result<(), Closing> {
         if self.entry.is_some() && self.info.login.as_ref().is_some_and(Login::expects_raw_token) {
             return self.take_raw_token(&bytes);
+        }
+        // Unlike an authorization error, this sends clients to other brokers.
+        if self.broker.topics.is_stalled() && self.info.serving == Serving::Clients {
+            return Err(Closing::StaleMetadata);
         }
         let frame = frame::parse_header(bytes, api::is_flexible)?;
         let activity = &self.vitals.activity;
@@ -541,7 +547,9 @@ impl Connection {
         // Each try comes from another port: without it, equal lines are counted instead of written.
         let address = peer.ip();
         match closing {
-            Closing::ByPeer | Closing::Io(_) => tracing::debug!(%peer, %closing, "connection closed"),
+            Closing::ByPeer | Closing::Io(_) | Closing::StaleMetadata => {
+                tracing::debug!(%peer, %closing, "connection closed")
+            }
             Closing::Refused(refused) => tracing::warn!(peer = %address, %refused, "connection refused"),
             Closing::Watch(reason) => tracing::info!(%peer, reason, "connection closed by the broker"),
             Closing::Barred(Barred { kind, .. }) if !self.broker.authentication.is_news(address, kind) => {

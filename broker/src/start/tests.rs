@@ -59,3 +59,12 @@ async fn clients_are_refused_and_the_port_is_held_while_the_logs_are_opened() {
     std::net::TcpStream::connect(address).unwrap();
     running.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_does_not_wait_forever_for_a_disk_that_hangs() {
+    let (test, hang) = TestBroker::with_two_dirs(&[("log.dir.io.timeout.ms", "1000")]).await;
+    let (running, _dir) = test.into_parts();
+    hang.begin(Operation::Rename, "b/.kafka_cleanshutdown");
+    let stopped = tokio::time::timeout(Duration::from_secs(20), running.stop_within(Duration::ZERO)).await;
+    assert!(matches!(stopped, Ok(Err(shutdown::Abandoned::HungDir(_)))), "{stopped:?}");
+}

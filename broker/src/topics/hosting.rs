@@ -3,7 +3,7 @@
 //! The publisher thread (`publish`) applies settings and roles, and publishes the image. It leaves the creation and
 //! deletion of logs to one thread for each log directory (`log_worker`). Both change the registry through an `Update`.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -48,6 +48,8 @@ pub(super) struct Hosting {
     /// Whether logs are hosted yet: only after the node has caught up with the cluster's metadata.
     pub(super) hosts: AtomicBool,
     pub(super) published: Published,
+    /// Counts the partitions that publications have visited, so that a long one is not taken for a stuck one.
+    pub(super) publish_steps: AtomicU64,
     pub(super) listeners: Mutex<Vec<Arc<Listener>>>,
     publisher: Mutex<Option<JoinHandle<()>>>,
     log_workers: Mutex<Vec<JoinHandle<()>>>,
@@ -83,6 +85,7 @@ impl Hosting {
             queues: Mutex::new(LogQueues::new(senders)),
             hosts: AtomicBool::new(false),
             published: Published::default(),
+            publish_steps: AtomicU64::new(0),
             listeners: Mutex::default(),
             publisher: Mutex::default(),
             log_workers: Mutex::default(),

@@ -45,7 +45,8 @@ pub(super) struct LogQueues {
     workers: Vec<Sender<Job>>,
     /// The logs of each directory, including those that are being created or deleted.
     pub(super) loads: Vec<usize>,
-    busy_names: HashSet<(Arc<str>, usize)>,
+    /// With the directory that has the job.
+    busy_names: HashMap<(Arc<str>, usize), usize>,
     /// How many of those belong to each topic.
     by_topic: HashMap<Uuid, usize>,
     /// Counts the partitions that publications have settled.
@@ -58,20 +59,30 @@ impl LogQueues {
         LogQueues {
             loads: vec![0; workers.len()],
             workers,
-            busy_names: HashSet::new(),
+            busy_names: HashMap::new(),
             by_topic: HashMap::new(),
             #[cfg(test)]
             settled: 0,
         }
     }
 
-    /// Reserves the log's name for a creation or deletion. Returns false if another one is in flight.
-    pub(super) fn reserve(&mut self, log: &LogId) -> bool {
-        let is_free = self.busy_names.insert(log.name());
+    /// Whether no creation or deletion of that name is in flight.
+    pub(super) fn is_free(&self, log: &LogId) -> bool {
+        !self.busy_names.contains_key(&log.name())
+    }
+
+    /// Reserves a free name for a creation or deletion in the `dir`-th directory.
+    pub(super) fn reserve(&mut self, log: &LogId, dir: usize) {
+        let is_free = self.busy_names.insert(log.name(), dir).is_none();
+        debug_assert!(is_free, "a name has one creation or deletion in flight");
         if is_free {
             *self.by_topic.entry(log.topic_id).or_default() += 1;
         }
-        is_free
+    }
+
+    /// The names that are reserved in the selected directories.
+    pub(super) fn busy_in(&self, is_selected: impl Fn(usize) -> bool) -> HashSet<(Arc<str>, usize)> {
+        self.busy_names.iter().filter(|(_, dir)| is_selected(**dir)).map(|(name, _)| name.clone()).collect()
     }
 
     /// Frees the name after the creation or deletion.

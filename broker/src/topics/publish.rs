@@ -198,6 +198,7 @@ impl Opener<'_, '_> {
             self.update.queues.settled += 1;
         }
         let hosting = self.update.hosting;
+        hosting.publish_steps.fetch_add(1, Ordering::Relaxed);
         let is_ours = |partition: &PartitionImage| partition.replicas.contains(&hosting.node_id);
         if let Some(was) = was.filter(|_| partition.leader == hosting.node_id) {
             hosting.changes.count(was, partition);

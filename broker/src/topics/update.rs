@@ -76,8 +76,7 @@ impl<'a> Update<'a> {
 
     /// Queues the deletion of a log that is not in the next registry.
     pub(super) fn delete_log(&mut self, partition: Arc<Partition>) {
-        let is_free = self.queues.reserve(&LogId::of(&partition));
-        debug_assert!(is_free, "nothing is in flight for the name of an open log");
+        self.queues.reserve(&LogId::of(&partition), self.hosting.dir_of(&partition));
         self.deletions.push(partition);
     }
 
@@ -130,7 +129,7 @@ impl<'a> Update<'a> {
     }
 
     fn queue_creation(&mut self, log: LogId) {
-        if !self.queues.reserve(&log) {
+        if !self.queues.is_free(&log) {
             return;
         }
         let has_stray = |flusher: &Arc<Flusher>| flusher.dir().has_strays_of(log.topic_id, log.index as i32);
@@ -138,6 +137,7 @@ impl<'a> Update<'a> {
         let wish = wish.or_else(|| self.hosting.dirs.iter().position(has_stray));
         // If none is online, the creation fails with the error of the first one.
         let dir = choose(self.candidates(), wish).unwrap_or(0);
+        self.queues.reserve(&log, dir);
         self.queues.loads[dir] += 1;
         self.creations[dir].push(log);
     }
@@ -148,7 +148,8 @@ impl<'a> Update<'a> {
             self.candidates.extend(hosting.dirs.iter().enumerate().map(|(dir, flusher)| Candidate {
                 partitions: 0,
                 is_online: flusher.dir().is_online(),
-                is_full: flusher.dir().is_full(),
+                // One that hangs may return, so it is a last resort too.
+                is_full: flusher.dir().is_full() || flusher.is_hung(),
                 is_cordoned: hosting.is_cordoned(dir),
             }));
         }

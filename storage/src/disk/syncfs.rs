@@ -29,7 +29,9 @@ impl Disk {
             return self.check_online();
         }
         let covered = self.syncs.requested.load(Ordering::SeqCst);
-        self.change(Operation::Sync, &self.root, || self.system.sync_all(&self.root_file, &self.root))?;
+        self.change_counted(&self.bulk_operations, Operation::Sync, &self.root, || {
+            self.system.sync_all(&self.root_file, &self.root)
+        })?;
         *completed = covered;
         Ok(())
     }

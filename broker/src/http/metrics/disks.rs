@@ -57,7 +57,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState])
     let help = "Whether the log directory did not report its free space in time for this scrape";
     scrape.gauge_rows("jackdaw_log_dir_unresponsive", help, &rows, |it| !it.is_responsive);
 
-    let opened = dirs().map(|dir| (labels(dir.path()), dir.is_online()));
+    let opened = broker.flushers().iter().map(|flusher| (labels(flusher.dir().path()), flusher.is_available()));
     let failed = broker.topics.failed_dirs().iter().map(|dir| (labels(&dir.path), false));
     let rows: Vec<_> = opened.chain(failed).collect();
     scrape.gauge_rows("jackdaw_log_dir_online", "Whether the log directory is online", &rows, |is_online| *is_online);

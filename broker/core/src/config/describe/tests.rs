@@ -46,6 +46,8 @@ const OWN: &[&str] = &[
     "replica.stall.time.max.ms",
     "log.discarded.max.disk.percent",
     "log.discarded.retention.ms",
+    "broker.metadata.stall.timeout.ms",
+    "log.dir.io.timeout.ms",
     "log.journal.max.bytes",
     "log.write.caching",
     "max.partitions.per.broker",

@@ -179,7 +179,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Low,
         ReadOnly,
-        "Has no effect: the controller learns of a failed log directory within a second.",
+        "Has no effect: the controller learns of a failed log directory within a second. For a disk that hangs, \
+         see log.dir.io.timeout.ms.",
     ),
     row(
         "log.dirs",

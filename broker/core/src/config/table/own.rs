@@ -191,6 +191,27 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          one quarter for members and the offsets of open transactions. Requests that would add more are rejected.",
     ),
     row(
+        "log.dir.io.timeout.ms",
+        Long,
+        Some("30000"),
+        Check::Range(1000, MAX_LONG),
+        Medium,
+        ReadOnly,
+        "Jackdaw only. How long one write, sync, creation or deletion may take before its log directory is offline, \
+         and partitions with other replicas get new leaders. A sync of the whole file system and the removal of a \
+         partition may take ten times as long. The directory returns when the operation completes.",
+    ),
+    row(
+        "broker.metadata.stall.timeout.ms",
+        Long,
+        Some("30000"),
+        Check::Range(1000, MAX_LONG),
+        Low,
+        ReadOnly,
+        "Jackdaw only. How long a broker may make no progress with metadata that the active controller has committed, \
+         before it is fenced and closes client connections. It returns when it has caught up.",
+    ),
+    row(
         "max.partitions.per.broker",
         Long,
         Some("250000"),

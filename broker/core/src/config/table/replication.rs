@@ -69,7 +69,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "The number of replica fetcher connections from this broker to each other broker.",
+        "The number of replica fetcher connections from each log directory of this broker to each other broker.",
     ),
     row(
         "replica.fetch.backoff.ms",
