@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jackdaw_broker::replication::leader::{Answer, Proposal};
 use jackdaw_broker_core::controller::liveness::Liveness;
+use jackdaw_broker_core::controller::log_election::LogElections;
 use jackdaw_broker_core::controller::registration::{Application, Beat};
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::image::PartitionImage;
@@ -133,6 +134,7 @@ pub(crate) struct World {
     committed: Vec<Record>,
     catalog: Catalog,
     liveness: Liveness,
+    elections: LogElections,
     controller_back: Duration,
     /// Another controller takes over, and begins with full sessions.
     is_new: bool,
@@ -164,6 +166,7 @@ impl World {
             committed: Vec::new(),
             catalog: Catalog::default(),
             liveness: Liveness::new(session),
+            elections: LogElections::default(),
             controller_back: Duration::ZERO,
             is_new: false,
             cut: BTreeSet::new(),

@@ -1,10 +1,14 @@
 //! The active controller: the product's own functions decide, and here are the connections and the time that they need.
 
+use std::time::Duration;
+
 use jackdaw_broker::replication::leader::{Answer, Proposal};
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
+use jackdaw_broker_core::controller::log_election::{LogElections, LogEnd, ReplicaState, Report, Settings};
 use jackdaw_broker_core::controller::registration::suspects;
 use jackdaw_broker_core::controller::registration::{self, Application, Beat};
+use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
@@ -98,7 +102,31 @@ impl World {
         let incarnation = self.catalog.image().brokers[&beat.broker].registration.incarnation;
         self.liveness.heard(self.now, beat.broker, beat.epoch, Some(incarnation.as_u128() as u64));
         self.liveness.missed(self.now, beat.broker, &beat.missed);
-        Ok(())
+        self.elect_by_logs(beat)
+    }
+
+    /// The broker reports its logs of the partitions that it knows to have no leader, and the controller elects what is due.
+    fn elect_by_logs(&mut self, beat: &Beat) -> Result<(), String> {
+        let (node, image) = (&self.nodes[self.index(beat.broker)], self.catalog.image());
+        if !node.up || image.brokers[&node.id].registration.incarnation != node.application().incarnation {
+            return Ok(());
+        }
+        let report = |index: usize| {
+            let known =
+                partition_of(node.catalog.image(), index).filter(|it| it.leader == PartitionImage::NO_LEADER)?;
+            let entries = &node.logs[index].entries;
+            let last_epoch = entries.last().map(|entry| entry.epoch).filter(|epoch| *epoch >= 0);
+            let state = match node.missing[index] || node.withheld[index] {
+                true => ReplicaState::Offline,
+                false => ReplicaState::Intact(LogEnd { last_epoch, end_offset: entries.len() as i64 }),
+            };
+            Some(Report { partition: (TOPIC_ID, index as i32), leader_epoch: known.leader_epoch, state })
+        };
+        let reports: Vec<Report> = (0..PARTITIONS).filter_map(report).collect();
+        self.elections.report(image, beat.broker, beat.epoch, &reports).map_err(|stale| stale.to_string())?;
+        let settings = Settings { unclean_wait: Duration::MAX, recovery_wait: Duration::MAX, defaults: DEFAULTS };
+        let due = self.elections.due(image, self.now, &settings);
+        due.into_iter().try_for_each(|elected| self.commit(elected.record))
     }
 
     fn proposed(&mut self, from: i32, partition: usize, broker_epoch: i64, proposal: &Proposal) -> Result<(), String> {
@@ -145,6 +173,7 @@ impl World {
             return Ok(());
         }
         if std::mem::take(&mut self.is_new) {
+            self.elections = LogElections::default();
             let active = self.catalog.image().brokers.iter().filter(|(_, known)| !known.fenced);
             self.liveness.begin(self.now, active.map(|(id, known)| (*id, known.registration.epoch)));
         }
