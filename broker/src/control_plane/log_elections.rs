@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::leaders::ELECTIONS_PER_PASS;
-use jackdaw_broker_core::controller::log_election::{Elected, Overview, Report, Settings};
+use jackdaw_broker_core::controller::log_election::{Elected, LogElections, Overview, Report, Settings};
 use jackdaw_broker_core::controller::registration::BrokerEpochError;
+use parking_lot::MutexGuard;
 
 use crate::broker::Broker;
 use crate::topics::ChangeError;
@@ -18,6 +19,14 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often an unchanged wait is logged again.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The state of the elections, with the offline logs of the latest heartbeats.
+pub(crate) fn lock(broker: &Broker) -> MutexGuard<'_, LogElections> {
+    let offline = broker.members.offline();
+    let mut elections = broker.members.log_elections.lock();
+    elections.set_offline(offline);
+    elections
+}
 
 /// Stores a broker's reports, and returns the controller's term.
 ///
@@ -41,7 +50,7 @@ pub(crate) fn report(
 /// The state of the elections of the partitions that `is_wanted` selects, listing at most `limit` of them.
 pub(crate) fn overview(broker: &Broker, limit: usize, is_wanted: impl Fn(&str, i32) -> bool) -> Overview {
     let (settings, catalog) = (Settings::of(&broker.config()), broker.topics.quorum().catalog());
-    broker.members.log_elections.lock().overview(catalog.image(), broker.clock.monotonic(), &settings, limit, is_wanted)
+    lock(broker).overview(catalog.image(), broker.clock.monotonic(), &settings, limit, is_wanted)
 }
 
 /// Elects leaders when they are due. Runs until its task is dropped, and sleeps while every partition has a leader.
@@ -72,8 +81,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// Commits the elections that are due, and returns what still waits.
 fn elect_due(broker: &Broker) -> Overview {
-    let (settings, elections) = (Settings::of(&broker.config()), &broker.members.log_elections);
-    let due = |image: &_| elections.lock().due(image, broker.clock.monotonic(), &settings);
+    let settings = Settings::of(&broker.config());
+    let due = |image: &_| lock(broker).due(image, broker.clock.monotonic(), &settings);
     // A wait does not take the command lock.
     let mut has_due = !due(broker.topics.quorum().catalog().image()).is_empty();
     while has_due {

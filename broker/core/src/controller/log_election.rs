@@ -23,6 +23,7 @@ pub use deferral::defer_unclean_elections;
 pub use leaderless::{Leaderless, PartitionId};
 pub use report::{LogEnd, ReplicaState, Report, decode_reports, encode_reports};
 
+use super::disks::Offline;
 use super::leaders::{ELECTIONS_PER_PASS, ElectError};
 use super::registration::{BrokerEpochError, check_epoch};
 use crate::config::Config;
@@ -136,9 +137,15 @@ struct Pending {
 #[derive(Default)]
 pub struct LogElections {
     pending: Leaderless<Pending>,
+    offline: Offline,
 }
 
 impl LogElections {
+    /// Sets the logs that heartbeats name as offline. A broker of an earlier release, or one whose disk hangs, sends no report.
+    pub fn set_offline(&mut self, offline: Offline) {
+        self.offline = offline;
+    }
+
     /// Follows the metadata. Returns whether a partition has no leader.
     pub fn follow(&mut self, image: &Image) -> bool {
         self.pending.follow(image);
@@ -172,7 +179,7 @@ impl LogElections {
         self.pending.follow(image);
         let (settings, mut elected) = (Settings { defaults: least(image, settings.defaults), ..*settings }, Vec::new());
         for (id, pending) in self.pending.iter_mut() {
-            let Some(case) = Case::new(image, id, pending, &settings) else { continue };
+            let Some(case) = Case::new(image, &self.offline, id, pending, &settings) else { continue };
             pending.electable_since = case.choice.best.map(|_| pending.electable_since.unwrap_or(now));
             if elected.len() < ELECTIONS_PER_PASS
                 && case.remaining(pending, now) == Some(Duration::ZERO)
@@ -200,7 +207,7 @@ impl LogElections {
         let id = (known.id, partition);
         locate(image, id).ok_or_else(|| ElectError::UnknownPartition { topic: topic.to_owned(), partition })?;
         let settings = Settings { defaults: least(image, settings.defaults), ..*settings };
-        let case = self.pending.get(id).and_then(|pending| Case::new(image, id, pending, &settings));
+        let case = self.pending.get(id).and_then(|pending| Case::new(image, &self.offline, id, pending, &settings));
         let case = case.ok_or(ElectError::NotNeeded)?;
         let leader = case.choice.for_operator(named)?;
         Ok(case.elect(leader).ok_or(ElectError::NobodyEligible)?)
@@ -218,7 +225,7 @@ impl LogElections {
         self.pending.follow(image);
         let mut overview = Overview::default();
         for (id, pending) in self.pending.iter_mut() {
-            let Some(case) = Case::new(image, id, pending, settings) else { continue };
+            let Some(case) = Case::new(image, &self.offline, id, pending, settings) else { continue };
             if !is_wanted(&case.topic.name, id.1) {
                 continue;
             }
@@ -246,7 +253,13 @@ struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    fn new(image: &'a Image, id: PartitionId, pending: &Pending, settings: &Settings) -> Option<Case<'a>> {
+    fn new(
+        image: &'a Image,
+        offline: &Offline,
+        id: PartitionId,
+        pending: &Pending,
+        settings: &Settings,
+    ) -> Option<Case<'a>> {
         let (topic, partition) = locate(image, id).filter(|(_, it)| it.leader == PartitionImage::NO_LEADER)?;
         let rules = rules(topic, &image.cluster_configs, settings.defaults);
         // An unregistered broker has left the cluster, so it is not awaited.
@@ -256,6 +269,7 @@ impl<'a> Case<'a> {
             let state = match pending.reports.iter().find(|(broker, epoch, _)| (*broker, *epoch) == current) {
                 _ if !known.is_active() => ReplicaState::Absent,
                 Some((.., state)) => *state,
+                None if offline.contains(image, broker, id.0, id.1) => ReplicaState::Offline,
                 None if known.registration.reads < REPORTS_SINCE => ReplicaState::EarlierRelease,
                 None => ReplicaState::NotReported,
             };

@@ -9,7 +9,7 @@ use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_protocol::messages::StrBytes;
 
 use crate::broker::Broker;
-use crate::control_plane::log_elections::log_elected;
+use crate::control_plane::log_elections::{self, log_elected};
 use crate::topics::ChangeError;
 
 /// How long active brokers may take to report their logs.
@@ -29,7 +29,7 @@ pub(super) fn run(
     let needed: Vec<Name> = results.iter().filter(|(_, result)| result.is_ok()).map(|(name, _)| name.clone()).collect();
     wait_for_reports(broker, &needed, named, &settings);
     let elected = broker.topics.change(|catalog| {
-        let (mut elections, mut elected) = (broker.members.log_elections.lock(), Vec::new());
+        let (mut elections, mut elected) = (log_elections::lock(broker), Vec::new());
         for name in needed {
             match elections.elect_now(catalog.image(), (&name.0, name.1), named, &settings) {
                 Ok(election) => elected.push(election),
@@ -74,7 +74,7 @@ fn depose_offline_leaders(
 
 fn wait_for_reports(broker: &Broker, partitions: &[Name], named: Option<i32>, settings: &Settings) {
     let deadline = broker.clock.monotonic() + REPORT_TIMEOUT;
-    let mut elections = broker.members.log_elections.lock();
+    let mut elections = log_elections::lock(broker);
     for (topic, index) in partitions {
         loop {
             let result =

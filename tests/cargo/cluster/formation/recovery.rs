@@ -165,7 +165,7 @@ fn the_best_log_leads_when_the_wait_for_a_lost_broker_ends() {
     let mut cluster = recovered_from_stale_metadata();
     cluster.configure(1, "recovery.leader.election.wait.ms", 100);
     cluster.restart(1);
-    assert_eq!(cluster.wait_leader("orders", 0, |leader| leader > 0), 1);
+    cluster.wait_isr("orders", 0, &[1]);
     cluster.wait_for("the warning", |cluster| cluster.said(1).contains("unclean leader election").then_some(()));
 }
 

@@ -262,6 +262,17 @@ fn a_broker_of_an_earlier_release_is_preferred_only_to_an_empty_log() {
 }
 
 #[test]
+fn a_broker_of_an_earlier_release_is_not_elected_while_its_log_is_offline() {
+    let mut scene = Scene::down();
+    scene.commit(&registered(3, Registration { reads: 4, ..registration(3, 50) }));
+    scene.start(2, EMPTY);
+    let mut offline = disks::Offline::default();
+    offline.said(3, 50, &[scene.id()]);
+    scene.elections.set_offline(offline);
+    assert_eq!(scene.elect_now(None), Ok(2));
+}
+
+#[test]
 fn an_operator_gets_the_best_active_replica_or_the_named_one() {
     let mut scene = Scene::down();
     assert_eq!(scene.elect_now(None), Err(ElectError::NobodyEligible.into()));
