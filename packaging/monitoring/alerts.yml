@@ -81,7 +81,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is offline"
-          description: The disk has failed, and its replicas are unavailable.
+          description: The disk has failed or hangs, and its replicas are unavailable.
 
       - alert: JackdawLogDirUnresponsive
         expr: jackdaw_log_dir_unresponsive == 1
