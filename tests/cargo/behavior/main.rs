@@ -15,6 +15,7 @@ mod long_poll;
 mod mirror_format;
 mod moves;
 mod pages;
+mod read_errors;
 mod rebalance;
 mod reference;
 mod restart;
