@@ -2,18 +2,20 @@
 //!
 //! - `schedule` lists the kinds and orders them, `sequence` runs the schedule, and `nemesis` injects and heals one fault.
 //! - `victim` selects the target nodes; `effect_check` verifies the effect; `cluster_changes` has the requests that faults send.
-//! - `multi_step` has the helpers of the longer faults: `min_isr`, `reassignment`, `recreated_topic`, `replacement`,
-//!   `resource_exhaustion`, `snapshot_install`, `throttled_reassignment` and `unmounted`.
+//! - `multi_step` has the helpers of the longer faults: `lossy_replica`, `min_isr`, `read_errors`, `reassignment`,
+//!   `recreated_topic`, `replacement`, `resource_exhaustion`, `snapshot_install`, `throttled_reassignment` and `unmounted`.
 //! - `object_store` has the faults of the store.
 //! - `final_phase` follows the last fault.
 
 pub(super) mod cluster_changes;
 pub(super) mod effect_check;
 pub(super) mod final_phase;
+pub(super) mod lossy_replica;
 pub(super) mod min_isr;
 pub(super) mod multi_step;
 pub(super) mod nemesis;
 pub(super) mod object_store;
+pub(super) mod read_errors;
 pub(super) mod reassignment;
 pub(super) mod recreated_topic;
 pub(super) mod replacement;

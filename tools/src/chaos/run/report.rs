@@ -1,9 +1,10 @@
 //! The result of a run.
 //!
 //! `replicas` compares the replicas' logs, `bucket` checks the object store, `timeline` and `plot` show availability,
-//! `loss` marks data loss, and `verdict` combines them.
+//! `incidents` finds discarded committed records, `loss` marks data loss, and `verdict` combines them.
 
 pub(super) mod bucket;
+pub(super) mod incidents;
 pub(super) mod loss;
 pub(super) mod plot;
 pub(super) mod replicas;

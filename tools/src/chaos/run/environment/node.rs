@@ -57,6 +57,8 @@ pub(crate) struct Node {
     child: Option<Child>,
     /// `unexpected` ends of the process, for the report.
     pub(crate) deaths: Vec<String>,
+    /// The length of its log at each time that a disk lost its unsynced writes.
+    pub(crate) lost_writes: Vec<u64>,
     cluster_id: String,
     properties: PathBuf,
     log: PathBuf,
@@ -156,7 +158,19 @@ impl Node {
         // Its panics are none of ours, either.
         let _ = fs::remove_file(&log);
         let (child, deaths, snapshot_bytes) = (None, Vec::new(), SNAPSHOT_BYTES);
-        Node { id, dirs, volumes, namespace, child, deaths, cluster_id, properties, log, snapshot_bytes }
+        Node {
+            id,
+            dirs,
+            volumes,
+            namespace,
+            child,
+            deaths,
+            lost_writes: Vec::new(),
+            cluster_id,
+            properties,
+            log,
+            snapshot_bytes,
+        }
     }
 
     /// Its log directories; the first holds the metadata.
@@ -173,6 +187,22 @@ impl Node {
     /// The disk that is replaced where there are several: the metadata are on the first.
     pub(crate) fn last_disk(&self) -> Result<&Volume, RunError> {
         self.volumes.last().ok_or_else(|| RunError::Broken(format!("node {} has no separate disk", self.id)))
+    }
+
+    /// Whether a partition is stored on that disk.
+    pub(crate) fn last_disk_holds(&self, partition: &str) -> bool {
+        self.data().last().is_some_and(|data| data.join(partition).exists())
+    }
+
+    /// Fails the reads and writes of that disk. The process must be frozen.
+    pub(crate) fn fail_last_disk(&self) -> Result<(), RunError> {
+        let child = self.child.as_ref().ok_or_else(|| RunError::Broken(format!("node {} is not running", self.id)))?;
+        self.last_disk()?.fail(child.id())
+    }
+
+    /// Records that the process has ended, and a disk has lost its unsynced writes.
+    pub(crate) fn note_lost_writes(&mut self) {
+        self.lost_writes.push(self.log_len());
     }
 
     /// How many partitions are on that disk.

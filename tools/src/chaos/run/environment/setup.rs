@@ -16,7 +16,7 @@ use crate::output;
 
 /// The disks of all nodes lie in memory: what they may take beside their size.
 const SPARE_MIB: u64 = 64;
-/// Size of the second disk of each node, which one of the faults replaces.
+/// Size of the second disk of each node, which some faults fail or replace.
 const SECOND_MIB: u64 = 128;
 
 /// Nothing of a run is older: it takes a day at most, and its clocks jump by an hour.
@@ -51,6 +51,7 @@ pub(crate) struct Means {
     pub(crate) volumes: bool,
     pub(crate) faketime: Option<PathBuf>,
     dynamic_quorum: bool,
+    journal: bool,
     store: bool,
     /// What cannot, and why.
     lacking: Vec<(Need, String)>,
@@ -86,11 +87,14 @@ impl Means {
         if !dynamic_quorum {
             lacking.push((Need::DynamicQuorum, "Kafka's voters are static with controller.quorum.voters".to_owned()));
         }
+        let journal = if args.kafka.is_some() { Err("Kafka has no journal".to_owned()) } else { volumes.clone() };
+        lacking.extend(journal.clone().err().map(|why| (Need::Journal, why)));
         let store = args.drawn.tiered;
         if !store {
             lacking.push((Need::Store, "--tiered was not given".to_owned()));
         }
-        Means { namespaces: network.is_ok(), volumes: volumes.is_ok(), faketime, dynamic_quorum, store, lacking }
+        let (namespaces, volumes, journal) = (network.is_ok(), volumes.is_ok(), journal.is_ok());
+        Means { namespaces, volumes, faketime, dynamic_quorum, journal, store, lacking }
     }
 
     fn has(&self, need: Need) -> bool {
@@ -100,6 +104,7 @@ impl Means {
             Need::Volumes => self.volumes,
             Need::Clock => self.faketime.is_some(),
             Need::DynamicQuorum => self.dynamic_quorum,
+            Need::Journal => self.journal,
             Need::Store => self.store,
         }
     }
@@ -205,7 +210,7 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
         if means.volumes {
             volumes.push(Volume::new(&disks, &format!("node-{id}"), args.disk)?);
         }
-        if means.volumes && kinds.contains(&Kind::ReplaceDisk) {
+        if means.volumes && kinds.iter().any(|kind| matches!(kind, Kind::ReplaceDisk | Kind::ReadErrors)) {
             volumes.push(Volume::new(&disks, &format!("node-{id}-second"), SECOND_MIB)?);
         }
         nodes.push(Node::new(&plan, id, namespace, volumes));

@@ -1,4 +1,4 @@
-//! A node's file system on a loop device, which can lose power, fill up or stall.
+//! A node's file system on a loop device, which can lose power, fail, fill up or stall.
 //!
 //! The image file is stored on a tmpfs in the run's mount namespace, so the mounts, the loop device and the file are removed when the
 //! run's last process exits.
@@ -16,6 +16,28 @@ const CUTTER: &str = "\
 import fcntl, os, struct, sys
 fd = os.open(sys.argv[1], os.O_RDONLY)
 fcntl.ioctl(fd, 0x8004587D, struct.pack('I', 2))
+";
+/// Evicts the files below a mount point from the page cache, and limits its loop device to one sector. The kernel keeps pages that
+/// a process has mapped, so these are paged out first (`process_madvise`, from Linux 5.10 on).
+const FAILER: &str = "\
+import ctypes, fcntl, os, struct, subprocess, sys
+mount, pid = sys.argv[1], int(sys.argv[2])
+subprocess.run(['sync', '--file-system', mount], check=True)
+call, long = ctypes.CDLL(None).syscall, ctypes.c_long
+process = call(long(434), long(pid), long(0))
+for line in open(f'/proc/{pid}/maps'):
+    if f' {mount}/' in line:
+        start, end = (int(address, 16) for address in line.split()[0].split('-'))
+        call(long(440), long(process), struct.pack('PN', start, end - start), long(1), long(21), long(0))
+for directory, _, names in os.walk(mount):
+    for name in names:
+        with open(f'{directory}/{name}', 'rb') as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+source = subprocess.run(['findmnt', '-n', '-o', 'SOURCE', '--mountpoint', mount], check=True, capture_output=True, text=True)
+device, status = os.open(source.stdout.strip(), os.O_RDWR), bytearray(232)
+fcntl.ioctl(device, 0x4C05, status)  # LOOP_GET_STATUS64
+struct.pack_into('Q', status, 32, 512)  # lo_sizelimit
+fcntl.ioctl(device, 0x4C04, status)  # LOOP_SET_STATUS64
 ";
 /// How long a mount may stay busy after its last process was killed.
 const BUSY: Duration = Duration::from_secs(10);
@@ -77,6 +99,11 @@ impl Volume {
     /// From here on every write fails, and what was not synced is lost.
     pub(crate) fn cut_power(&self) -> Result<(), RunError> {
         system::run(Command::new("python3").args(["-c", CUTTER]).arg(&self.mount))
+    }
+
+    /// From here on every read and write fails, until [`Volume::mount_again`]. The process `pid`, which uses it, must be frozen.
+    pub(crate) fn fail(&self, pid: u32) -> Result<(), RunError> {
+        system::run(Command::new("python3").args(["-c", FAILER]).arg(&self.mount).arg(pid.to_string()))
     }
 
     /// After a cut, once nobody has a file open: mounts it as a machine does that starts again.

@@ -102,8 +102,13 @@ impl Nemesis {
         self.start(pair.follower)?;
         let leader = i32::try_from(pair.leader)?;
         self.until(&pair.key, "a different leader or none", |found| found.leader != leader).await?;
-        tokio::time::sleep(lasts).await;
-        let found = self.until(&pair.key, "metadata", |_| true).await?;
+        self.leader_after(&pair.key, lasts).await
+    }
+
+    /// Waits, and reports which node leads a partition then.
+    pub(crate) async fn leader_after(&mut self, key: &Key, wait: Duration) -> Result<String, Missed> {
+        tokio::time::sleep(wait).await;
+        let found = self.until(key, "metadata", |_| true).await?;
         Ok(if found.leader < 0 {
             "the partition then had no leader".to_owned()
         } else {

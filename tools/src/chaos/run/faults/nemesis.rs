@@ -123,6 +123,7 @@ impl Nemesis {
             Kind::Ring | Kind::Loss | Kind::Delay | Kind::Disorder | Kind::Resets => Vec::new(),
             Kind::Reassign | Kind::Elections | Kind::RollingRestart => Vec::new(),
             Kind::MinIsr | Kind::ReplaceBroker | Kind::MoveThrottled | Kind::MakeAgain => Vec::new(),
+            Kind::ReadErrors | Kind::LosePartition | Kind::CorruptJournal => Vec::new(),
             kind if kind.is_of_the_store() => Vec::new(),
             _ => vec![node],
         };
@@ -174,6 +175,9 @@ impl Nemesis {
             | Kind::MakeAgain
             | Kind::KillInstalling
             | Kind::EmptyMajority
+            | Kind::ReadErrors
+            | Kind::LosePartition
+            | Kind::CorruptJournal
             | Kind::FewFiles => {}
         }
         Ok(done)
@@ -189,6 +193,9 @@ impl Nemesis {
             Kind::MinIsr => done.tell(self.lower_minimum(lasts).await),
             Kind::ReplaceBroker => done.tell(self.replace_broker(lasts).await),
             Kind::ReplaceDisk => done.tell(self.replace_disk(fault.node, lasts).await),
+            Kind::ReadErrors => done.tell(self.fail_reads(fault.node, lasts).await),
+            Kind::LosePartition => done.tell(self.lose_partition(lasts).await),
+            Kind::CorruptJournal => done.tell(self.corrupt_journal(lasts).await),
             Kind::MoveThrottled => done.tell(self.move_throttled(lasts).await),
             Kind::MakeAgain => done.tell(self.make_again(lasts).await),
             Kind::KillInstalling => done.tell(self.kill_installing(fault.node, lasts).await),
@@ -358,7 +365,7 @@ impl Nemesis {
     }
 
     /// Who has ended by itself must not pass for one that is ended now.
-    fn look_before_an_end(&mut self) {
+    pub(crate) fn look_before_an_end(&mut self) {
         // Of Kafka any may: see `inject`.
         let is_kafka = matches!(self.plan.target, Target::Kafka(_));
         let may_die: Vec<usize> = (1..=self.nodes.len()).filter(|_| is_kafka).collect();
@@ -372,7 +379,7 @@ impl Nemesis {
         Ok(())
     }
 
-    fn cut_power(&mut self, nodes: &[usize]) -> Result<(), RunError> {
+    pub(crate) fn cut_power(&mut self, nodes: &[usize]) -> Result<(), RunError> {
         if nodes.len() > 1 {
             // All at the same instant: none does anything more while the disk of another is cut. One alone may notice that its
             // disk fails before it ends.
@@ -382,6 +389,7 @@ impl Nemesis {
             self.volume(*id, |volume| volume.cut_power())?;
         }
         self.kill_at_once(nodes)?;
+        nodes.iter().for_each(|id| self.node(*id).note_lost_writes());
         nodes.iter().try_for_each(|id| self.volume(*id, |volume| volume.mount_again()))
     }
 

@@ -86,6 +86,12 @@ pub(crate) enum Kind {
     MakeAgain,
     /// Restart a majority of the voters with empty directories, then restore their data
     EmptyMajority,
+    /// Fail the reads and writes of a leader's second disk, and fetch from it
+    ReadErrors,
+    /// Kill the last in-sync replica, delete its partition directory, and restart it first
+    LosePartition,
+    /// Cut the power of the last in-sync replica, corrupt a synced frame of its journal, and restart it first
+    CorruptJournal,
     /// With --tiered: the object store fails every request
     StoreDown,
     /// With --tiered: the object store delays every request by up to 5 s
@@ -112,6 +118,8 @@ pub(crate) enum Need {
     Clock,
     /// Voters that can change.
     DynamicQuorum,
+    /// A file system for each node, and Jackdaw's journal on it.
+    Journal,
     /// An object store.
     Store,
 }
@@ -130,6 +138,8 @@ impl Kind {
         match self {
             Kind::Disorder => Need::Packets,
             Kind::PowerCut | Kind::PowerCutAll | Kind::FullDisk | Kind::SlowDisk | Kind::ReplaceDisk => Need::Volumes,
+            Kind::ReadErrors => Need::Volumes,
+            Kind::CorruptJournal => Need::Journal,
             Kind::ClockJump => Need::Clock,
             Kind::Membership | Kind::EmptyMajority => Need::DynamicQuorum,
             Kind::StoreDown
@@ -147,6 +157,7 @@ impl Kind {
     pub(crate) fn needs_all(self) -> bool {
         self.takes_a_disk()
             || matches!(self, Kind::MinIsr | Kind::MoveThrottled | Kind::MakeAgain | Kind::KillInstalling)
+            || matches!(self, Kind::ReadErrors | Kind::LosePartition | Kind::CorruptJournal)
     }
 
     /// Whether it is over when it is healed, and another one may come before that.

@@ -128,7 +128,7 @@ impl Nemesis {
     }
 
     /// The topics as each node sees them that is none of these; none if one does not say.
-    async fn seen_by_all_but(&mut self, out: &[usize]) -> Option<Vec<Topics>> {
+    pub(crate) async fn seen_by_all_but(&mut self, out: &[usize]) -> Option<Vec<Topics>> {
         let mut views = Vec::new();
         for node in (1..=self.nodes.len()).filter(|id| !out.contains(id)) {
             views.push(self.admin.seen_by(node).await?.0);
@@ -150,16 +150,21 @@ fn fewest(lists: &[Vec<i32>], beside: &[usize]) -> Vec<usize> {
 /// of the voters that are left, and each partition has one of them in sync, as everybody says who was asked, or eligible.
 fn can_lose(node: usize, beside: &[usize], nodes: usize, views: &[Topics], eligible: &Eligible) -> bool {
     let others: Vec<usize> = (1..=nodes).filter(|id| *id != node && !beside.contains(id)).collect();
+    others.len() > (nodes - 1) / 2 && others_have_all(&others, views, eligible)
+}
+
+/// Whether each partition has one of these nodes in its ISR in all views, or as an eligible replica.
+pub(crate) fn others_have_all(others: &[usize], views: &[Topics], eligible: &Eligible) -> bool {
     let mut in_sync: BTreeMap<(&str, i32), Vec<usize>> = BTreeMap::new();
     for (name, topic) in views.iter().flatten() {
         for (index, partition) in &topic.partitions {
-            let complete = in_sync.entry((name.as_str(), *index)).or_insert_with(|| others.clone());
+            let complete = in_sync.entry((name.as_str(), *index)).or_insert_with(|| others.to_vec());
             let eligible = eligible.get(&(name.clone(), *index));
             let all = || partition.in_sync.iter().chain(eligible.into_iter().flatten());
             complete.retain(|id| all().any(|one| usize::try_from(*one) == Ok(*id)));
         }
     }
-    others.len() > (nodes - 1) / 2 && !in_sync.is_empty() && in_sync.values().all(|complete| !complete.is_empty())
+    !in_sync.is_empty() && in_sync.values().all(|complete| !complete.is_empty())
 }
 
 #[cfg(test)]

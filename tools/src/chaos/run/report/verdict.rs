@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::bucket::Contents;
 use super::replicas::{Comparison, Replica};
 use super::timeline::{Happened, Timeline};
-use super::{loss, plot};
+use super::{incidents, loss, plot};
 use crate::chaos::run::environment::node::Target;
 use crate::chaos::run::faults::nemesis::Nemesis;
 use crate::chaos::run::faults::schedule::Kind;
@@ -103,7 +103,12 @@ pub(crate) fn judge(
     let timeline = Timeline::new(target, seed, args.drawn.nodes, faults, &recorder.samples());
     complaints.extend(timeline.faults.iter().filter_map(|fault| late(fault, args.back_within)));
     complaints.append(&mut recorder.complaints());
-    complaints.extend((1..=args.drawn.nodes).filter_map(|node| panics(&out.join(format!("node-{node}.log")), node)));
+    let may_discard = args.acks != "all" || incidents::are_allowed(args.settings.iter().chain(&args.topic_configs));
+    for node in &nemesis.nodes {
+        let log = out.join(format!("node-{}.log", node.id));
+        complaints.extend(panics(&log, node.id));
+        complaints.extend(incidents::unexplained(&log, node.id, &node.lost_writes).filter(|_| !may_discard));
+    }
     let checker = check(&out.join("history.jsonl"))?;
     if checker.summary.acknowledged_sends == 0 {
         complaints.push("no record was acknowledged, so the run tested nothing".to_owned());
