@@ -70,3 +70,18 @@ fn stray_of_another_topic_id_or_a_superseded_one_is_not_offered() {
     assert!(open(temp.path(), &tiny()).strays_of(ID, 0).unwrap().is_empty());
     assert_eq!(data_files(&path).len(), 3);
 }
+
+#[test]
+fn records_that_were_deleted_from_a_stray_stay_deleted() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    let log = create(&dir, &tiny());
+    for value in ["deleted", "kept"] {
+        append(&log, &batch(&[value])).unwrap();
+    }
+    log.set_high_watermark(2);
+    log.delete_records_before(1).unwrap();
+    dir.set_aside(&log).unwrap();
+    assert!(take_back(&dir));
+    assert_eq!(values(&only_log(&dir)), ["kept"]);
+}

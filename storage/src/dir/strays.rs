@@ -11,8 +11,10 @@ use super::flush::flush_many;
 use super::startup::partition_of;
 use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epoch_lines, decode_partition_metadata};
 use crate::config::LogConfig;
+use crate::discard::{DESCRIPTION, Entry, Reason};
 use crate::disk::Disk;
 use crate::error::{OpenError, StorageError};
+use crate::local_start::LOCAL_START;
 use crate::log::{Directory, Log};
 use crate::names::base_of;
 use crate::recovery::{LoadRequest, Watch, load};
@@ -40,6 +42,16 @@ fn identify(disk: &Disk, path: &Path) -> Result<Option<(Uuid, i32)>, StorageErro
     }
     let id = disk.read_file(&path.join(PARTITION_METADATA))?.and_then(|bytes| decode_partition_metadata(&bytes).ok());
     Ok(id.map(|id| (id, partition)))
+}
+
+/// The log start offset that a stray had, which keeps deleted records deleted. Earlier releases did not store it, and a
+/// tiered log has it in its own file.
+fn described_start(disk: &Disk, path: &Path) -> Result<Option<i64>, StorageError> {
+    if disk.exists(&path.join(LOCAL_START))? {
+        return Ok(None);
+    }
+    let entry = disk.read_file(&path.join(DESCRIPTION))?.and_then(|bytes| Entry::decode(&bytes).ok());
+    Ok(entry.filter(|entry| entry.reason == Reason::Stray).map(|entry| entry.first_offset))
 }
 
 impl LogDir {
@@ -162,6 +174,10 @@ impl LogDir {
         before: Option<&Arc<Log>>,
     ) -> Result<Arc<Log>, StorageError> {
         let shared = Arc::downgrade(&self.shared);
+        let log_start = match before {
+            Some(log) => Some(log.log_start_offset()),
+            None => described_start(&self.shared.disk, path)?,
+        };
         let loaded = load(LoadRequest {
             disk: &self.shared.disk,
             shared,
@@ -172,7 +188,7 @@ impl LogDir {
             config: Arc::clone(config),
             recovery_point: before.map(|log| log.flushed_offset()),
             cleaned: 0,
-            log_start: before.map(|log| log.log_start_offset()).filter(|start| *start > 0),
+            log_start: log_start.filter(|start| *start > 0),
             high_watermark: 0,
             clean: false,
             watch: &Watch::new(&|_| {}),
