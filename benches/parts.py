@@ -24,7 +24,8 @@ def rounds(part: dict[str, dict[str, list[float]]]) -> str:
 
 def hardware(machine: dict[str, Any]) -> str:
     kernel = ".".join(machine["kernel"].split(".")[:2])
-    return f"{machine['cores']} cores ({machine['cpu']}), {machine['memory_gib']} GiB, Linux {kernel}"
+    commit = f", commit `{machine['commit']}`" if machine["commit"] else ""
+    return f"{machine['cores']} cores ({machine['cpu']}), {machine['memory_gib']} GiB, Linux {kernel}{commit}"
 
 
 def origins(results: Results, parts: Collection[str], sampled: Collection[str] = ()) -> list[str]:
