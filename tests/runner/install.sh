@@ -14,7 +14,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     examples) wanted+=(python3 javac mvn) ;;
     instructions) wanted+=(python3 valgrind) ;;
     clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
-    *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl) ;;
+    *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl openssl) ;;
   esac
   [[ $1 != extended && $1 != scenarios ]] || wanted+=(chromium)
   case $1 in
