@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::records::Batch;
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AppendError, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -597,10 +598,15 @@ impl Partition {
 
     /// Drops everything: the log of the leader of `epoch` starts at `offset`, beyond the end of this one.
     pub fn restart_at(&self, epoch: i32, offset: i64) -> Result<bool, StorageError> {
+        self.restart_for(epoch, offset, Reason::Diverged)
+    }
+
+    /// [`Partition::restart_at`] for any reason.
+    pub(crate) fn restart_for(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
         if follows {
-            self.log().restart_at(offset, offset)?;
+            self.log().restart_for(offset, offset, reason)?;
             self.wake_fetches();
         }
         Ok(follows)

@@ -7,6 +7,7 @@ use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, ST
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_protocol::records::Batch;
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AppendError, Log, StorageError};
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -104,8 +105,8 @@ pub(super) enum RoundResult {
 pub(super) struct Truncation {
     /// The new log end offset.
     offset: i64,
-    /// No record stays, and the log starts at the offset.
-    starts_over: bool,
+    /// Why no record stays and the log starts at the offset, if it is so.
+    restart: Option<Reason>,
     /// The leader's.
     high_watermark: i64,
 }
@@ -210,7 +211,7 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
     let verdict = judge(&answer, log.as_ref(), same);
     let (topic, index, end) = (partition.topic(), partition.index(), log.log_end_offset());
     let high_watermark = answer.high_watermark;
-    let truncation = |offset, starts_over| RoundResult::Truncate(Truncation { offset, starts_over, high_watermark });
+    let truncation = |offset, restart| RoundResult::Truncate(Truncation { offset, restart, high_watermark });
     match verdict {
         NextStep::Append if must_start_over(&data, &log) => {
             tracing::warn!(
@@ -218,7 +219,7 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
                 "the leader has compacted away tombstones or transaction markers that this replica lacks: discarding the \
                  replica's log and copying it again"
             );
-            truncation(answer.log_start, true)
+            truncation(answer.log_start, Some(Reason::Compaction))
         }
         NextStep::Append => append(followed, &answer, data, now_ms),
         NextStep::Truncate(offset) => {
@@ -231,11 +232,11 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
                 );
             }
             tracing::info!(%topic, partition = index, end, offset, leader_epoch, leaders_end, "truncating to the offset where the log diverges from the leader's");
-            truncation(offset, false)
+            truncation(offset, None)
         }
         NextStep::RestartAt(offset) => {
             tracing::info!(%topic, partition = index, end, offset, "truncating the whole log and resuming at the leader's log start offset: the leader has deleted the records before it");
-            truncation(offset, true)
+            truncation(offset, Some(Reason::Diverged))
         }
         NextStep::RestartAtTieredEnd => RoundResult::MovedToTieredStorage,
         NextStep::BackOff | NextStep::AwaitMetadata => {
@@ -248,9 +249,12 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
 /// Truncates a log, which waits for the disk. The leader's high watermark is adopted from a later response.
 pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
-    let Truncation { offset, starts_over, high_watermark } = truncation;
+    let Truncation { offset, restart, high_watermark } = truncation;
     let (topic, index) = (partition.topic(), partition.index());
-    let done = if starts_over { partition.restart_at(*epoch, offset) } else { partition.truncate(*epoch, offset) };
+    let done = match restart {
+        Some(reason) => partition.restart_for(*epoch, offset, reason),
+        None => partition.truncate(*epoch, offset),
+    };
     match done {
         Ok(true) => {
             followed.told.forget();

@@ -13,6 +13,7 @@ use std::time::Duration;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::names;
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{FutureLog, Log, StorageError};
 use parking_lot::{Condvar, Mutex};
 
@@ -389,7 +390,7 @@ impl Hosting {
         };
         for left in due {
             let dir = left.flusher.dir();
-            let removed = dir.detach(std::slice::from_ref(&left.log)).and_then(|_| dir.checkpoint());
+            let removed = dir.discard(std::slice::from_ref(&left.log), Reason::Moved).and_then(|_| dir.checkpoint());
             if let Err(error) = removed {
                 let (topic, partition) = (left.log.topic(), left.log.partition());
                 let dir = dir.path().display();

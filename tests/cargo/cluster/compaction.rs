@@ -123,7 +123,9 @@ fn leader_without_its_removal_offset_makes_a_replica_behind_the_compacted_part_s
     }
     [leader, follower].into_iter().for_each(|node| cluster.wait_ready(node));
     rejoin(&mut cluster, absent);
-    assert!(cluster.said(absent).contains(STARTS_OVER));
+    let log = cluster.said(absent);
+    assert!(log.contains(STARTS_OVER) && log.contains("set discarded records aside"), "{log}");
+    assert!(!log.contains("discarded committed records"), "it is no incident");
     assert!(checkpoint(&cluster, absent, REMOVAL_OFFSETS) >= Some(6), "it inherits the removal offset");
     compact_fully(&cluster, &[1, 2, 3]);
 }

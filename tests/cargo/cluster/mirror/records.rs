@@ -160,6 +160,8 @@ fn a_compacted_topic_that_may_have_missed_a_tombstone_fails_and_rewind_copies_it
     mirror.alter(&request("rewind"));
     mirror.wait_end(TOPIC, 0, 3);
     assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
+    let is_kept = |line: &str| line.contains("mirror-recreated") && line.contains("kept_in");
+    assert!(mirror.said().lines().any(is_kept), "{DATA_LOSS} the replaced topic is not set aside");
 }
 
 #[test]
