@@ -20,6 +20,7 @@ pub mod tokens;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
@@ -55,6 +56,8 @@ pub struct Authentication {
     first: Access,
     bootstrap_users: BootstrapUsers,
     metadata_state: Mutex<MetadataState>,
+    /// This controller has found no stored metadata, and has not caught up yet.
+    started_empty: AtomicBool,
     /// Knows the super users, for the listeners that are served before there is a broker.
     authorizer: Option<Authorizer>,
     failure_delay: Duration,
@@ -121,6 +124,7 @@ impl Authentication {
             first,
             bootstrap_users: BootstrapUsers::new(&config.sasl),
             metadata_state: Mutex::new(MetadataState::Current),
+            started_empty: AtomicBool::new(false),
             authorizer: Authorizer::of(config),
             failure_delay: Duration::from_millis(config.sasl.failure_delay_ms),
             secret: jackdaw_security::sasl::scram::random_bytes(32),

@@ -1,11 +1,13 @@
 //! Quorum, an API of our own, on the controller listener only. Version 0 carries what the parts of the metadata quorum say to
-//! each other, which `jackdaw_quorum` understands; version 1 asks a node who it is.
+//! each other, which `jackdaw_quorum` understands; version 1 asks a node who it is, or with a body for the credentials of
+//! some SCRAM users.
 
 use bytes::Bytes;
 use jackdaw_protocol::extensions::QUORUM_WHO;
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Served};
+use crate::authentication::confirm;
 use crate::broker::Broker;
 use crate::cluster::preflight::Who;
 use crate::net::Outgoing;
@@ -16,11 +18,17 @@ enum QuorumRequest {
     Message(Bytes),
     /// To know who is here.
     Who,
+    /// The credentials of these SCRAM users.
+    Users(Bytes),
 }
 
 impl QuorumRequest {
     fn of(version: i16, body: Bytes) -> QuorumRequest {
-        if version == QUORUM_WHO { QuorumRequest::Who } else { QuorumRequest::Message(body) }
+        match version {
+            QUORUM_WHO if body.is_empty() => QuorumRequest::Who,
+            QUORUM_WHO => QuorumRequest::Users(body),
+            _ => QuorumRequest::Message(body),
+        }
     }
 }
 
@@ -49,6 +57,14 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
             let who = who(ctx.broker);
             let len = who.len();
             out.frame_of_parts(correlation_id, false, [who], len);
+            Served::Answered
+        }
+        QuorumRequest::Users(request) => {
+            let (topics, authentication) = (&ctx.broker.topics, &ctx.broker.authentication);
+            let users =
+                confirm::users_response(authentication, &topics.image().access, topics.quorum().version(), &request);
+            let len = users.len();
+            out.frame_of_parts(correlation_id, false, [users], len);
             Served::Answered
         }
         QuorumRequest::Message(message) => {

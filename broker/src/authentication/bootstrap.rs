@@ -7,7 +7,8 @@
 //! - the user that this node itself authenticates as, with the password of this node's `sasl.jaas.config`;
 //! - any other user once another controller has accepted its password (`confirm.rs`).
 //!
-//! A user with only a salted password cannot be confirmed. It is accepted where controllers use SCRAM, since it may be one of them.
+//! A salted password cannot be tried, because each node has its own salt. Where controllers use SCRAM, such a user is accepted with
+//! the credential that a controller with metadata reports for it, or as given once no other voter has metadata.
 
 use std::collections::BTreeMap;
 
@@ -33,10 +34,17 @@ pub(super) struct BootstrapUsers(Mutex<BTreeMap<(String, Mechanism), User>>);
 
 struct User {
     credential: Credential,
-    /// The password that is yet to be confirmed; none once the user is accepted.
-    unconfirmed: Option<Credentials>,
+    status: Status,
     /// A client has tried to authenticate as this user.
     is_wanted: bool,
+}
+
+enum Status {
+    Accepted,
+    /// With the password that is yet to be confirmed.
+    Unconfirmed(Credentials),
+    /// It has only a salted password, and the cluster's credential is unknown.
+    Salted,
 }
 
 fn key_of(credentials: &Credentials) -> Option<(String, Mechanism)> {
@@ -56,16 +64,16 @@ impl BootstrapUsers {
         for first in &sasl.first_users {
             let (key, mut credential) = ((first.name.clone(), first.mechanism), first.credential.clone());
             let is_for_it = |credentials: &&Credentials| key_of(credentials).as_ref() == Some(&key);
-            let mut unconfirmed = sasl.first_credentials(first);
+            let mut status = sasl.first_credentials(first).map_or(Status::Salted, Status::Unconfirmed);
             if let (Some(Credentials::Password { password, .. }), Some(hash)) =
                 (own.filter(is_for_it), first.mechanism.hash())
             {
                 let salt = random_bytes(credential.salt.len());
                 credential = Credential::of_password(hash, password.reveal().as_bytes(), salt, credential.iterations);
-                unconfirmed = None;
+                status = Status::Accepted;
             }
-            if unconfirmed.is_some() || own.is_some_and(|own| own.mechanism().hash().is_some()) {
-                users.insert(key, User { credential, unconfirmed, is_wanted: false });
+            if matches!(status, Status::Unconfirmed(_)) || own.is_some_and(|own| own.mechanism().hash().is_some()) {
+                users.insert(key, User { credential, status, is_wanted: false });
             }
         }
         BootstrapUsers(Mutex::new(users))
@@ -76,19 +84,43 @@ impl BootstrapUsers {
         let mut users = self.0.lock();
         let user = users.get_mut(&(name.to_owned(), mechanism))?;
         user.is_wanted = true;
-        user.unconfirmed.is_none().then(|| user.credential.clone())
+        matches!(user.status, Status::Accepted).then(|| user.credential.clone())
     }
 
     /// The passwords that are yet to be confirmed, each with whether a client has tried its user.
     pub(super) fn unconfirmed(&self) -> Vec<(Credentials, bool)> {
-        self.0.lock().values().filter_map(|user| Some((user.unconfirmed.clone()?, user.is_wanted))).collect()
+        let password = |user: &User| match &user.status {
+            Status::Unconfirmed(credentials) => Some((credentials.clone(), user.is_wanted)),
+            Status::Accepted | Status::Salted => None,
+        };
+        self.0.lock().values().filter_map(password).collect()
+    }
+
+    /// The users with a salted password that are not accepted yet.
+    pub(super) fn salted(&self) -> Vec<(String, Mechanism)> {
+        let users = self.0.lock();
+        users.iter().filter(|(_, user)| matches!(user.status, Status::Salted)).map(|(key, _)| key.clone()).collect()
+    }
+
+    /// Accepts the users of [`BootstrapUsers::salted`] as they were given.
+    pub(super) fn accept_salted(&self) {
+        for user in self.0.lock().values_mut().filter(|user| matches!(user.status, Status::Salted)) {
+            user.status = Status::Accepted;
+        }
+    }
+
+    /// Accepts a user with the credential that the cluster has for it.
+    pub(super) fn replace(&self, key: &(String, Mechanism), credential: Credential) {
+        if let Some(user) = self.0.lock().get_mut(key) {
+            (user.credential, user.status) = (credential, Status::Accepted);
+        }
     }
 
     /// Accepts a user whose password another controller has accepted.
     pub(super) fn confirm(&self, credentials: &Credentials) {
         let mut users = self.0.lock();
         if let Some(user) = key_of(credentials).and_then(|key| users.get_mut(&key)) {
-            user.unconfirmed = None;
+            user.status = Status::Accepted;
         }
     }
 }

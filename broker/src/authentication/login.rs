@@ -12,6 +12,7 @@ use jackdaw_security::sasl::scram::{Hash, fresh_nonce};
 use jackdaw_security::sasl::{Mechanism, Refusal, oauth};
 use parking_lot::Mutex;
 
+use super::confirm::NO_METADATA;
 use super::scram_credentials::Claim;
 use super::{Authentication, Door, Way};
 use crate::authorizer::shown;
@@ -215,9 +216,9 @@ impl Login {
             }
             Ok(Step::Done(claim, token)) => match admit(&claim, who) {
                 Ok(()) => Ok(Answer { token, session_ms: self.open(&mut progress, &claim, authentication) }),
-                Err(refusal) => Err(self.refuse(&mut progress, refusal)),
+                Err(refusal) => Err(self.refuse(&mut progress, refusal, authentication)),
             },
-            Err(refusal) => Err(self.refuse(&mut progress, refusal)),
+            Err(refusal) => Err(self.refuse(&mut progress, refusal, authentication)),
         }
     }
 
@@ -229,7 +230,7 @@ impl Login {
         NotTaken::State("SaslAuthenticate request received without a SaslHandshake before it")
     }
 
-    fn refuse(&self, progress: &mut Progress, refusal: Refusal) -> NotTaken {
+    fn refuse(&self, progress: &mut Progress, refusal: Refusal, authentication: &Authentication) -> NotTaken {
         let why = match &progress.user {
             Some(user) => format!("{} (user \"{user}\")", refusal.why),
             None => refusal.why,
@@ -240,8 +241,12 @@ impl Login {
             None => (false, "none"),
         };
         let during = if again { "re-authentication" } else { "authentication" };
+        let is_scram = progress.before.is_some_and(|(mechanism, _)| mechanism.hash().is_some());
+        let hint = if is_scram && authentication.started_empty.load(Ordering::Relaxed) { NO_METADATA } else { "" };
         let usual = || {
-            format!("Authentication failed during {during} due to invalid credentials with SASL mechanism {mechanism}")
+            format!(
+                "Authentication failed during {during} due to invalid credentials with SASL mechanism {mechanism}{hint}"
+            )
         };
         NotTaken::Refused(refusal.told.unwrap_or_else(usual))
     }

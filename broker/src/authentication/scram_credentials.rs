@@ -69,6 +69,11 @@ impl Authentication {
         (credential, claim)
     }
 
+    /// The cluster's users: those of `--add-scram` until it has any.
+    pub(super) fn users<'a>(&'a self, access: &'a Access) -> &'a Arc<ScramUsers> {
+        if access.scram.is_empty() { &self.first.scram } else { &access.scram }
+    }
+
     fn of_user(
         &self,
         access: &Access,
@@ -78,7 +83,7 @@ impl Authentication {
         name: &str,
     ) -> (Credential, Claim) {
         let claim = Claim { principal: Principal::user(name), by_token: false, until_ms: None };
-        let users = if access.scram.is_empty() { &self.first.scram } else { &access.scram };
+        let users = self.users(access);
         // It is made for everybody, so that time does not tell who exists.
         let unknown = self.nobody(users, mechanism, hash, name);
         let known = if state == MetadataState::Missing {

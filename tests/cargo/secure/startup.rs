@@ -1,4 +1,4 @@
-//! What a controller accepts before it has the cluster's metadata.
+//! What a node accepts at startup, before it has the cluster's metadata and with its dynamic settings.
 
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -9,6 +9,8 @@ use jackdaw_test_support::messages::ApiVersionsRequest;
 use jackdaw_test_support::{Client, Cluster, ClusterOptions, PATIENCE, requests};
 
 use crate::sasl::{self, log_in, password};
+use crate::support::{Authority, Files, address_of, handshake};
+use crate::tls;
 
 const STANDARD: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// API 31000, version 1, which asks a node for its id, its cluster and the voters.
@@ -121,6 +123,69 @@ fn new_cluster_forms_with_one_scram_user_per_node() {
         nodes = nodes.argument("--add-scram").argument(&format!("SCRAM-SHA-256=[name={user},password={secret}]"));
     }
     nodes.start().create_topic("t", 1, 3, &[]);
+}
+
+/// Users as `kafka-storage format` stores them. The passwords are `secret1` to `secret3`, and `old`.
+const SALTED: [&str; 4] = [
+    "SCRAM-SHA-256=[name=node1,salt=c2FsdC0x,saltedpassword=ytSFtJ9/p1KBeUf83C5em0+OAifdmVAqQRDG2aRZ8G4=]",
+    "SCRAM-SHA-256=[name=node2,salt=c2FsdC0y,saltedpassword=sWidJ1NivpGdh5sM6CiNXpurVwvMPktf6fZrzo+26jM=]",
+    "SCRAM-SHA-256=[name=node3,salt=c2FsdC0z,saltedpassword=wzN8pRGc7NJXarps9R0RaoyVv+kqyS/AR3ZRI8IR08I=]",
+    "SCRAM-SHA-256=[name=removed,salt=c2FsdC00,saltedpassword=2c7N0xtI+z6MFLLPbE691LdOND2WKRlJGg1w5wUSI9c=]",
+];
+
+#[test]
+fn controller_with_a_new_disk_accepts_salted_users_only_as_the_cluster_has_them() {
+    let mut nodes = sasl::nodes("SCRAM-SHA-256", &scram("admin", "geheim"));
+    for id in 1..=3 {
+        nodes = nodes.set_of(id, "sasl.jaas.config", scram(&format!("node{id}"), &format!("secret{id}")));
+    }
+    let mut cluster = SALTED.iter().fold(nodes, |nodes, user| nodes.argument("--add-scram").argument(user)).start();
+    let accepts = |cluster: &Cluster, node, name, secret| {
+        log_in(&mut connect(cluster, node), &password(Mechanism::ScramSha256, name, secret)).error_code == 0
+    };
+    assert!(accepts(&cluster, 3, "removed", "old"));
+    cluster.wait_for("the user to be removed", |cluster| cluster.try_jackdaw(&["user", "remove", "removed"]).ok());
+    for node in [1, 2] {
+        cluster
+            .wait_for("the removal on every node", |cluster| (!accepts(cluster, node, "removed", "old")).then_some(()));
+    }
+    cluster.kill_all(&[1, 2, 3]);
+    cluster.wipe(3);
+    cluster.launch(3);
+    assert!(accepts(&cluster, 3, "node3", "secret3"));
+    assert!(!accepts(&cluster, 3, "removed", "old") && !accepts(&cluster, 3, "node1", "secret1"));
+
+    // One of three voters cannot elect a leader, so node 3 gets no metadata.
+    cluster.launch(1);
+    cluster.wait_for("the other nodes' users", |cluster| {
+        let mut client = Client::try_connect(cluster.controller_address(3))?;
+        (log_in(&mut client, &password(Mechanism::ScramSha256, "node2", "secret2")).error_code == 0).then_some(())
+    });
+    assert!(!accepts(&cluster, 3, "removed", "old"));
+}
+
+#[test]
+fn a_missing_dynamic_truststore_trusts_no_client_until_it_is_repaired() {
+    let (files, authority, removed) = (Files::new(), Authority::new("test"), Authority::new("removed"));
+    let (name, both) =
+        ("listener.name.ssl.ssl.truststore.location", files.write("both.pem", authority.pem() + &removed.pem()));
+    let mut broker =
+        tls::with_certificate(&files, &authority, &[("ssl.client.auth", "required"), (name, both.as_str())]);
+    let (alice, eve) =
+        (authority.client(Some(&authority.issue("alice"))), authority.client(Some(&removed.issue("eve"))));
+    let dynamic = files.write("dynamic.pem", authority.pem());
+    assert_eq!(tls::set(&mut broker.client(), 1, name, &dynamic).0, 0);
+    assert!(broker.stop().success());
+    std::fs::remove_file(&dynamic).unwrap();
+    broker.start_again();
+    let address = address_of(&broker, "SSL");
+    handshake(address, &eve).unwrap_err();
+    handshake(address, &alice).unwrap_err();
+    broker.wait_for_log("every peer's certificate is rejected");
+
+    files.write("dynamic.pem", authority.pem());
+    broker.wait_for("the restored truststore", || handshake(address, &alice).is_ok());
+    handshake(address, &eve).unwrap_err();
 }
 
 #[test]
