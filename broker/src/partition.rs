@@ -81,7 +81,7 @@ use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
 use mirror_gate::MirrorGate;
-pub(crate) use removal::RemovalLimits;
+pub(crate) use removal::{RemovalLimits, resume};
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use stall::AppendMutex;
@@ -155,6 +155,8 @@ pub struct Partition {
     sync_required_below: AtomicI64,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
     replicated_offset: AtomicI64,
+    /// On a follower that has copied a compacted log: what lets it continue under another leader.
+    copied: Mutex<Option<Box<resume::Copied>>>,
     /// On a leader: the next check for lagging followers includes this partition.
     is_lag_watched: AtomicBool,
     /// On a follower: the link to the fetcher.
@@ -214,6 +216,7 @@ impl Partition {
             config: ArcSwap::new(config),
             tier: OnceLock::new(),
             replicated_offset: AtomicI64::new(0),
+            copied: Mutex::default(),
             is_lag_watched: AtomicBool::new(false),
             fetcher_link: Mutex::default(),
             fetchers: FetchWaiters::default(),

@@ -85,6 +85,11 @@ pub const REMOVAL_OFFSET_TAG: i32 = FIRST_TAG + 1;
 /// A partition in the Fetch response to a follower: the follower must discard its log and fetch from the leader's log start
 /// offset; empty. A follower of an earlier release ignores it and appends the records.
 pub const START_OVER_TAG: i32 = FIRST_TAG + 2;
+/// Internal. A partition in the Fetch response to a follower that is behind the leader's cleaned offset: that offset, the one
+/// from which the leader keeps markers for this follower or -1, and the latest leader epochs with their end offsets; 8, 8, and 4
+/// and 8 bytes each. With these, a follower may find that it need not obey [`START_OVER_TAG`].
+#[doc(hidden)]
+pub const COPY_SOURCE_TAG: i32 = FIRST_TAG + 3;
 
 /// DescribeLogDirs: our tools ask for facts of logs with it, and each partition of the answer has them in it, see
 /// [`log_facts`](crate::log_facts). It is far from Kafka's tags, too.

@@ -69,8 +69,11 @@ pub struct Follower {
     is_stuck: bool,
     /// It has asked since it left the replicas in sync, if it did.
     asks: bool,
-    /// When it last made progress, if it is copying the log: it was empty in this leader epoch and has not caught up yet.
+    /// When it last made progress, if it is copying the log: it was empty or behind the removal offset in this leader epoch,
+    /// and has not caught up yet.
     copied_at: Option<Duration>,
+    /// Its end offset when `copied_at` was set, if it was not empty then: only the follower knows whether it may continue.
+    resumed_from: Option<i64>,
 }
 
 impl Follower {
@@ -91,12 +94,16 @@ impl Follower {
             is_stuck: false,
             asks: true,
             copied_at: None,
+            resumed_from: None,
         }
     }
 
     /// Updates `copied_at` for a fetch at `offset` from a log that starts at `log_start`.
     fn track_copy(&mut self, offset: i64, log_start: i64, leader_end: i64, now: Duration) {
         let is_empty = log_start >= offset;
+        if is_empty {
+            self.resumed_from = None;
+        }
         self.copied_at = match self.end {
             _ if offset >= leader_end => None,
             Some(end) if offset == end && self.copied_at.is_some() => self.copied_at,
@@ -459,10 +466,21 @@ impl Leader {
         copying.filter_map(|follower| follower.end).min().unwrap_or(i64::MAX)
     }
 
-    /// Whether a follower keeps its log although it ends below the removal offset: it is copying the log, so that it has
+    /// Treats a follower that has fetched at `offset`, behind the removal offset, as copying the log. Returns its end offset when
+    /// that began; none if it was empty.
+    pub(super) fn keep_ahead_of(&mut self, id: i32, offset: i64, now: Duration) -> Option<i64> {
+        let follower = self.followers.iter_mut().find(|follower| follower.id == id && follower.end == Some(offset))?;
+        if follower.copied_at.is_none() {
+            (follower.copied_at, follower.resumed_from) = (Some(now), Some(offset));
+        }
+        follower.resumed_from
+    }
+
+    /// Whether a follower keeps its log although it ends below the removal offset: it began empty, so that it has
     /// missed nothing, or it is in the ISR, so that it may be elected at any moment.
     pub(super) fn may_continue(&self, id: i32) -> bool {
-        self.counts(id) || self.followers.iter().any(|follower| follower.id == id && follower.copied_at.is_some())
+        let began_empty = |follower: &Follower| follower.copied_at.is_some() && follower.resumed_from.is_none();
+        self.counts(id) || self.followers.iter().any(|follower| follower.id == id && began_empty(follower))
     }
 
     /// Whether a replica is in sync, or will be if what is proposed is committed.

@@ -69,11 +69,12 @@ pub(crate) struct Offsets {
 }
 
 /// What a follower needs to coordinate compaction with its leader: see `removal`.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Compaction {
     pub(crate) replicated_offset: Option<i64>,
     pub(crate) removal_offset: Option<i64>,
     pub(crate) must_start_over: bool,
+    pub(crate) source: Option<Box<super::resume::Source>>,
 }
 
 /// The result of a read.
@@ -253,13 +254,15 @@ impl Partition {
         if is_throttled && !view.sent.is_open((follower.throttled_rate)(), view.now()) {
             return Ok(());
         }
+        let is_behind = params.fetch_offset < read.offsets.high_watermark;
+        let source = if is_behind { self.copy_source(follower.id, params) } else { None };
         read_records(log, params, limit, false, read).map_err(|error| match error {
             ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
             ReadError::NotLocal { .. } => ReadFailure::MovedToTieredStorage,
             ReadError::Storage(error) => ReadFailure::Records(error),
         })?;
         if !read.records.is_empty() {
-            read.compaction = self.compaction_for(follower, params)?;
+            read.compaction = Compaction { source, ..self.compaction_for(follower, params)? };
             self.sent_to_follower(read.bound);
             if is_throttled {
                 view.sent.spend(read.records.len());

@@ -5,8 +5,10 @@
 //! by a bounded time. None of this is stored: an unknown offset only delays removal.
 //!
 //! Each log does store its [removal offset](jackdaw_storage::Log::removal_offset). A follower whose log ends below that of
-//! its leader has to start over, unless it has copied its whole log from this leader in this leader epoch. The leader
-//! removes nothing ahead of such a copy while it makes progress.
+//! its leader has to start over, unless it has copied its whole log from this leader in this leader epoch, or knows that its
+//! copy lacks nothing ([`resume`]). The leader removes nothing ahead of such a copy while it makes progress.
+
+pub(crate) mod resume;
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

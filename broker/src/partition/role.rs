@@ -586,11 +586,16 @@ impl Partition {
 
     /// Cuts the log where it parts from that of the leader of `epoch`; whether this broker still follows it.
     pub fn truncate(&self, epoch: i32, offset: i64) -> Result<bool, StorageError> {
+        self.truncate_for(epoch, offset, Reason::Diverged)
+    }
+
+    /// [`Partition::truncate`] with the reason that the discarded records are listed with.
+    pub(crate) fn truncate_for(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
         // The role must not change meanwhile: a follower's truncation never applies to a log that this broker leads.
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
         if follows {
-            self.log().truncate_to(offset)?;
+            self.log().truncate_for(offset, reason)?;
             self.wake_fetches();
         }
         Ok(follows)

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::fetch::session::Params;
-use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
+use jackdaw_protocol::extensions::{COPY_SOURCE_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_protocol::records::Batch;
@@ -15,6 +15,7 @@ use uuid::Uuid;
 use crate::control_plane::lifecycle::reason;
 use crate::partition::Partition;
 use crate::partition::follower::{Answer, NextStep, Refusal, judge};
+use crate::partition::resume::{Resume, Source};
 
 /// A response with at most this many bytes of records is appended without a change of threads.
 const SMALL_BYTES: usize = 256 << 10;
@@ -105,8 +106,9 @@ pub(super) enum RoundResult {
 pub(super) struct Truncation {
     /// The new log end offset.
     offset: i64,
-    /// Why no record stays and the log starts at the offset, if it is so.
-    restart: Option<Reason>,
+    /// No record stays, and the log starts at the offset.
+    starts_over: bool,
+    reason: Reason,
     /// The leader's.
     high_watermark: i64,
 }
@@ -211,15 +213,24 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
     let verdict = judge(&answer, log.as_ref(), same);
     let (topic, index, end) = (partition.topic(), partition.index(), log.log_end_offset());
     let high_watermark = answer.high_watermark;
-    let truncation = |offset, restart| RoundResult::Truncate(Truncation { offset, restart, high_watermark });
+    let truncation =
+        |offset, starts_over, reason| RoundResult::Truncate(Truncation { offset, starts_over, reason, high_watermark });
     match verdict {
         NextStep::Append if must_start_over(&data, &log) => {
+            match resume(partition, &data) {
+                Resume::Continue => return append(followed, &answer, data, now_ms),
+                Resume::Truncate(offset) => {
+                    tracing::info!(%topic, partition = index, end, offset, "resuming the copy of a compacted log at the start of its open transaction");
+                    return truncation(offset, false, Reason::Compaction);
+                }
+                Resume::StartOver => {}
+            }
             tracing::warn!(
                 %topic, partition = index, end, removal_offset = offset_tag(&data, REMOVAL_OFFSET_TAG),
                 "the leader has compacted away tombstones or transaction markers that this replica lacks: discarding the \
                  replica's log and copying it again"
             );
-            truncation(answer.log_start, Some(Reason::Compaction))
+            truncation(answer.log_start, true, Reason::Compaction)
         }
         NextStep::Append => append(followed, &answer, data, now_ms),
         NextStep::Truncate(offset) => {
@@ -232,11 +243,11 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
                 );
             }
             tracing::info!(%topic, partition = index, end, offset, leader_epoch, leaders_end, "truncating to the offset where the log diverges from the leader's");
-            truncation(offset, None)
+            truncation(offset, false, Reason::Diverged)
         }
         NextStep::RestartAt(offset) => {
             tracing::info!(%topic, partition = index, end, offset, "truncating the whole log and resuming at the leader's log start offset: the leader has deleted the records before it");
-            truncation(offset, Some(Reason::Diverged))
+            truncation(offset, true, Reason::Diverged)
         }
         NextStep::RestartAtTieredEnd => RoundResult::MovedToTieredStorage,
         NextStep::BackOff | NextStep::AwaitMetadata => {
@@ -249,15 +260,16 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
 /// Truncates a log, which waits for the disk. The leader's high watermark is adopted from a later response.
 pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
-    let Truncation { offset, restart, high_watermark } = truncation;
+    let Truncation { offset, starts_over, reason, high_watermark } = truncation;
     let (topic, index) = (partition.topic(), partition.index());
-    let done = match restart {
-        Some(reason) => partition.restart_for(*epoch, offset, reason),
-        None => partition.truncate(*epoch, offset),
+    let done = match starts_over {
+        true => partition.restart_for(*epoch, offset, reason),
+        false => partition.truncate_for(*epoch, offset, reason),
     };
     match done {
         Ok(true) => {
             followed.told.forget();
+            partition.shorten_copy();
             RoundResult::Fine { bytes: 0, lag: (high_watermark - partition.log().log_end_offset()).max(0) }
         }
         Ok(false) | Err(StorageError::Deleted { .. }) => RoundResult::Gone,
@@ -282,6 +294,16 @@ fn must_start_over(data: &PartitionData, log: &Log) -> bool {
     has_tag(START_OVER_TAG) || (has_tag(REMOVAL_OFFSET_TAG) && is_empty && log.first_unstable_offset().is_some())
 }
 
+fn source_of(data: &PartitionData) -> Option<Source> {
+    Source::decode(data.unknown_tagged_fields.get(&COPY_SOURCE_TAG)?)
+}
+
+/// Whether a log that [`must_start_over`] is a copy that may continue instead.
+fn resume(partition: &Partition, data: &PartitionData) -> Resume {
+    let known = source_of(data).zip(offset_tag(data, REMOVAL_OFFSET_TAG));
+    known.map_or(Resume::StartOver, |(source, removal_offset)| partition.resume_copy(&source, removal_offset))
+}
+
 fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
     let (topic, index) = (partition.topic(), partition.index());
@@ -289,6 +311,8 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
         partition.set_replicated_offset(offset);
     }
     let removal_offset = offset_tag(&data, REMOVAL_OFFSET_TAG);
+    let offsets = |log: &Log| log.log_start_offset()..log.log_end_offset();
+    let copy = source_of(&data).map(|source| (offsets(&partition.log()), source));
     let records = data.records.unwrap_or_default();
     let bytes = records.len();
     let batches: Result<Vec<Batch>, _> = Batch::split_all(records).collect();
@@ -327,6 +351,9 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     };
     match end {
         Ok(end) => {
+            if let Some((before, source)) = copy {
+                partition.extend_copy(before, source, end);
+            }
             if bytes > 0 {
                 followed.told.forget();
             }

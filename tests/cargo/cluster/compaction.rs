@@ -7,6 +7,8 @@ use jackdaw_test_support::messages::TransactionalId;
 use jackdaw_test_support::transactions::{UNVERIFIED, end, fetch};
 use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
+use crate::configs;
+
 const TOPIC: &str = "table";
 const STARTS_OVER: &str = "discarding the replica's log and copying it again";
 const REMOVAL_OFFSETS: &str = "removal-offset-checkpoint";
@@ -142,4 +144,55 @@ fn replica_that_was_absent_too_long_starts_over_under_a_restarted_leader() {
     assert_eq!(offsets(&cluster, absent), BTreeSet::from([4, 5]));
     assert!(cluster.said(absent).contains(STARTS_OVER));
     assert_eq!(checkpoint(&cluster, absent, REMOVAL_OFFSETS), Some(MISSED[1] + 1), "it inherits the removal offset");
+}
+
+#[test]
+fn a_copy_of_a_compacted_log_continues_under_a_new_leader() {
+    const LARGE: usize = 600_000;
+    let mut cluster = start(ClusterOptions::nodes(3).set("log.cleaner.replica.wait.ms", 0));
+    let (leader, controller) = (cluster.leader(TOPIC, 0), cluster.controller());
+    let copying = cluster.ids().into_iter().find(|id| ![leader, controller].contains(id)).unwrap();
+    let successor = 6 - leader - copying;
+    cluster.stop(copying);
+    // A response holds one of the large records, so the first one ends within the transaction.
+    let large = |key: &str| Batch::of([vec![b'x'; LARGE]]).key(key);
+    cluster.produce(TOPIC, 0, &large("first"));
+    write_in_transaction(&cluster, leader, 0, "committed");
+    cluster.produce(TOPIC, 0, &large("second"));
+    assert_eq!(end(&mut cluster.client(leader), TOPIC, 7, true), 0);
+    cluster.produce(TOPIC, 0, &Batch::of(["value"]).key("deleted"));
+    cluster.produce(TOPIC, 0, &Batch::tombstone("deleted"));
+    let has_removed =
+        |node| checkpoint(&cluster, node, REMOVAL_OFFSETS) >= Some(6) && !offsets(&cluster, node).contains(&5);
+    compact_until(&cluster, "the tombstone to be removed", || has_removed(leader) && has_removed(successor));
+
+    let throttle = |cluster: &Cluster, rate| {
+        let set = configs::set(cluster, successor, configs::BROKER, "", ("follower.replication.throttled.rate", rate));
+        assert_eq!(set, (0, String::new()));
+    };
+    assert_eq!(
+        configs::set(&cluster, leader, configs::TOPIC, TOPIC, ("follower.replication.throttled.replicas", "*")).0,
+        0
+    );
+    throttle(&cluster, "1");
+    cluster.start_node(copying);
+    let copied = |cluster: &Cluster| {
+        let files = std::fs::read_dir(cluster.data_dir(copying).join("table-0")).into_iter().flatten().flatten();
+        let logs = files.filter(|file| file.path().extension().is_some_and(|extension| extension == "log"));
+        logs.filter_map(|file| file.metadata().ok()).map(|metadata| metadata.len() as usize).sum::<usize>()
+    };
+    cluster.wait_for("the copy to begin", |cluster| (copied(cluster) > LARGE).then_some(()));
+    cluster.stop(leader);
+    cluster.wait_leader(TOPIC, 0, |node| node == successor);
+    assert!(copied(&cluster) < 2 * LARGE, "the throttle has not held the copy");
+    throttle(&cluster, "1000000000");
+
+    let mut both = [successor, copying];
+    both.sort_unstable();
+    cluster.wait_isr(TOPIC, 0, &both);
+    assert!(!cluster.said(copying).contains(STARTS_OVER));
+    cluster.wait_for("the replica to serve the scenario's offsets", |cluster| {
+        (high_watermark(cluster, copying) >= 6).then_some(())
+    });
+    assert_eq!(offsets(&cluster, copying), BTreeSet::from([0, 1, 2, 3]), "[DATA_LOSS] the replicas differ");
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::{NO_SESSION, SessionError, TopicKey};
-use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
+use jackdaw_protocol::extensions::{COPY_SOURCE_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
 use jackdaw_protocol::fetch::{
     BATCHES_SINCE, FLEXIBLE_SINCE, LEADER_HINTS_SINCE, PartitionBody, PartitionHead, ResponseHead, ResponseWriter,
 };
@@ -177,6 +177,7 @@ fn body_of(read: PartitionRead) -> PartitionBody {
     extensions.extend(read.compaction.replicated_offset.map(|offset| (REPLICATED_OFFSET_TAG, encode(offset))));
     extensions.extend(read.compaction.removal_offset.map(|offset| (REMOVAL_OFFSET_TAG, encode(offset))));
     extensions.extend(read.compaction.must_start_over.then(|| (START_OVER_TAG, Bytes::new())));
+    extensions.extend(read.compaction.source.map(|source| (COPY_SOURCE_TAG, source.encode())));
     PartitionBody {
         aborted: read.aborted.map(|txns| txns.iter().map(|txn| (txn.producer_id, txn.first_offset)).collect()),
         preferred_replica: read.preferred_replica,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
+use super::resume::{Copied, Resume, Source};
 use super::*;
 
 const WAIT: Duration = MIN_COPY_PAUSE;
@@ -30,6 +31,7 @@ enum Without {
     StartingOver,
     InheritingTheRemovalOffset,
     WaitingForCopies,
+    CheckingTheCleanedOffset,
 }
 
 #[derive(Clone, Copy)]
@@ -55,6 +57,7 @@ struct Replica {
     removal_offset: i64,
     replicated_offset: i64,
     round: Option<Round>,
+    copied: Option<Copied>,
     is_absent: bool,
 }
 
@@ -119,8 +122,14 @@ impl History {
     fn fetch(&mut self, id: usize, count: usize) {
         let [leader, follower] = self.replicas.get_disjoint_mut([self.leader_id, id]).unwrap();
         self.leader.fetched(id as i32, 0, follower.end, 0, leader.end, self.now).unwrap();
+        let cleaned_offset = if self.without == Without::CheckingTheCleanedOffset { i64::MAX } else { leader.cleaned };
+        let source = Source { cleaned_offset, kept_from: None, epochs: vec![(0, leader.end)] };
+        let before = 0..follower.end;
         if follower.end < leader.removal_offset {
-            if !self.leader.may_continue(id as i32) && self.without != Without::StartingOver {
+            self.leader.keep_ahead_of(id as i32, follower.end, self.now);
+            let resume = |copied: &Copied| copied.resume(before.clone(), None, &source, leader.removal_offset);
+            let resumes = follower.copied.as_ref().map(resume) == Some(Resume::Continue);
+            if !self.leader.may_continue(id as i32) && !resumes && self.without != Without::StartingOver {
                 *follower = Replica { removal_offset: follower.removal_offset, ..Replica::default() };
                 return;
             }
@@ -133,6 +142,7 @@ impl History {
             follower.log.insert(*offset, *entry);
             follower.end = offset + 1;
         }
+        follower.copied = Copied::extend(follower.copied.as_ref(), before, source, follower.end);
     }
 
     fn compact(&mut self, id: usize, steps: usize) {
@@ -187,7 +197,12 @@ fn replicas_agree(seed: u64, without: Without) -> bool {
 fn replicas_agree_in_random_histories_and_each_rule_is_needed() {
     let first_failure = |without| (0..400).find(|seed| !replicas_agree(*seed, without));
     assert_eq!(first_failure(Without::Nothing), None);
-    for without in [Without::StartingOver, Without::InheritingTheRemovalOffset, Without::WaitingForCopies] {
+    for without in [
+        Without::StartingOver,
+        Without::InheritingTheRemovalOffset,
+        Without::WaitingForCopies,
+        Without::CheckingTheCleanedOffset,
+    ] {
         assert!(first_failure(without).is_some(), "no history needs {without:?}");
     }
 }

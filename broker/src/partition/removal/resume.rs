@@ -1,0 +1,158 @@
+//! Lets a follower continue its copy of a compacted log under another leader, which does not know where the copy came from and
+//! requires it to start over.
+//!
+//! - **Tombstones.** Below its cleaned offset, a log has no record that supersedes an earlier one that it still holds. So a copy
+//!   needs no tombstone below the lowest cleaned offset of its sources, and may continue if the leader has removed none above.
+//! - **Markers.** A transaction that is open in the copy may have lost its marker in the leader's log, unless it was read from
+//!   that leader while it kept its markers for this follower. The follower truncates any other.
+//!
+//! The follower keeps this in memory only. After its restart, just the leader of the same epoch lets it continue.
+
+use bytes::{Buf, BufMut, Bytes};
+use jackdaw_broker_core::fetch::session::Params;
+use jackdaw_storage::Log;
+
+use crate::partition::Partition;
+
+/// How many of its latest leader epochs a leader reports.
+const EPOCHS: usize = 16;
+
+/// The state of a leader's log before it was read for a follower that is behind its cleaned offset.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Source {
+    pub(super) cleaned_offset: i64,
+    /// The leader has removed nothing ahead of this follower since its log ended here.
+    pub(super) kept_from: Option<i64>,
+    /// Leader epochs with their end offsets, the latest first.
+    pub(super) epochs: Vec<(i32, i64)>,
+}
+
+impl Source {
+    /// The value of [`COPY_SOURCE_TAG`](jackdaw_protocol::extensions::COPY_SOURCE_TAG).
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut bytes = Vec::new();
+        bytes.put_i64(self.cleaned_offset);
+        bytes.put_i64(self.kept_from.unwrap_or(-1));
+        for &(epoch, end_offset) in &self.epochs {
+            bytes.put_i32(epoch);
+            bytes.put_i64(end_offset);
+        }
+        bytes.into()
+    }
+
+    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Source> {
+        let (cleaned_offset, kept_from) = (bytes.try_get_i64().ok()?, bytes.try_get_i64().ok()?);
+        let epochs = std::iter::from_fn(|| Some((bytes.try_get_i32().ok()?, bytes.try_get_i64().ok()?)));
+        Some(Source {
+            cleaned_offset,
+            kept_from: (kept_from >= 0).then_some(kept_from),
+            epochs: epochs.take(EPOCHS).collect(),
+        })
+    }
+}
+
+/// What a follower knows of a log that it has copied from its start.
+#[derive(Debug)]
+pub(crate) struct Copied {
+    /// The log end offset that this is valid for. Records from any other source change it.
+    end_offset: i64,
+    /// The copy holds no record that the leader's log supersedes below this offset.
+    clean_below: i64,
+    /// Those of the latest source.
+    epochs: Vec<(i32, i64)>,
+}
+
+/// What a follower does when its leader requires it to start over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Resume {
+    Continue,
+    /// It continues from this offset, where a transaction begins.
+    Truncate(i64),
+    StartOver,
+}
+
+impl Copied {
+    /// The state after an append of records from `source` to a log with the offsets `before`.
+    pub(super) fn extend(
+        copied: Option<&Copied>,
+        before: std::ops::Range<i64>,
+        source: Source,
+        end_offset: i64,
+    ) -> Option<Copied> {
+        let clean_below = if before.is_empty() { i64::MAX } else { copied?.clean_below(before.end, &source)? };
+        Some(Copied { end_offset, clean_below: clean_below.min(source.cleaned_offset), epochs: source.epochs })
+    }
+
+    /// `clean_below` for the log of `source`, which has other records after an unclean election.
+    fn clean_below(&self, end_offset: i64, source: &Source) -> Option<i64> {
+        let end_of = |epoch| Some(self.epochs.iter().find(|known| known.0 == epoch)?.1);
+        let shared_end = source.epochs.iter().find_map(|&(epoch, end)| Some(end_of(epoch)?.min(end)))?;
+        (end_offset == self.end_offset).then_some(self.clean_below.min(shared_end))
+    }
+
+    /// Decides for a log with these `offsets`, whose oldest open transaction begins at `first_open`.
+    pub(super) fn resume(
+        &self,
+        offsets: std::ops::Range<i64>,
+        first_open: Option<i64>,
+        source: &Source,
+        removal_offset: i64,
+    ) -> Resume {
+        if self.clean_below(offsets.end, source).is_none_or(|clean_below| removal_offset > clean_below) {
+            return Resume::StartOver;
+        }
+        match (first_open, source.kept_from) {
+            (None, _) => Resume::Continue,
+            (Some(open), Some(kept_from)) if open >= kept_from => Resume::Continue,
+            (Some(open), Some(_)) if open > offsets.start => Resume::Truncate(open),
+            _ => Resume::StartOver,
+        }
+    }
+}
+
+/// The latest epochs of a log with their end offsets.
+fn latest_epochs(log: &Log) -> Vec<(i32, i64)> {
+    let latest = log.latest_epoch().and_then(|epoch| log.epoch_end_offset(epoch));
+    let earlier =
+        |&(epoch, end): &(i32, i64)| (end > log.log_start_offset()).then(|| log.epoch_end_offset(epoch - 1))?;
+    std::iter::successors(latest, earlier).take(EPOCHS).collect()
+}
+
+impl Partition {
+    /// On the leader, before records are read for a follower; none unless it is behind the cleaned offset. Compaction then keeps
+    /// what a follower behind the removal offset still needs, in case it continues.
+    #[cold]
+    pub(crate) fn copy_source(&self, replica: i32, params: &Params) -> Option<Box<Source>> {
+        let (log, offset) = (self.log(), params.fetch_offset);
+        let cleaned_offset = log.cleaned_offset().filter(|cleaned| offset < *cleaned)?;
+        let role = self.role.load();
+        let leading = role.leading().filter(|_| offset < log.removal_offset());
+        let kept_from =
+            leading.and_then(|leading| leading.state.lock().keep_ahead_of(replica, offset, leading.view.now()));
+        Some(Box::new(Source { cleaned_offset, kept_from, epochs: self.read_locked(|| latest_epochs(&log)) }))
+    }
+
+    /// On a follower: whether its log is usable although the leader has removed records below `removal_offset`.
+    pub(crate) fn resume_copy(&self, source: &Source, removal_offset: i64) -> Resume {
+        let log = self.log();
+        let offsets = log.log_start_offset()..log.log_end_offset();
+        let resume = |copied: &Copied| copied.resume(offsets, log.first_unstable_offset(), source, removal_offset);
+        self.copied.lock().as_deref().map_or(Resume::StartOver, resume)
+    }
+
+    /// On a follower, after it has appended records from `source` to a log with the offsets `before`.
+    pub(crate) fn extend_copy(&self, before: std::ops::Range<i64>, source: Source, end_offset: i64) {
+        let mut copied = self.copied.lock();
+        *copied = Copied::extend(copied.as_deref(), before, source, end_offset).map(Box::new);
+    }
+
+    /// On a follower, after a truncation. What holds for a copy holds for its beginning.
+    pub(crate) fn shorten_copy(&self) {
+        if let Some(copied) = self.copied.lock().as_deref_mut() {
+            copied.end_offset = copied.end_offset.min(self.log().log_end_offset());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
