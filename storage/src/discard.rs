@@ -79,7 +79,9 @@ pub(crate) fn discard<T>(
     }
     let result = remove(&permit);
     match permit.outcome.get() {
-        Outcome::Unchanged => store::remove_unlisted(disk, &entry, &path),
+        Outcome::Unchanged if matches!(records, Records::Files(_)) => store::remove_unlisted(disk, &entry, &path),
+        // A directory of a container's image is renamed file by file, so some may be under the new name.
+        Outcome::Unchanged => {}
         outcome => {
             if outcome == Outcome::Erased {
                 entry.kept_from = entry.end_offset;
