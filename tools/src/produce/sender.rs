@@ -99,7 +99,7 @@ impl PartitionSender {
         PartitionSender { shared, partition, identity: None, in_flight, has_gap, held, to_restamp, is_known }
     }
 
-    /// The first batch of an identity is sent alone. A broker accepts any sequence number from a producer that it does not know,
+    /// The first batch of an identity is sent alone. Kafka accepts any sequence number from a producer that it does not know,
     /// so the second batch would overtake a first one that has to be retried.
     fn may_send(&self) -> bool {
         let window = if self.identity.is_some() && !self.is_known { 1 } else { IN_FLIGHT };

@@ -168,7 +168,7 @@ pub(crate) fn view(
     let hosted = partition.replicas.contains(&this).then(|| topic.partition(index as i32));
     let failed = matches!(&hosted, Some(Ok(hosted)) if !hosted.flusher().dir().is_online());
     let offline = matches!(hosted, Some(Err(FindError::Offline))) || failed && takes_writes;
-    // A producer whose first batch is rejected while the log is created could get its later batches accepted first.
+    // Clients that wait for a leader send nothing that would be rejected while the log is created.
     let is_creating = hosted.is_some() && topic.is_creating(index);
     let leader = match partition.leader {
         leader if leader == this && (offline || is_creating) => Err(ResponseError::LeaderNotAvailable),

@@ -240,7 +240,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Low,
         ClusterWide,
         "Jackdaw only. The memory for the sequence numbers of producers in all partitions of a broker. When it is \
-         full, the producers that have been idle longest are evicted before producer.id.expiration.ms.",
+         full, producers that have been idle for five minutes are evicted, or else new ones get a retriable error.",
     ),
     row(
         "replica.stall.time.max.ms",
