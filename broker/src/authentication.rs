@@ -8,6 +8,17 @@
 //! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded.
 //!
 //! `tasks::credential_upkeep` maintains users and tokens on the active controller.
+//!
+//! A connection has a principal before its first request is served: from the certificate of its TLS handshake
+//! (`net/tls.rs`, on separate threads), from SASL authentication, or else `User:ANONYMOUS`. The principal is stored in
+//! `ConnectionInfo`, and travels to the controller in an Envelope. `broker/src/authorizer.rs` checks each request
+//! against the ACLs, and `broker/core/src/quota` meters it. Users, ACLs, quotas and tokens are metadata records
+//! (`broker/core/src/metadata/access.rs`).
+//!
+//! # Invariants
+//!
+//! - Missing metadata grants nothing. A controller without metadata serves only super users, and accepts a user of
+//!   `--add-scram` only with evidence that its password is current (`authentication/bootstrap.rs`).
 
 mod bootstrap;
 pub(crate) mod confirm;

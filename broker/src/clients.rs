@@ -6,8 +6,17 @@
 //! - `findings`: the detected misuse of all clients, and the detectors that span connections.
 //! - `telemetry`: client metrics (KIP-714).
 //!
-//! A request only updates the state of its own connection. The shared findings are locked when a detector fires, when a
-//! new member joins a group, and when a connection closes after one message.
+//! `docs/client-monitoring.md` describes what users see of this.
+//!
+//! # Invariants
+//!
+//! - **A request updates only its own connection.** Traffic counters are in the connection's `Activity`. The misuse
+//!   detectors (`clients/patterns.rs`, pure) are local to the connection's task (`clients/monitor.rs`), and read the
+//!   clock only at the ends of a window.
+//! - **The shared findings** (`clients/findings.rs`, pure and bounded) are locked when a detector fires, when a new
+//!   member joins a group, and when a connection closes after one message.
+//! - **Two blocking threads** read the keys of sampled batches (`tasks/hot_keys.rs`), handle telemetry requests, and
+//!   build the responses to DescribeClients and DescribeNode.
 
 pub(crate) mod activity;
 pub(crate) mod findings;

@@ -7,6 +7,29 @@
 //! - `mirror_reports`: events of mirror partitions. `tiered_heads`: uploads and log start offsets of tiered partitions.
 //! - `log_reports`, `log_elections`: both sides of the elections that compare logs.
 //! - `members`, `growth`, `features`: on the active controller, broker fencing, growth from one node, and feature levels.
+//!
+//! # Membership and the quorum
+//!
+//! - **Unclean elections compare logs** (`broker/core/src/controller/log_election.rs`). Brokers report their logs of
+//!   partitions without a leader (`control_plane/log_reports.rs`), and the active controller elects with an ordinary
+//!   record. The metadata store rewrites any other command that would elect uncleanly
+//!   (`broker/core/src/controller/log_election/deferral.rs`), so nodes of all releases compute the same leaders.
+//! - **Brokers without a controller** are observers: they pull committed commands, or a snapshot, from a voter, so no
+//!   node has to reach them. An observer whose voter knows no leader tries the next voter.
+//! - **Brokers whose controller does not vote**, such as one that was removed from the quorum, are openraft learners.
+//!   Their heartbeats carry the controller's address, and the leader replicates to them until they are fenced
+//!   (`control_plane/members.rs`).
+//! - **A quorum forms** only when every configured voter reports that none exists, has no partitions, and has had no
+//!   request from a later voter (`quorum/src/formation.rs`). A voter with an empty log never stands for election, and
+//!   votes only for a candidate that knows its directory id. A node with imported metadata forms the quorum alone and
+//!   then adds the others (`control_plane/growth.rs`, which also grows the internal topics).
+//! - **Recovery** from a lost majority is offline (`quorum/src/recovery.rs`, `broker/core/src/controller/recovery.rs`).
+//!   It starts a new generation of the quorum; every request carries the generation, and nodes of an earlier one exit.
+//! - **Liveness** (`broker/core/src/controller/liveness.rs`): a broker whose connection closes and whose listener
+//!   refuses connections is fenced at once. So is a broker without a heartbeat for `broker.session.timeout.ms`, by the
+//!   monotonic clock. Less than two seconds are enough if it responds neither to its followers nor to the controller.
+//! - **Requests that only the controller decides** are forwarded unchanged, in an Envelope (`broker/src/api.rs` marks
+//!   the rows). If that controller steps down without having applied the request, it goes to the next one.
 
 pub(crate) mod auto_create;
 pub(crate) mod call;

@@ -1,10 +1,46 @@
 //! Mirrors: copies of another cluster's topics, with the same offsets and bytes.
 //!
+//! The other cluster is the *source*. The leader of a mirror partition is a consumer of the source, and appends like a
+//! follower. The metadata holds each mirror and the state of each mirror topic (`broker/core/src/metadata/mirrors.rs`);
+//! progress is the log end.
+//!
 //! - `source`: the client for the source cluster.
 //! - `leaders`: gives each partition that this broker leads (`led`) to a `copier`, which fetches and appends, or to `stop`.
 //!   Both send `reports` to the controller.
 //! - `tasks`: runs each mirror's `poller`, for the topics that `discovery` finds, and its copier of group `offsets`.
 //! - `promotion`: checks that nothing is left to copy.
+//!
+//! # Copying records
+//!
+//! `mirror/leaders.rs` gives the partitions that this broker leads to one task for each mirror (`mirror/copier.rs`).
+//! That task has a fetcher, with a connection and a fetch session, for each broker of the source, times
+//! `num.replica.fetchers`. A fetcher is a pipeline:
+//!
+//! 1. It reads the batch headers of a response, and sends the next request at once. Responses grow from 1 to 16 MiB
+//!    while the round trip limits the rate.
+//! 2. A blocking thread checks the batches (`broker/core/src/mirroring/batches.rs`, pure) and appends them
+//!    (`partition/mirror.rs`).
+//! 3. Sync and replication follow as for acks=all. With 32 MiB unacknowledged the fetcher waits; a partition that stays
+//!    so leaves the session.
+//!
+//! # Invariants
+//!
+//! - Batches are stored unchanged. The exception is a batch without a leader epoch, which gets that of the batch before
+//!   it.
+//! - An append names the offset that it was fetched from and its leader epoch, and is rejected if either has changed.
+//! - Nothing from a response that identifies topics by name is used before Metadata has confirmed their ids.
+//! - A mirror is the only leader that truncates its log: for a rewind, and when the source's log starts beyond its end.
+//!   A lower high watermark never truncates.
+//! - A rewind does not truncate records that the leader has compacted, which may have replaced older values: it copies
+//!   the topic again.
+//! - An empty log has no leader epoch, so a follower with one rejoins the ISR of a mirrored topic only from the
+//!   leader's log start offset.
+//! - The log start offset follows the source's, and retention is off until the stop.
+//! - A mirror accepts no local write, and acknowledges a local transaction marker without appending it.
+//! - Before the stop, no response lets a consumer conclude that the partition ends here, and ListOffsets returns no
+//!   local leader epoch.
+//! - The stop appends a control batch that clears the producer state, also on followers and in recovery
+//!   (`storage/src/producers/reset.rs`).
 
 mod copier;
 pub(crate) mod discovery;

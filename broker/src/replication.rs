@@ -8,6 +8,47 @@
 //!
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
 //! `api/fetch.rs`.
+//!
+//! Followers fetch from leaders, with `num.replica.fetchers` fetchers for each leader. Pure state machines
+//! (`partition/leader.rs`, `partition/follower.rs`) make the decisions. A round touches only the partitions that the
+//! response names or that have reported a change (`replication/replicas.rs`), and syncs through the flushers of all log
+//! directories at once. A partition that is being truncated, or that waits for a slow disk, leaves the fetch session
+//! until that is done.
+//!
+//! # Invariants
+//!
+//! - A follower's fetch offset means that its disk has every record below it. So acks=all, which waits for the leader's
+//!   own sync and for the fetch offsets of the ISR, covers all their disks, and a broker that restarts after a crash
+//!   still has every record that it acknowledged and stays eligible. With `write.caching=true`, or on another disk, it
+//!   leaves the ISR and the ELR.
+//! - A suspect replica is neither opened nor created while it is in the ISR or the ELR, or its previous broker epoch
+//!   could join them (`topics/suspects.rs`). Its registration removes it from both, even as their last member
+//!   (`broker/core/src/controller/registration/suspects.rs`).
+//! - No log is created beside a stray with its topic id: the stray is taken back as a suspect replica, or marked as
+//!   superseded (`topics/strays.rs`).
+//! - A request in a follower's session counts as a fetch of each idle partition in it, for the ISR and for confirming
+//!   the leadership (`partition/leader/session.rs`). A partition that is removed from the session, or fails, stops
+//!   counting before that request does.
+//! - `write.caching=true` never applies to the internal topics, or to a log with an unsynced transaction marker
+//!   (`partition/ack_waiters.rs`).
+//! - Compaction removes a tombstone or marker only once every assigned replica has it, or `log.cleaner.replica.wait.ms`
+//!   after it expires. A follower whose log ends below its leader's removal offset starts over, unless it is in the ISR
+//!   or ELR or has copied its whole log in this leader epoch (`partition/removal.rs`), or its copy comes only from logs
+//!   that were compacted beyond that offset (`partition/removal/resume.rs`).
+//! - A log is truncated by leader epochs, never by the high watermark, and never to match a leader whose own log is
+//!   corrupt. A corrupt log is not in the ISR.
+//! - A replica is an eligible leader replica (ELR) if it has every acknowledged record. The smallest
+//!   `min.insync.replicas` that any leader uses decides this (`broker/core/src/metadata/election.rs`).
+//! - A report of a log counts only in its broker epoch and leader epoch, and a log that is not reported is never taken
+//!   for an empty one.
+//! - A broker leads and coordinates nothing before its own registration is applied. A crash may have lost the end of a
+//!   log that it led, and it would write a second history in the same leader epoch.
+//! - A Fetch with a replica id is accepted only on the inter-broker listener, from a registered broker in its current
+//!   broker epoch (CVE-2018-1288).
+//! - A node opens no log, and sets none aside as a stray, before its metadata has caught up with the active
+//!   controller's.
+//! - A replica can fetch every batch that its topic accepts: each change that could break the size rule
+//!   (`docs/settings.md`) is checked.
 
 mod assigned;
 mod fetcher;

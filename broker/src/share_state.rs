@@ -3,6 +3,27 @@
 //! A command goes directly to this broker's coordinator, or to another broker (`remote`). It is retried through failovers.
 //! `jobs` initializes, alters and deletes the state of a group, `lag` reads its start offsets, and `truncation` rewinds
 //! state after an unclean leader election.
+//!
+//! The share coordinator (`broker/core/src/share/coordinator.rs`) is a third state machine of `coordinator`. It stores
+//! each share partition in `__share_group_state` as a snapshot and updates, in Kafka's formats. Leaders and group
+//! coordinators call it through this module, which merges concurrent commands for one remote coordinator and group into
+//! a request, on a connection of its own.
+//!
+//! A share group (`broker/core/src/group/share.rs`) changes its state in jobs, one at a time: it stores the intent in
+//! `__consumer_offsets`, calls the share coordinators (`share_state/jobs.rs`), and stores the outcome. The next job
+//! completes whatever a failure left undone.
+//!
+//! # Invariants
+//!
+//! - A partition is assigned only while it is recorded as initialized. A group is deleted only after its state.
+//! - Only AlterShareGroupOffsets, and a leader that lacks offsets which the state covers (`share_state/truncation.rs`),
+//!   replace existing state. Other jobs create it where it is missing, so repeating them is harmless.
+//! - Updates merge in any order: the start offset only rises, and for each offset the higher delivery count wins, then
+//!   the higher state.
+//! - A write must name the stored state epoch, and a leader epoch that is not below the last one that read the state.
+//! - The log is deleted only below the oldest snapshot in use, and only after the records that supersede the deleted
+//!   ones are committed.
+//! - The whole state of a share partition fits into one record; a write that would exceed that is rejected.
 
 pub(crate) mod jobs;
 pub(crate) mod lag;

@@ -1,9 +1,14 @@
-//! The broker's handle on tiered storage. It exists only if `remote.log.storage.url` is set.
+//! The broker's handle on tiered storage.
 //!
 //! - `progress`: the uploads that are pending on this broker.
 //! - `checkpoints`: the state of `tasks::bucket`, which uploads checkpoints and deletes unused objects.
 //!
 //! `tasks::upload` uploads segments, and `tasks::retention` expires them.
+//!
+//! The older records of a tiered partition are immutable objects in a store, and the quorum decides which of them
+//! count. For each partition the metadata holds one *head* (`broker/core/src/metadata/tiered.rs`): a generation, the
+//! log start offset, the tiered end, and the id of a manifest that lists the objects. Without `remote.log.storage.url`,
+//! neither this handle nor any task, thread or cache of tiered storage exists.
 
 pub(crate) mod checkpoints;
 pub(crate) mod progress;

@@ -9,6 +9,24 @@
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
 //!   (roles of busy logs), `moves`; at startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects`
 //!   (logs that may have lost records).
+//!
+//! # Metadata changes
+//!
+//! - **Metadata changes** only through `topics/metadata_store.rs`, on the active controller: the quorum's leader, once
+//!   it has applied everything before its term. A decision is a pure function of the applied state (`controller/`). Its
+//!   records are one command, which names the version of that state; a command for another version is rejected.
+//! - **The controller never waits for a data disk.** The command lock is released once a command is applied. Fencing,
+//!   ISR changes and producer ids wait for nothing else, and a heartbeat that changes nothing does not take that lock.
+//!   Clients' requests then wait for publication and for their logs. Eight admin requests and eight auto-creations may
+//!   block a thread; the others wait as futures (`api/shared/admission.rs`).
+//! - **One thread publishes** committed changes, in order (`topics/publish.rs`): the settings and roles of the
+//!   partitions that changed, then the image. It never waits for a log: a replica whose log is busy has no role until
+//!   `role_retries` gives it one.
+//! - **A thread for each log directory creates and deletes logs** (`topics/log_worker.rs`). Until its log exists, a
+//!   partition responds NOT_LEADER_OR_FOLLOWER. A partition name has one creation or deletion in flight, so a recreated
+//!   topic never meets its predecessor's log. Shutdown waits for the queued ones.
+//! - **Large Metadata responses** are copied from cached encodings of their topics (`cluster/metadata_cache.rs`). Above
+//!   5,000 partitions they are built on blocking threads, a few at a time (`api/metadata.rs`).
 
 mod changes;
 mod command_lock;

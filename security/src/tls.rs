@@ -8,6 +8,14 @@
 //!   (the algorithms). `x509` splits certificates into their fields.
 //! - [`names`]: distinguished names in Java's format. `rules` maps them to principals, with the patterns of `java_regex`.
 //! - `suites`: the supported cipher suites. `explain`: error messages for failed handshakes.
+//!
+//! # Invariants
+//!
+//! - One listener name has one TLS identity for incoming and outgoing connections (`security/src/tls/reload.rs`).
+//!   Stored dynamic TLS settings are applied before a listener serves clients or the quorum. A truststore that a
+//!   setting has replaced is never a fallback.
+//! - Rustls validates certificate paths, on re-encoded stand-ins of the certificates; signatures, revocation and
+//!   extended key usage are checked on the originals (`security/src/tls/path.rs`).
 
 mod elliptic;
 mod explain;

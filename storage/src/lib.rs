@@ -28,23 +28,97 @@
 //! Imports go one way: `disk`, `journal`, `index`, `producers`, `segment`, `discard`, `log`, `recovery`, `dir`. A log reaches its directory
 //! through the trait `log::Directory`.
 //!
+//! # How it works
+//!
+//! - **Rolling** (`storage/src/log/roll.rs`). By size, age, full index or offset span. The next file is created in
+//!   advance; the sealed segment's indexes and producer snapshot are written later, or rebuilt at startup. No append
+//!   waits for either.
+//! - **Journal** (`storage/src/journal`). One sync of a preallocated file covers copies of the new bytes of all waiting
+//!   logs. When one of its two files is full, the logs in it are flushed and it is reused. A log with much to sync
+//!   (`journal/policy.rs`), or with more than records, is flushed instead. `broker/src/partition/flusher.rs` has the
+//!   threads.
+//! - **Preallocation** (`storage/src/log/reserve.rs`). In steps of about 30 s of writes, at most 128 MiB. A full disk
+//!   frees these blocks, and so does an idle log with more than 1 MiB of them.
+//! - **Flush** (`storage/src/log/flush.rs`). Data, indexes, snapshots, epochs and directory entries; then the recovery
+//!   point moves. Up to 8 threads sync one log each. From 32 waiting logs on, one `syncfs` serves them all, if the
+//!   kernel reports its errors (`disk/kernel.rs`). These calls run one at a time, because Linux reports an error to
+//!   only one caller (`disk/syncfs.rs`).
+//! - **Discarding** (`storage/src/discard.rs`, `broker/src/tasks/discarded.rs`). Link whole segments and copy the tail
+//!   into a new directory, sync it, and name it; then the caller gets a permit to change the log. A whole log is
+//!   renamed. The task compares each entry with the metadata and the log start offset, and applies the limits.
+//! - **Truncation** (`storage/src/log/truncate.rs`). Set the records aside, lower the recovery point, remove later
+//!   segments, sync the directory, shorten the file, sync it. The indexes are shortened in memory, and the producer
+//!   state is rolled back from the batches around that offset (`producers/rollback.rs`).
+//! - **Retention** (`storage/src/retention.rs` (pure), `broker/src/tasks/retention`). A pass checks only logs that have
+//!   changed or are due (`dir/retention_schedule.rs`). Where records are due, or soon will be, it looks up committed
+//!   offsets, to log the groups that lose records and to apply `retention.hold.groups`. `storage/src/times.rs` finds
+//!   the time of batches whose header has none.
+//! - **Compaction** (`storage/src/compaction`, `broker/src/cleaner.rs`). Map the last offset of each key of the dirty
+//!   part in bounded memory, with a bit for each superseded record; rewrite the segments up to there; swap. Readers of
+//!   the old segments finish with them.
+//! - **Move to another log directory** (`storage/src/dir/future.rs`, `broker/src/topics/moves.rs`). A copy grows until
+//!   it takes over. A crash at that moment, or a failed disk that returns, leaves two logs of one name; startup takes
+//!   the one with the later leader epoch, or else the larger end offset (`broker/src/topics/found_logs.rs`).
+//! - **Startup after a clean shutdown** (`storage/src/dir/startup.rs`). One file (`storage/src/closed.rs`) has the
+//!   state of all logs, so an idle partition needs no descriptor or map. Another lists the complete time indexes
+//!   (`dir/known_times.rs`).
+//! - **Recovery after a crash** (`storage/src/recovery`). The journal is replayed into the segments, which are synced;
+//!   nothing else is synced before requests are served. Everything above the recovery point is read from the disk, not
+//!   the page cache, and checked, several logs at once. Lost transaction indexes are rebuilt (`recovery/txns.rs`). A
+//!   corrupt log gets a file `quarantined`, and the next startup checks it as after a crash.
+//!
+//! `docs/durability.md` describes what users see of acknowledgements, the journal, full disks and corruption.
+//!
 //! # Invariants
 //!
+//! - Bytes that a reader holds never change or vanish, unless their map fails. Each slice registers its end
+//!   (`storage/src/segment/readers.rs`), and truncation shortens a file in place only above all live slices, after the
+//!   reads in flight; otherwise it copies the part that stays. Committed records that `sendfile` may have left in a
+//!   socket count as held. Uncommitted ones go only to followers, which check each batch's CRC and leader epoch.
+//! - Nothing is written through a map, and nothing at or beyond a segment's published end is read through it.
+//! - A page that cannot be read (a disk error, or a truncation by another program) fails its map: the SIGBUS handler
+//!   replaces the map with zeros, and the directory goes offline. Other faults end the process. So whatever is read
+//!   through a map counts only after a check (`storage/src/disk/map/faults.rs`), code that decodes or stores records
+//!   works on a checked copy, and the handler waits for socket writes in flight.
+//! - An offline directory rejects fetches, and is never read through its maps. Moves from it use `pread`
+//!   (`storage/src/segment/unmapped.rs`), as `jackdaw log verify`, recovery, uploads, lookups by time and compaction
+//!   always do.
+//! - Only retention, compaction and DeleteRecords erase records by themselves. Every other truncation, restart or
+//!   removal of a log goes through `discard`, with its reason, which keeps the records durably first. A lack of space
+//!   never stops it. `tests/cargo/tidy` checks this.
+//! - Only `Segment::remove` removes segment files: it renames them to `.deleted` at once, and they are unlinked
+//!   `file.delete.delay.ms` later.
+//! - New segments replace old ones by renames alone, which startup completes or undoes (`storage/src/swap.rs`).
+//! - There is no gap in the offsets above the checkpointed recovery point, because recovery takes such a gap for a lost
+//!   tail and truncates. So compaction first moves that point and never touches what is above it, and a moved log is
+//!   checkpointed before it takes over.
+//! - Synced data is never truncated for being unreadable. Above the recovery point, the first incomplete batch ends the
+//!   log. Below it, the log has a hole: reads there fail, reads around it succeed, and the log accepts no more records.
+//! - A crash may keep only the first of several changes to a directory, and may bring back the names of deleted files.
+//!   So recovery syncs a truncation before the first append, a file is deleted only after a sync, and nothing is
+//!   concluded from files below the log start offset.
+//! - The journal holds nothing of a file once another file has its name: truncation, compaction and a new log of an old
+//!   name empty it first.
+//! - Indexes, producer snapshots and leader epochs can be rebuilt (`docs/durability.md`) from the `.log` files and
+//!   `local-start`. A missing `.txnindex` means "nothing was aborted" only if the segment has an `.index` and no
+//!   `.aborts` file.
+//! - Only NotFound means that a file is missing. Any other error of `stat` is returned.
+//! - Replay never deletes a journal file with a corrupt frame (`storage/src/journal/scan.rs`).
+//! - Startup stores that a log may have lost records (`storage/src/suspects.rs`) before it changes the files that show
+//!   it.
+//! - The first failed write or sync takes the log directory offline, and nothing on it is retried, because the kernel
+//!   may have dropped the data that it could not write. A full disk is no such failure unless a sync meets it: the
+//!   append that did not fit is undone (file, producers, epochs).
+//! - A failed directory affects only its own partitions. A missing partition is recreated empty only if every known log
+//!   directory is present (`broker/src/topics/known_dirs.rs`), or if other replicas have everything and none of them
+//!   depends on this broker.
 //! - An appended batch is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the
 //!   max timestamp, its type and the CRC) differ from what the producer sent.
-//! - Memory maps are read-only, and bytes that a reader holds change only if their map fails. Truncation shortens a file in place
-//!   only above all live slices, once the reads in flight have ended (`segment/readers`); otherwise it creates a new file.
 //! - A flush syncs without the append lock. Truncation holds that lock across its syncs.
 //! - The recovery point advances only after data, indexes, snapshots and epochs are synced.
-//! - Indexes, snapshots and leader epochs can be rebuilt from the `.log` files and `local-start`. A missing index is never
-//!   treated as empty.
+//! - A missing index is never treated as empty.
 //! - A read below the local start offset fails. It never skips to the first local record.
-//! - Only NotFound means that a file is missing.
-//! - A page of a map that cannot be read takes the directory offline, and its map becomes zeros (`disk/map/faults`).
 //! - An offline directory still serves reads from this crate, with `pread` and never through its maps.
-//!
-//! ARCHITECTURE.md has the rules for the journal, corruption, failed writes and full disks; docs/durability.md describes
-//! their effects for operators.
 //!
 //! This crate has no clock (callers pass `now_ms`), no network code and no knowledge of requests. It starts threads only to
 //! load the logs of a directory.

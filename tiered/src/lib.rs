@@ -9,14 +9,29 @@
 //! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
 //! - [`mock`]: an S3 server in memory with scripted faults, for tests and chaos runs.
 //!
+//! # Objects
+//!
+//! This crate knows objects and bytes, but no heads: callers name the manifest that the quorum has committed. A segment
+//! object holds the batches unchanged, then an index of blocks of up to 1 MiB with the aborted transactions, and the
+//! epochs and producers at its end (`tiered/src/layout/`). A manifest lists up to 256 objects itself and older ones in
+//! pages, which later manifests share. All requests run on the store's own runtime (`store`), so futures may be awaited
+//! on any other. Tests, chaos runs and benchmarks inject faults with the S3 server in `tiered/src/mock.rs`.
+//!
 //! # Invariants
 //!
-//! - Objects are immutable and no name is used twice, so nothing in the cache is ever stale.
-//! - This crate does not decide which objects count. Callers name the manifest that the quorum has committed.
+//! - Objects are immutable and no name is used twice, so nothing in the cache is stale. Each manifest, page and footer
+//!   section has a format number and its object's name.
+//! - An upload verifies each batch, and a download each block and section. A missing or corrupt object fails a read; it
+//!   is never skipped.
+//! - Every request has a deadline. A missing bucket is a failed request, not a missing object. Before a commit, a store
+//!   in a directory must show an older object next to the new ones, because the directory under a lost mount accepts
+//!   writes too.
+//! - A block is charged to the cache from before its download until the last response drops it (`cache/blocks.rs`).
+//!   Readers wait for budget in order and share downloads. Read-ahead pins at most half of the blocks, and does not
+//!   start while a reader waits.
+//! - A test passes keys and an endpoint on 127.0.0.1 to every client; without keys, the client contacts a cloud's
+//!   metadata address.
 //! - Every downloaded byte is verified by a checksum before it is used, and no decoder trusts a length.
-//! - A read never skips records. If an object is missing or corrupt, the read fails.
-//! - A block is charged to the cache from before its download until the last reference to its bytes is dropped.
-//! - Every request has a deadline. IO runs on the store's runtime, so futures may be awaited on any other.
 
 #![warn(missing_docs)]
 

@@ -1,8 +1,8 @@
 //! The admin library: what the commands, the console and `top` know about a cluster.
 //!
-//! It is an ordinary Kafka client that prints nothing and returns serializable values. Its futures are `Send`. Requests
-//! are batched for each broker and sent to all brokers concurrently. An `Err` means that nothing could be learned. What
-//! a dead broker, a missing permission or Apache Kafka leaves unknown is `None`, and the result's `unknown` says why.
+//! It is an ordinary Kafka client that prints nothing and returns serializable values. It uses the connections of the
+//! commands (`client`). Its futures are `Send`. An `Err` means that nothing could be learned. What a dead broker, a
+//! missing permission or Apache Kafka leaves unknown is `None`, and the result's `unknown` says why.
 //!
 //! | call | result |
 //! |---|---|
@@ -22,6 +22,14 @@
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
 //! | `records::read(&client, topic, &scan)`, `records::produce(&client, topic, &record)` | a `Page` of records; the new offset |
+//!
+//! - Requests are batched for each broker and sent concurrently. A broker that times out is skipped for the rest of the
+//!   call, and the result lists what is unknown and why (`admin/survey.rs`). Requests for the controller have their own
+//!   connections, because without one they stay in flight.
+//! - Lag in seconds is a bisection with ListOffsets for all groups at once, so it reads no records
+//!   (`admin/groups/age.rs`).
+//! - Health, rates and the doctor's checks are pure functions of gathered facts (`admin/health.rs`, `admin/rates.rs`,
+//!   `admin/doctor/`).
 
 pub(crate) mod clients;
 pub(crate) mod disks;

@@ -8,6 +8,9 @@
 //! requests), [`load`] (the event loop), [`produce`], [`consume`], [`share`], [`latency`], [`connect`], [`start`], then [`limit`] and
 //! [`sendfile`]: small programs that do only the unavoidable part of a broker's work. Results take this way: [`phase`] (progress and
 //! samples), [`timeline`], [`reporter`], and then [`report`] (table and JSON) or [`html`].
+//!
+//! A load thread only counts and appends samples (`bench/phase.rs`). Other threads draw the progress bar and build the
+//! timeline, which has at most 200 intervals (`bench/timeline.rs`).
 
 mod args;
 mod batch;

@@ -1,8 +1,22 @@
 //! `jackdaw console`: a web console for any Kafka cluster.
 //!
-//! The console is an ordinary client. A request passes `server` (limits on connections), `gate` (`origin` checks, the
-//! session, response headers) and then a handler in `pages`, which reads the cluster with the `viewer`'s credentials and
-//! renders a template from `tools/templates`.
+//! The console is an ordinary client with an HTTP server (axum), and reads the cluster through `admin`. A request
+//! passes `server` (limits on connections), `gate` (`origin` checks, the session, response headers) and then a handler
+//! in `pages`, which reads the cluster with the `viewer`'s credentials and renders an askama template from
+//! `tools/templates` on the server. The scripts in `tools/assets` only fetch those pages again and draw the charts;
+//! there is no build step.
+//!
+//! # Invariants
+//!
+//! - Every request passes `console/gate.rs`: Host and Origin checks, the session, `--read-only`, a time limit, and the
+//!   response's security headers.
+//! - Connections, cached results and history belong to one set of credentials (`console/viewer.rs`). Nothing is read
+//!   while the console is unused.
+//! - A GET creates no topic and joins no group.
+//! - All HTML passes `visit::html`. Templates escape every value, and use `|safe` only for other templates and for
+//!   `editable`, which escapes form values itself. Scripts never build markup from strings.
+//! - In a broker, the console has its own runtime, connects through a listener, and is never given the broker's
+//!   credentials (`console/embedded.rs`).
 
 mod access;
 mod assets;

@@ -2,6 +2,10 @@
 //!
 //! Each node is a `jackdaw serve` process (`nodes`) with its data in a temporary directory (`scratch`). This process
 //! serves the console, and runs the user's command (`child`).
+//!
+//! A node has a process group of its own, so that Ctrl-C reaches only the user's command. `dev` reserves all ports
+//! first, because voters must know each other's. A node exits when its standard input closes, so none outlives a killed
+//! `dev`.
 
 mod child;
 mod nodes;

@@ -2,6 +2,17 @@
 //!
 //! `change` has the commands that change a mirror, `describe` those that show it, and `source` those that connect to the
 //! source themselves.
+//!
+//! `tools/src/admin/mirrors.rs` takes the states from the broker with the latest metadata, and the progress from each
+//! leader. A command sends its change with `validate_only` to show the effect (`tools/src/mirror/change.rs`). `verify`
+//! and the copies of ACLs and quotas run in the command, as a client of both clusters; the comparison is pure
+//! (`admin/mirrors/compare.rs`).
+//!
+//! - A sum of lags is unknown unless every partition has reported one.
+//! - `promote` is not sent while the source's high watermarks grow: a mirror that keeps up has no lag between two
+//!   records of a running producer.
+//! - A confirmed `rewind` names the topics that it showed, so it deletes nothing of a topic that failed after the
+//!   prompt.
 
 mod change;
 mod describe;

@@ -1,7 +1,8 @@
 //! `jackdaw top`: a live view of brokers, topics, groups and clients.
 //!
 //! [`source`] turns the results of the admin library into a [`snapshot`] of four [`sheet`]s. [`state`] and [`draw`] are
-//! pure, and [`screen`] connects them with the terminal.
+//! pure, and [`screen`] connects them with the terminal. The admin library is polled in a task, so keys never wait for
+//! the cluster.
 
 mod draw;
 mod screen;

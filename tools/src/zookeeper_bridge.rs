@@ -1,8 +1,15 @@
 //! `jackdaw zookeeper-bridge`: publishes a cluster's metadata in ZooKeeper, for clients that discover brokers there.
 //!
-//! Each round compares a `view` of the cluster with a copy of the ZooKeeper `tree`. Pure code decides whether this
-//! bridge may write (`ownership`), what Kafka's tools have requested (`requests`) and which writes are due (`plan`),
-//! in the formats of `znodes`. `poller`, `admin` and `session` do the IO.
+//! The bridge is a client, and the broker knows nothing of it (`docs/zookeeper-bridge.md`). Each round compares a
+//! `view` of the cluster with a watched copy of the ZooKeeper `tree`. Pure code decides whether this bridge may write
+//! (`ownership`), what Kafka's tools have requested (`requests`) and which writes are due (`plan`), in the formats of
+//! `znodes`. `poller`, `admin` and `session` do the IO.
+//!
+//! # Invariants
+//!
+//! - The active bridge holds `/controller`, and each of its transactions checks the version of `/controller_epoch`.
+//! - A topic's `partitions` znode holds the topic id. A topic without that znode is a request; a topic with it is never
+//!   created in the cluster.
 
 mod admin;
 mod ownership;

@@ -3,8 +3,8 @@
 //! This crate has no async code, so it compiles quickly and its tests need no runtime. The second layer may import the
 //! first, and not the reverse.
 //!
-//! 1. [`limits`], [`budget`], [`clock`], [`latency`], [`config`], [`metadata`], [`TopicPartition`], and the state machines [`group`], [`txn`],
-//!    [`fetch`], [`mirroring`] and [`quota`]
+//! 1. [`limits`], [`budget`], [`clock`], [`latency`], [`config`], [`metadata`], [`TopicPartition`], and the state
+//!    machines [`group`], [`txn`], [`share`], [`fetch`], [`mirroring`] and [`quota`]
 //! 2. [`controller`]: the active controller's decisions about the metadata
 //!
 //! Only [`config`] opens a file, and only [`clock`] reads the time.

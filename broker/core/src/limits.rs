@@ -1,4 +1,79 @@
-//! Bounds that no setting gives, with the relations between them. A bound that only one file needs may stand in that file.
+//! Bounds that no setting gives, with the relations between them. A bound that only one file needs may be in that file.
+//!
+//! The two lists below have the bounds of all the broker's memory, wherever they are defined. `docs/settings.md` has
+//! the defaults of the settings, and the errors.
+//!
+//! # Queues and buffers
+//!
+//! - **A frame**: `socket.request.max.bytes`; its memory is reserved in steps, as bytes arrive.
+//! - **Frames larger than a read buffer, all connections**: `queued.max.request.bytes`, else 512 MiB, and one frame
+//!   beyond it (`broker/src/net/request_budget.rs`). A connection that gets no budget is not read until some is free;
+//!   its responses are still sent.
+//! - **Read buffers**: 128 KiB, larger only for a larger frame; 4 MiB of idle ones for every two cores; an idle
+//!   connection holds none.
+//! - **Keys of all compactions**: `log.cleaner.dedupe.buffer.size`, 24 bytes a key, and 1/64 of it for the bits;
+//!   allocated as the dirty part needs it, and held while there is work.
+//! - **A batch's records during validation or lookup**: 64 KiB; lz4: a block, at most 4 MiB; batches that need more
+//!   than 8 MiB: one at a time.
+//! - **A batch or message set during conversion**: 4 MiB decompressed; up to 128 MiB one at a time.
+//! - **Down-converted responses**: 8 MiB of records each, built on half of the cores; they wait while unread responses
+//!   exceed `admin.response.max.bytes`.
+//! - **Requests in flight on one connection**: 256; beyond that it is not read, and TCP holds the client back.
+//! - **Responses queued on one connection, including waiting requests**: 4 MiB; records are slices of maps and do not
+//!   count.
+//! - **One response**: an item that a request repeats is described once (`broker/src/api/shared/response_budget.rs`);
+//!   error messages: 1 MiB; lists and descriptions: `admin.response.max.bytes`. Metadata is bounded only by the topics
+//!   that exist, because clients take a missing topic for a deleted one.
+//! - **Unread responses above 1 MiB, all connections**: counted in `broker/src/net/unsent.rs`; a list that would take
+//!   them above twice `admin.response.max.bytes` is rejected, and a Metadata response waits.
+//! - **Cached topics of Metadata responses**: 64 MiB, allocated as clients request 32 partitions or more; the least
+//!   recently used encoding is evicted.
+//! - **A pause within a frame larger than a read buffer; a peer that does not read**: 60 s, then the connection is
+//!   closed.
+//! - **A connection that the broker closes**: 2 s for the responses to completed requests.
+//! - **Connections**: `max.connections`, `max.connections.per.ip`, `connections.max.idle.ms`; nodes of the cluster are
+//!   exempt on their own listeners.
+//! - **Maps of segments**: half of `vm.max_map_count` for all directories, at most 16,384 for each. Once a second,
+//!   those of which more than about 4 MiB were read are unmapped, which frees their page tables.
+//! - **Tiered reads**: `remote.log.cache.bytes`: three quarters for blocks, one for manifests and indexes; a larger
+//!   batch is cached alone; 32 downloads in flight.
+//! - **Tiered uploads**: 64 MiB of parts for all partitions, and one batch and 64 KiB for each upload.
+//! - **Open segment files**: half of the process's limit for all directories; the least recently used are evicted, and
+//!   after a minute or two all unused ones.
+//! - **Indexes of an active segment**: 8 bytes for each `index.interval.bytes`, and about 1 for the time index: 2.3 MiB
+//!   for each GiB by default.
+//! - **Aborted transactions of a log**: 32 bytes each for the active segment, so at most about a fifth of
+//!   `segment.bytes`; none for sealed segments, whose `.txnindex` is validated once and then searched in place.
+//! - **Concurrent cold reads; concurrent flushes**: 8 for each log directory, 2 of them reserved for followers; 8 for
+//!   each log directory.
+//! - **Responses from the source of a mirror**: two for each fetcher, of 1 MiB or one batch each; larger ones share 64
+//!   MiB.
+//! - **Fetch sets retained without a session**: 500,000 partitions, 50,000 for each connection; released after a minute
+//!   without a request. A set of mostly rejected partitions is not retained.
+//! - **The journal of a directory**: `log.journal.max.bytes` on disk, 4 MiB for a frame in memory; half of the open
+//!   segment files.
+//!
+//! # State that clients create
+//!
+//! - **Groups and offsets; members with their metadata and assignments, offsets of open transactions**: three quarters;
+//!   one quarter of `group.state.max.bytes` (`broker/core/src/budget.rs`, `group/footprint.rs`). One commit writes at
+//!   most 32 MiB.
+//! - **Share partitions at the share coordinator**: the three quarters of `group.state.max.bytes` that offsets use.
+//!   Writes that keep at most 16 state batches are always accepted.
+//! - **Transactional ids; partitions of open transactions**: three quarters; one quarter of
+//!   `transaction.state.max.bytes`. New ids evict the oldest idle ones (`txn/shard/eviction.rs`).
+//! - **Producers of all logs**: `producer.state.max.bytes`; idle ones are evicted once a second, and leaders reject new
+//!   ones while the rest fills it (`broker/src/tasks/producer_expiry/eviction.rs`).
+//! - **ACLs, SCRAM credentials, quotas, delegation tokens, client metrics subscriptions, mirrors, configs of topics,
+//!   brokers and groups**: `metadata.max.bytes.per.type` each, checked by the active controller (`metadata/growth.rs`).
+//! - **Topics and partitions**: `max.partitions.per.broker`, checked in the same place.
+//! - **Fetch sessions**: `max.incremental.fetch.session.cache.slots`; 500,000 partitions in all, with names of at most
+//!   249 bytes.
+//! - **Partitions that connections keep between fetches without a session**: another 500,000.
+//! - **Share sessions; share partitions on their leader**: `group.share.max.share.sessions`, with 500,000 partitions in
+//!   all; 100,000, each with at most one range for each offset of its window.
+//! - **Quota meters**: 10,000 for each quota, with 256 bytes of each name; further clients share one.
+//! - **Log directories requested for partitions that do not exist**: 10,000, with names of at most 249 bytes.
 
 use std::time::Duration;
 

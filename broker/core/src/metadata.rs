@@ -8,6 +8,19 @@
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
 //! earlier releases cannot read), `growth` (limits on what clients can add), `footprint` (the sizes that those limits
 //! count), `persistent_map` (the map type of everything that clients can add, other than topics).
+//!
+//! # Invariants
+//!
+//! - **A change costs what it changes.** Whatever clients can add is in persistent maps (`imbl`,
+//!   `metadata/persistent_map.rs`), so an image shares its memory with the next one. The ACL index and the totals for
+//!   the memory limits change with each record; quota rules follow the difference between two images. Applying a record
+//!   scans all topics only for a broker's state, or for the cluster's `min.insync.replicas`.
+//! - **A new feature is off until a record enables it** (`controller/features.rs`). The active controller writes that
+//!   record with the registration or the periodic check that finds support on every node. Nodes report one number,
+//!   their generation (`metadata/record_versions.rs`). A broker below the highest generation ever written cannot
+//!   register.
+//! - **One record fences or unfences a broker.** Every node that applies it computes the new leaders itself
+//!   (`metadata/brokers.rs`, `metadata/election.rs`).
 
 pub mod access;
 pub(crate) mod brokers;

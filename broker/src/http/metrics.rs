@@ -1,14 +1,25 @@
 //! The metrics that are read at scrape time, and the list of all parts that add metrics.
 //!
 //! A scrape takes no lock that is held during disk IO. What may wait for a disk or for another node is read in the
-//! background (`sampler`, `probe`), and only when a scrape begins.
+//! background (`sampler`, `probe`), one reading at a time, and only when a scrape begins.
 //!
-//! - `partitions`, `controller`, `quorum`: the metadata and the local replicas. Each value is reported by one node, so
-//!   that sums over all nodes are right.
+//! - `partitions`, `controller`, `quorum`: the metadata and the local replicas.
 //! - `lag` reads the groups and their lag, and `groups` renders them. `mirrors`: the state and lag of mirrors.
 //! - `tiering`: the sizes and upload lag of tiered partitions, and the requests to the object store.
 //! - `disks`: log directories and corruption. `node`: the cleaner, quotas, connections and certificates. `process`: CPU,
 //!   memory and descriptors.
+//!
+//! The metrics listener (`http/server.rs`) has its own runtime, and serves from before the log directories are opened
+//! until they are closed. This module calls each part, which writes its metrics straight into the response
+//! (`metrics/scrape.rs`).
+//!
+//! # Invariants
+//!
+//! - One node reports each value of the cluster: a partition's leader, a group's coordinator, or the active controller.
+//!   So sums over all nodes are right. An unknown value has no series.
+//! - A coordinator gets high watermarks and the timestamps of unread records from the leaders, with a tagged field in
+//!   ListOffsets (`replication/leader_offsets.rs`). It keeps a timestamp while the group stays at that offset, so an
+//!   idle log is read once.
 
 mod controller;
 mod disks;

@@ -6,6 +6,27 @@
 //! - `groups`: the source's groups and their offsets.
 //! - `offsets`: the ends of its partitions.
 //! - `error`: why a call failed.
+//!
+//! The client is built on `peer`. The active controller polls the source each second (`mirror/poller.rs`), less often
+//! for a large one. Each broker copies the offsets of the groups that it coordinates each second (`mirror/offsets.rs`,
+//! `broker/core/src/group/shard/mirrored.rs`). The broker that receives `promote` compares the ends of both clusters'
+//! logs, has every coordinator copy offsets once more, forwards the request, and reads the source's ends again
+//! (`mirror/promotion.rs`).
+//!
+//! # Invariants
+//!
+//! - A request is sent only on a TCP connection that has reported the mirror's source cluster id, and after the
+//!   source's throttle time.
+//! - A mirror needs only a consumer's permissions. A topic whose settings it may not read is created with unlimited
+//!   retention.
+//! - A group that the source denies is skipped if only a wildcard selects it. If the mirror names it, it prevents a
+//!   promotion.
+//! - A mirror's client properties name no file of a broker.
+//! - A topic counts as deleted only if the source reports it as unknown by name; an error or a missing permission does
+//!   not count.
+//! - A copied offset is not above the local high watermark, and is stored only while the topic is `mirroring` and has
+//!   its source id. It replaces a local commit only after the source's offset has changed and passed it, or if that
+//!   commit predates a failback or rewind.
 
 mod connection;
 mod error;

@@ -2,6 +2,30 @@
 //!
 //! While the directory is fast, appends run on the request workers. All other work awaits a permit of the directory and then
 //! runs off the workers. So the requests that wait for a slow disk hold no thread.
+//!
+//! # Where work runs
+//!
+//! - An append to a fast directory: on the request worker. Threads for each directory: about half of the workers.
+//! - An append after one that took 20 ms, to a log whose lock is held that long, or with a sync for `flush.messages`:
+//!   awaits a permit on its own task; its connection handles no request meanwhile (`api/produce/deferred.rs`). Threads
+//!   for each directory: 32; one for each log, except with `flush.messages`.
+//! - Lookups by time, DeleteRecords, segment maintenance: await a permit. Threads for each directory: 8.
+//! - Markers, DescribeLogDirs, and requests to a coordinator whose append is slow: wait off the workers; further ones
+//!   get a retriable error. Threads for each directory: 32.
+//!
+//! # Invariants
+//!
+//! - A queued batch whose request has timed out by its turn gets REQUEST_TIMED_OUT and is not appended. The exception
+//!   is acks=0.
+//! - One worker always stays out of appends, and a watchdog wakes it if a write hangs (`partition/workers.rs`). The
+//!   hung write keeps its own worker, and with it the last task that its connection woke, which tokio lets no other
+//!   worker take.
+//! - A directory whose operation hangs (`partition/hang_watch.rs`) is reported as offline by the heartbeat task
+//!   (`control_plane/lifecycle/stalls.rs`), until the disk responds.
+//! - Heartbeats and the controller's liveness checks have their own runtime (`cluster/dedicated_runtime.rs`), and
+//!   heartbeats their own connection.
+//! - Log directories are opened, recovered and closed in parallel (`topics/log_dirs.rs`). Client ports are bound first,
+//!   and listen once the broker has registered.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};

@@ -2,6 +2,22 @@
 //!
 //! The thread that publishes metadata only records the head. Steps wait for a disk or the object store, so a task runs them
 //! (`replication/tiered.rs`). A new leader whose log lacks tiered records has no role until its steps are done.
+//!
+//! A log has a *log start offset* and a *local start offset*; the records between them are only in the store. While
+//! they differ, the file `local-start` (`storage/src/local_start.rs`) keeps recovery from raising the first to the
+//! second, and has the epochs and producers of the deleted segments.
+//!
+//! # Invariants
+//!
+//! - A read below the local start offset fails with `NotLocal`; it never skips ahead. Leader epochs cover both tiers.
+//! - Each replica deletes a local segment only below its high watermark and the committed tiered end, and only after
+//!   `local-start` is durable.
+//! - A follower that gets OFFSET_MOVED_TO_TIERED_STORAGE drops its log and continues at the tiered end, with the epochs
+//!   and producers of the last object.
+//! - A new leader whose log ends below the tiered end, or has another leader epoch there (`partition/head_check.rs`),
+//!   does the same before it serves. It also writes the lost markers of tiered transactions. Only these cases need the
+//!   store; a clean election does not.
+//! - A replica whose head is empty has no remote part: its log start offset rises to its local start offset.
 
 use std::sync::Arc;
 use std::time::Duration;

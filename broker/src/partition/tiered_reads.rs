@@ -1,6 +1,20 @@
 //! Reads the records that only the object store has: those from the log start offset to the local start offset.
 //!
 //! The functions here wait for the store. Fetches, which must not, use [`download`].
+//!
+//! A read below the local start offset is marked as remote (`partition/read.rs`). Fetch and ShareFetch then take its
+//! records from the block cache, or start a download that wakes them (`partition/tiered_reads/download.rs`). Lookups by
+//! time search the local segments and then the store.
+//!
+//! # Invariants
+//!
+//! - No round of a fetch waits for the store. A download extends a wait without records by at most
+//!   `remote.fetch.max.wait.ms`.
+//! - Only the log start offset and the log end offset make an offset out of range. Every failure of the store is
+//!   retriable, and does not end a fetch's wait, because clients repeat a failed fetch at once.
+//! - Records and their aborted transactions come from the same tier.
+//! - One fetch takes about a quarter of the cache at most, and a session holds downloaded records for at most two
+//!   seconds. So one client that stops reading cannot exhaust the cache.
 
 pub(crate) mod download;
 

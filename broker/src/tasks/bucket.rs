@@ -1,5 +1,24 @@
-//! Keeps the bucket of tiered storage ready for a restore. The active controller uploads checkpoints of the metadata and
-//! checks that the cluster still owns the bucket; `offsets` uploads group offsets, and `sweeper` deletes garbage.
+//! Keeps the bucket of tiered storage ready for a restore. The active controller uploads checkpoints of the metadata
+//! and checks that the cluster still owns the bucket; `offsets` uploads the offsets of each group coordinator, and
+//! `sweeper` deletes garbage.
+//!
+//! `jackdaw cluster restore` creates the next *owner* number in the store (`tiered/src/owner.rs`), turns the newest
+//! checkpoint into records (`broker/core/src/controller/restore.rs`), and writes them as an import does. All restored
+//! replicas are empty, so each leader restarts at its tiered end.
+//!
+//! # Invariants
+//!
+//! - Only the sweeper deletes objects (`tiered/src/sweep.rs`). An object is garbage if no head refers to it and no
+//!   commit can any more: its generation is used, its leader epoch or owner is over, or its topic is deleted. That
+//!   stays true, however late a deposed controller acts.
+//! - A topic counts as deleted only if it was listed in the store before a majority confirmed the metadata that lacks
+//!   it.
+//! - Garbage is deleted after a checkpoint without it is stored, after the older checkpoints, and after a check that
+//!   follows that upload has found no later owner. A restore reads its checkpoint after it has created its owner. So it
+//!   never selects objects that the old cluster deletes.
+//! - An owner is a number and a random token, so an empty cluster with the same id is fenced too, and so is a recovered
+//!   quorum. No head changes while the metadata says so.
+//! - A checkpoint contains no password, key or token (`broker/core/src/metadata/checkpoint.rs`).
 
 mod offsets;
 mod sweeper;

@@ -3,6 +3,22 @@
 //! Every `remote.log.manager.task.interval.ms`, `storage` names the logs with something to upload; idle ones cost nothing.
 //! Each of those partitions gets a task (`partition`) that runs until it has caught up. Their commits share requests to the
 //! controller.
+//!
+//! A leader uploads rolled segments below the last stable offset, then a manifest, and then proposes the new head with
+//! AdvanceTieredHeads. `broker/core/src/controller/tiered.rs` decides. The leader also applies `retention.ms`,
+//! `retention.bytes` and holds to both tiers (`tasks/retention/tiered.rs`), by the rules of a local log.
+//!
+//! # Invariants
+//!
+//! - An upload counts only if it comes from the current leader epoch, has the next generation, and begins at the tiered
+//!   end. So objects have no gaps or overlaps, and a deposed leader leaves only garbage. Repeating a proposal is
+//!   harmless.
+//! - A generation is never reused. Disabling tiering, and the expiry of the last object, empty the head in a new one.
+//! - Retention and DeleteRecords commit the log start offset to the head before any replica deletes records. Leaders
+//!   delete no objects.
+//! - Retention counts only committed objects and the local bytes after them. It deletes records that are not uploaded
+//!   only with `remote.log.copy.disable`.
+//! - Local retention never waits for the store. Compacted, internal and mirror topics are not tiered.
 
 mod partition;
 

@@ -1,8 +1,10 @@
 //! Checks a history for anomalies. A history records what the clients of a log did and observed while faults were injected.
 //!
-//! A history is text with one JSON object per line ([`entry::Entry`]; tools/checker/HISTORY.md describes the format). [`read`] packs
-//! it into a [`History`], and [`check`] returns a [`Report`] on that. This crate does not connect to a broker, read a clock or open a
-//! file, and nothing in it is specific to Jackdaw: it also checks histories of Apache Kafka.
+//! A history is text with one JSON object per line ([`entry::Entry`]; tools/checker/HISTORY.md describes the format).
+//! [`read`] packs it into a [`History`], and [`check`] returns a [`Report`] on that. This crate does not connect to a
+//! broker, read a clock or open a file, and nothing in it is specific to Jackdaw: it also checks histories of Apache
+//! Kafka. It has no task and shares no code with the broker; `tests/cargo/tidy` checks this. `jackdaw chaos check` is
+//! its command.
 //!
 //! The definitions are those of Jepsen's Kafka workload (`jepsen.tests.kafka`, restated at each check), plus a few that are marked
 //! as ours. Anomalies that Kafka's guarantees allow are reported but do not fail a history: see [`Weight`].
@@ -11,8 +13,9 @@
 //! to 100 for each distinct record and about 150 for each operation in the dependency graph. Measured: a million operations, which
 //! sent and polled a million records, took 417 MiB at the peak. Only one line of the text is held at a time.
 //!
-//! Reading order: `entry` (one line), `read` (the parser), `history`, `quiet_periods` (the time without faults), `versions` (the
-//! version order of each log), `anomalies` (one file for each family), `exercised` (which checks had input), `report` and `render`.
+//! Reading order: `entry` (one line), `read` (the parser), `history`, `quiet_periods` (the time without faults),
+//! `versions` (the version order of each log: the value at each offset, as far as any client saw it), `anomalies` (one
+//! file for each family), `exercised` (which checks had input), `report` and `render`.
 
 mod anomalies;
 pub mod entry;

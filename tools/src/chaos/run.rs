@@ -8,6 +8,10 @@
 //! 4. `workloads`: the clients, and the history that they record.
 //! 5. `faults`: the schedule, and how each fault is injected, verified and healed. `admin` sends the admin requests for this.
 //! 6. `report`: the replica comparison, the availability timeline and the verdict.
+//!
+//! With `--tiered`, the store is a mock in the harness, which each node reaches on its own 127.0.0.1. The final check
+//! of the bucket is that of `log verify --remote` (`tools/src/log/bucket.rs`): it judges by the newest checkpoint, as a
+//! restore does.
 
 mod admin;
 mod environment;

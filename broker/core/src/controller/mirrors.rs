@@ -6,6 +6,34 @@
 //! - `reports`: what partition leaders and the poller observe.
 //! - `lineage`: the ids and leader epochs that relate a mirror topic to its source.
 //! - `plan`: the records of a decision, and its effect on each topic.
+//!
+//! # States
+//!
+//! The active controller calls these functions for AlterMirror requests, for polls of the source, and for the reports
+//! of partition leaders. `broker/src/topics/mirrors.rs` commits their plans.
+//!
+//! | state | entered by | the leaders |
+//! |---|---|---|
+//! | `mirroring` | creation, failback, `resume`, the end of a rewind | fetch |
+//! | `paused`, `failed` | `pause`; a problem that needs an operator | wait |
+//! | `rewinding` | `rewind` | truncate what the source lacks, and report |
+//! | `stopping` | `promote`, `failover` | abort open transactions, append the reset batch, and report |
+//! | `stopped` | the last of those reports | accept writes |
+//!
+//! # Invariants
+//!
+//! - Every change of state raises the topic's leader epochs, so logs reject late appends and the controller ignores
+//!   late reports.
+//! - The local leader epoch stays tens of thousands above the source's (`controller/mirrors/lineage.rs`), and batches
+//!   keep the source's. So the two clusters never write in the same epoch, and the usual search by epoch finds where
+//!   their logs diverge.
+//! - A mirror topic has a new id, which shares its first ten bytes with the source's. Failback adopts only topics with
+//!   such ids.
+//! - Only `rewind` discards diverged records. A topic that must be copied again is recreated, so no replica keeps its
+//!   old log.
+//! - The first mirror moves the producer ids to a random base above 2^44, and brokers drop their blocks.
+//! - The source is never contacted under the command lock, and `pause`, `failover` and `delete` do not need it.
+//! - Stored credentials go only to the bootstrap servers that they were sent with, and to the brokers that those name.
 
 mod definition;
 mod error;
