@@ -44,7 +44,7 @@ impl Map {
         // other brokers. Bytes above the published end do change, and no slice covers them. The one exception is a failed map, whose
         // bytes become zeros: its readers index with bounds checks, and discard what they have read (`faults`).
         let map = unsafe { MmapOptions::new().len(len).map(file.as_file())? };
-        let listed = Listed::new(&map, file, disk)?;
+        let listed = Listed::new(&map, file.as_file(), file.path(), disk)?;
         Ok(Map(Arc::new(Inner { _listed: listed, mmap: map })))
     }
 

@@ -7,8 +7,7 @@ use std::os::fd::AsFd;
 
 use rustix::io::Errno;
 
-use super::map::faults::is_unreadable;
-use super::map::list::{self, MappedFile};
+use super::map::list::{self, MappedFile, is_unreadable};
 
 /// The mapped file that `bytes` lie in, opened for this once, and where in it they begin. `None` if they are of no map, or if the
 /// file has lost its name.

@@ -19,7 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rustix::io::Errno;
 
-use super::list::{FAILED_MAPS, FAILURES, file_of, report_failures};
+use super::list::{Directory, FAILED_MAPS, FAILURES, file_of, is_unreadable, report_failures};
 use super::touch_pages;
 use crate::disk::Disk;
 use crate::error::StorageError;
@@ -148,11 +148,10 @@ fn find_unreadable(slices: &[IoSlice<'_>]) -> Result<(), StorageError> {
     })
 }
 
-/// Whether a read failed because of the device or the file system, and not because of the process or a socket.
-pub(crate) fn is_unreadable(error: &io::Error) -> bool {
-    // ext4 and XFS report corrupt metadata as EBADMSG and EUCLEAN; XFS passes on the block layer's ENODATA and EREMOTEIO.
-    let errors = [Errno::IO, Errno::BADMSG, Errno::UCLEAN, Errno::NODATA, Errno::REMOTEIO, Errno::STALE];
-    Errno::from_io_error(error).is_some_and(|errno| errors.contains(&errno))
+impl Directory for Disk {
+    fn fail(&self, error: &StorageError) {
+        self.take_offline(error);
+    }
 }
 
 impl Disk {

@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError, Weak};
 use std::time::Duration;
 
-use crate::disk::{DataFile, Disk};
+use rustix::io::Errno;
+
 use crate::error::StorageError;
 
 type Maps = BTreeMap<usize, MappedFile>;
@@ -29,12 +30,25 @@ static REPORTED: AtomicUsize = AtomicUsize::new(0);
 const LOCK_ATTEMPTS: u32 = 100_000;
 const LOCK_INTERVAL: Duration = Duration::from_micros(100);
 
+/// The log directory of a mapped file.
+pub(super) trait Directory: Send + Sync {
+    /// Takes it offline.
+    fn fail(&self, error: &StorageError);
+}
+
+/// Whether a read failed because of the device or the file system, and not because of the process or a socket.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    // ext4 and XFS report corrupt metadata as EBADMSG and EUCLEAN; XFS passes on the block layer's ENODATA and EREMOTEIO.
+    let errors = [Errno::IO, Errno::BADMSG, Errno::UCLEAN, Errno::NODATA, Errno::REMOTEIO, Errno::STALE];
+    Errno::from_io_error(error).is_some_and(|errno| errors.contains(&errno))
+}
+
 #[derive(Clone)]
 pub(crate) struct MappedFile {
     len: usize,
     pub(crate) path: Arc<Path>,
     pub(crate) inode: (u64, u64),
-    disk: Weak<Disk>,
+    disk: Weak<dyn Directory>,
     pub(super) has_failed: bool,
 }
 
@@ -43,7 +57,7 @@ impl MappedFile {
     pub(crate) fn take_offline(&self, cause: io::Error) -> StorageError {
         let error = StorageError::io("read", &self.path, cause);
         if let Some(disk) = self.disk.upgrade() {
-            disk.take_offline(&error);
+            disk.fail(&error);
         }
         error
     }
@@ -58,8 +72,8 @@ impl MappedFile {
 pub(super) struct Listed(usize);
 
 impl Listed {
-    pub(super) fn new(map: &[u8], file: &DataFile, disk: Weak<Disk>) -> io::Result<Listed> {
-        let (path, inode) = (Arc::clone(file.path()), inode_of(file.as_file())?);
+    pub(super) fn new(map: &[u8], file: &File, path: &Arc<Path>, disk: Weak<dyn Directory>) -> io::Result<Listed> {
+        let (path, inode) = (Arc::clone(path), inode_of(file)?);
         let start = map.as_ptr().addr();
         maps().insert(start, MappedFile { len: map.len(), path, inode, disk, has_failed: false });
         Ok(Listed(start))
