@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-mod hang;
-
 use std::io::{Error, ErrorKind};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -16,6 +14,7 @@ use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::messages::{Decodable, StrBytes, TopicName};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, Operation, Origin};
+use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
 
 use crate::api::{ConnectionInfo, Context, Handler, Reply, Serving};
@@ -23,7 +22,7 @@ use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::partition::{Flusher, Partition};
 use crate::start::Running;
-pub(crate) use hang::Hang;
+use crate::topics::log_dirs::tests::inject;
 
 /// A broker on a directory of its own.
 pub(crate) struct TestBroker {
@@ -206,4 +205,57 @@ pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
         }
     };
     assert!(tokio::time::timeout(Duration::from_secs(20), waiting).await.is_ok(), "{what}");
+}
+
+/// A disk on which chosen operations hang. Dropping it resumes the operations, so that a failed test ends.
+pub(crate) struct Hang(Arc<(Mutex<HangState>, Condvar)>);
+
+#[derive(Default)]
+struct HangState {
+    /// The operation that hangs, and a part of its path.
+    rule: Option<(Operation, String)>,
+    hanging: usize,
+}
+
+impl Hang {
+    /// For the log directories that are opened below `root` from now on.
+    fn below(root: &Path) -> Hang {
+        let shared = Arc::<(Mutex<HangState>, Condvar)>::default();
+        let hang = Hang(shared.clone());
+        let before = move |operation: Operation, path: &Path| -> std::io::Result<()> {
+            let matches = |(wanted, part): &(Operation, String)| {
+                *wanted == operation && path.to_string_lossy().contains(part.as_str())
+            };
+            let mut state = shared.0.lock();
+            while state.rule.as_ref().is_some_and(matches) {
+                state.hanging += 1;
+                shared.1.wait(&mut state);
+                state.hanging -= 1;
+            }
+            Ok(())
+        };
+        inject(root, Arc::new(before));
+        hang
+    }
+
+    /// From now on, this operation hangs on paths that contain `part`.
+    pub(crate) fn begin(&self, operation: Operation, part: &str) {
+        self.0.0.lock().rule = Some((operation, part.to_owned()));
+    }
+
+    /// Returns when an operation hangs.
+    pub(crate) async fn reached(&self) {
+        until("an operation hangs", || self.0.0.lock().hanging > 0).await;
+    }
+
+    pub(crate) fn resume(&self) {
+        self.0.0.lock().rule = None;
+        self.0.1.notify_all();
+    }
+}
+
+impl Drop for Hang {
+    fn drop(&mut self) {
+        self.resume();
+    }
 }

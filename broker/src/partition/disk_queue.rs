@@ -22,6 +22,10 @@
 //!   worker take.
 //! - A directory whose operation hangs (`partition/hang_watch.rs`) is reported as offline by the heartbeat task
 //!   (`control_plane/lifecycle/stalls.rs`), until the disk responds.
+//! - Roles change without a wait for the disk (`partition/role_change.rs`). An append that completes after its leader
+//!   stepped down is rejected.
+//! - The appends that a metadata change causes in coordinators run on a thread for each directory
+//!   (`coordinator/shards/background.rs`). The publisher waits at most 0.5 s for it, and not again until it has caught up.
 //! - Heartbeats and the controller's liveness checks have their own runtime (`cluster/dedicated_runtime.rs`), and
 //!   heartbeats their own connection.
 //! - Log directories are opened, recovered and closed in parallel (`topics/log_dirs.rs`). Client ports are bound first,

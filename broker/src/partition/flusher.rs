@@ -52,7 +52,7 @@ pub struct Flusher {
     dir: Arc<LogDir>,
     clock: Arc<Clock>,
     queue: DiskQueue,
-    pub(super) hang: HangWatch,
+    hang: HangWatch,
     asked: Mutex<Asked>,
     wake: Condvar,
     /// How long it took to make logs durable through the journal.
@@ -96,6 +96,21 @@ impl Flusher {
     /// The directory that these threads sync.
     pub fn dir(&self) -> &Arc<LogDir> {
         &self.dir
+    }
+
+    /// Whether the directory hung at the last check.
+    pub(crate) fn is_hung(&self) -> bool {
+        self.hang.is_hung()
+    }
+
+    /// Whether the directory has neither failed nor hangs.
+    pub(crate) fn is_available(&self) -> bool {
+        self.dir.is_online() && !self.is_hung()
+    }
+
+    /// Updates [`Flusher::is_hung`]. To be called several times within `timeout`. Takes no lock that is held during IO.
+    pub(crate) fn check_for_hang(&self, timeout: Duration) {
+        self.hang.check(&self.dir, self.clock.monotonic(), timeout);
     }
 
     pub(crate) fn queue(&self) -> &DiskQueue {
