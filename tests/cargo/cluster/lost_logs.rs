@@ -32,9 +32,14 @@ fn cluster_after_a_crash() -> Cluster {
             .filter(|_| cluster.data_dir(3).join("journal-b").exists())
     });
     cluster.stop(2);
-    cluster.wait_leader("orders", 0, |leader| leader == 3);
+    cluster.wait_for("broker 3 to lead", |cluster| (leader(cluster)? == 3).then_some(()));
     cluster.kill(3);
     cluster
+}
+
+/// The leader in the controller's metadata.
+fn leader(cluster: &Cluster) -> Option<i32> {
+    Some(cluster.metadata_of(1, Some("orders"))?.topics.first()?.partitions.first()?.leader_id.0)
 }
 
 fn delete_partition(root: &Path) {
@@ -55,8 +60,7 @@ fn assert_nothing_is_lost(mut cluster: Cluster) {
         let is_alone = |ids: Vec<i32>| ids.contains(&3) && !ids.contains(&2);
         is_alone(cluster.metadata_of(1, None)?.brokers.iter().map(|broker| broker.node_id.0).collect()).then_some(())
     });
-    let leader = cluster.metadata_of(1, Some("orders")).unwrap().topics[0].partitions[0].leader_id.0;
-    assert_eq!(leader, -1, "[DATA_LOSS] a suspect replica leads");
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] a suspect replica leads");
     cluster.start_node(2);
     cluster.wait_isr("orders", 0, &[2, 3]);
     assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");

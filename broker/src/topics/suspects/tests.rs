@@ -63,6 +63,7 @@ impl Node {
 
     fn commit(&self, records: &[Record]) {
         self.topics.change(|_| (records.to_vec(), ())).unwrap();
+        self.topics.hosting.published.wait_for_all_logs(None);
     }
 
     fn register(&self) {
