@@ -195,14 +195,14 @@ fn replicas_agree(seed: u64, without: Without) -> bool {
 
 #[test]
 fn replicas_agree_in_random_histories_and_each_rule_is_needed() {
-    let first_failure = |without| (0..400).find(|seed| !replicas_agree(*seed, without));
-    assert_eq!(first_failure(Without::Nothing), None);
-    for without in [
-        Without::StartingOver,
-        Without::InheritingTheRemovalOffset,
-        Without::WaitingForCopies,
-        Without::CheckingTheCleanedOffset,
+    assert_eq!((0..400).find(|seed| !replicas_agree(*seed, Without::Nothing)), None);
+    // Only one history in 300 needs the inherited offset, so that search begins near one.
+    for (without, first_seed) in [
+        (Without::StartingOver, 0),
+        (Without::InheritingTheRemovalOffset, 740),
+        (Without::WaitingForCopies, 0),
+        (Without::CheckingTheCleanedOffset, 0),
     ] {
-        assert!(first_failure(without).is_some(), "no history needs {without:?}");
+        assert!((first_seed..3000).any(|seed| !replicas_agree(seed, without)), "no history needs {without:?}");
     }
 }
