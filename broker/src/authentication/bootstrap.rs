@@ -8,7 +8,7 @@
 //! - any other user once another controller has accepted its password (`confirm.rs`).
 //!
 //! A salted password cannot be tried, because each node has its own salt. Where controllers use SCRAM, such a user is accepted with
-//! the credential that a controller with metadata reports for it, or as given once no other voter has metadata.
+//! the credential that an up-to-date controller reports for it, or as given once no other voter has metadata.
 
 use std::collections::BTreeMap;
 

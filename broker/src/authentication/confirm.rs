@@ -45,17 +45,17 @@ enum Metadata {
 #[derive(Serialize, Deserialize)]
 struct Users {
     version: u64,
-    /// Empty while this controller's metadata is incomplete.
+    /// Empty until this controller has caught up: its stored metadata may lack the removal of a user.
     credentials: Vec<Option<ScramCredential>>,
 }
 
 /// The response to another controller that requests the credentials of its bootstrap users. `version` is that of the metadata.
 pub(crate) fn users_response(authentication: &Authentication, access: &Access, version: u64, request: &[u8]) -> Bytes {
     let requested: Vec<(String, String)> = serde_json::from_slice(request).unwrap_or_default();
-    let is_complete = authentication.metadata_state() != MetadataState::Missing;
+    let is_current = authentication.metadata_state() == MetadataState::Current;
     let users = authentication.users(access);
     let credential = |(name, mechanism): &(String, String)| users.get(name)?.get(mechanism).cloned();
-    let credentials = requested.iter().take(if is_complete { MOST_USERS } else { 0 }).map(credential).collect();
+    let credentials = requested.iter().take(if is_current { MOST_USERS } else { 0 }).map(credential).collect();
     serde_json::to_vec(&Users { version, credentials }).expect("numbers and strings always serialize").into()
 }
 

@@ -155,8 +155,12 @@ fn controller_with_a_new_disk_accepts_salted_users_only_as_the_cluster_has_them(
     assert!(accepts(&cluster, 3, "node3", "secret3"));
     assert!(!accepts(&cluster, 3, "removed", "old") && !accepts(&cluster, 3, "node1", "secret1"));
 
-    // One of three voters cannot elect a leader, so node 3 gets no metadata.
+    // After a kill, node 1 does not know that the removal was committed.
     cluster.launch(1);
+    cluster
+        .wait_for("node 1 to respond", |cluster| cluster.said(3).contains("controller listener started").then_some(()));
+    assert!(!accepts(&cluster, 3, "removed", "old"));
+    cluster.launch(2);
     cluster.wait_for("the other nodes' users", |cluster| {
         let mut client = Client::try_connect(cluster.controller_address(3))?;
         (log_in(&mut client, &password(Mechanism::ScramSha256, "node2", "secret2")).error_code == 0).then_some(())
