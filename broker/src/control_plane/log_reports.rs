@@ -130,7 +130,7 @@ impl Reporter {
     }
 }
 
-/// The state of this broker's log; none while it is unknown, because the log is being created or a write holds its lock.
+/// The state of this broker's log; none while it is unknown, because the log is being created or synced, or a write holds its lock.
 fn state_of(topic: &Topic, index: i32, was_missing: bool) -> Option<ReplicaState> {
     let partition = match topic.partition(index) {
         Ok(partition) if partition.flusher().dir().is_online() => partition,
@@ -142,6 +142,11 @@ fn state_of(topic: &Topic, index: i32, was_missing: bool) -> Option<ReplicaState
         return None;
     }
     let end_offset = log.log_end_offset();
+    // If it led with unsynced records, a crash would lose them, and the replicas that have them would truncate.
+    if log.quarantine().is_none() && log.durable_offset() < end_offset {
+        partition.ask_for_sync();
+        return None;
+    }
     // Not the latest epoch, in which nothing may have been written.
     let end = LogEnd { last_epoch: log.epoch_at(end_offset - 1).filter(|epoch| *epoch >= 0), end_offset };
     Some(match log.quarantine() {

@@ -259,7 +259,7 @@ impl Partition {
         location.flusher.ask_within(self, &location, within);
     }
 
-    pub(super) fn ask_for_sync(self: &Arc<Self>) {
+    pub(crate) fn ask_for_sync(self: &Arc<Self>) {
         let location = self.location.load_full();
         location.flusher.ask(self, &location);
     }

@@ -68,7 +68,7 @@ pub struct Status {
     pub partition: i32,
     /// When a leader is elected.
     pub policy: Policy,
-    /// The registered replicas, in the order of the assignment.
+    /// The replicas, in the order of the assignment.
     pub replicas: Vec<Replica>,
     /// The active replica with the best log.
     pub best: Option<i32>,
@@ -117,7 +117,7 @@ pub enum OverrideError {
     )]
     NotReported(i32),
     /// The named broker has no replica.
-    #[error("Broker {0} is not a registered replica of the partition.")]
+    #[error("Broker {0} is not a replica of the partition.")]
     NotAReplica(i32),
     /// The named replica cannot serve the partition.
     #[error("Replica {0} cannot lead: {1}.")]
@@ -262,20 +262,20 @@ impl<'a> Case<'a> {
     ) -> Option<Case<'a>> {
         let (topic, partition) = locate(image, id).filter(|(_, it)| it.leader == PartitionImage::NO_LEADER)?;
         let rules = rules(topic, &image.cluster_configs, settings.defaults);
-        // An unregistered broker has left the cluster, so it is not awaited.
-        let replica = |&broker: &i32| {
-            let known = image.brokers.get(&broker)?;
+        let state = |broker: i32| {
+            // An unregistered broker is awaited too: it registers again if it still has its disk.
+            let Some(known) = image.brokers.get(&broker).filter(|known| known.is_active()) else {
+                return ReplicaState::Absent;
+            };
             let current = (broker, known.registration.epoch);
-            let state = match pending.reports.iter().find(|(broker, epoch, _)| (*broker, *epoch) == current) {
-                _ if !known.is_active() => ReplicaState::Absent,
+            match pending.reports.iter().find(|(broker, epoch, _)| (*broker, *epoch) == current) {
                 Some((.., state)) => *state,
                 None if offline.contains(image, broker, id.0, id.1) => ReplicaState::Offline,
                 None if known.registration.reads < REPORTS_SINCE => ReplicaState::EarlierRelease,
                 None => ReplicaState::NotReported,
-            };
-            Some(Replica { broker, state })
+            }
         };
-        let replicas = partition.replicas.iter().filter_map(replica).collect();
+        let replicas = partition.replicas.iter().map(|&broker| Replica { broker, state: state(broker) }).collect();
         let choice = Choice::new(partition, replicas, rules.unclean, settings);
         Some(Case { topic, index: id.1, partition, min_insync_replicas: rules.min_insync_replicas, choice })
     }

@@ -114,7 +114,7 @@ impl World {
         let report = |index: usize| {
             let known =
                 partition_of(node.catalog.image(), index).filter(|it| it.leader == PartitionImage::NO_LEADER)?;
-            let entries = &node.logs[index].entries;
+            let entries = Some(&node.logs[index].entries).filter(|entries| entries.len() == node.logs[index].synced)?;
             let last_epoch = entries.last().map(|entry| entry.epoch).filter(|epoch| *epoch >= 0);
             let state = match node.missing[index] || node.withheld[index] {
                 true => ReplicaState::Offline,

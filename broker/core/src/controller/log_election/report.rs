@@ -38,7 +38,7 @@ pub enum ReplicaState {
     Offline,
     /// The broker is active, but has not reported in this broker epoch and leader epoch.
     NotReported,
-    /// The broker is fenced or shutting down.
+    /// The broker is fenced, shutting down or unregistered.
     Absent,
     /// The broker is active, and its release does not report logs.
     EarlierRelease,
@@ -59,7 +59,7 @@ impl fmt::Display for ReplicaState {
             ReplicaState::Corrupt(end) => write!(out, "the log is corrupt, with {end}"),
             ReplicaState::Offline => out.write_str("the log is offline"),
             ReplicaState::NotReported => out.write_str("the log is not reported yet"),
-            ReplicaState::Absent => out.write_str("the broker is fenced or shutting down"),
+            ReplicaState::Absent => out.write_str("the broker is not active"),
             ReplicaState::EarlierRelease => out.write_str("the broker's release does not report logs"),
         }
     }

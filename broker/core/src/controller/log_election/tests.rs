@@ -273,6 +273,14 @@ fn a_broker_of_an_earlier_release_is_not_elected_while_its_log_is_offline() {
 }
 
 #[test]
+fn an_unregistered_replica_is_awaited() {
+    let mut scene = Scene::recovered(&[1, 2, 3]);
+    scene.commit(&[Record::BrokerUnregistered { broker: 3 }]);
+    (1..=2).for_each(|broker| scene.start(broker, log(0, 1)));
+    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+}
+
+#[test]
 fn an_operator_gets_the_best_active_replica_or_the_named_one() {
     let mut scene = Scene::down();
     assert_eq!(scene.elect_now(None), Err(ElectError::NobodyEligible.into()));
