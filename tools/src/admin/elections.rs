@@ -1,14 +1,46 @@
 //! The elections that the active controller has not decided yet, with the logs that the replicas have reported.
 
-use jackdaw_broker_core::controller::log_election::Overview;
 use jackdaw_protocol::extensions::ELECTIONS_TAG;
 use jackdaw_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
 use jackdaw_protocol::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
+use serde::{Deserialize, Serialize};
 
 use crate::client::{Client, ClientError, topic_name};
 use crate::human;
 
 const TIMEOUT_MS: i32 = 30_000;
+
+/// The elections of the partitions that have no leader.
+#[derive(Deserialize)]
+pub(crate) struct Overview {
+    /// The number of partitions that get a leader once the `awaited` brokers have reported their logs.
+    waiting: usize,
+    awaited: Vec<i32>,
+    /// The shortest time until one of them is elected without these brokers.
+    remaining_ms: Option<u64>,
+    /// The first partitions, including those that need an operator.
+    pub(crate) listed: Vec<Status>,
+}
+
+/// The election of one partition.
+#[derive(Deserialize)]
+pub(crate) struct Status {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) replicas: Vec<Replica>,
+    /// The active replica with the best log.
+    pub(crate) best: Option<i32>,
+}
+
+/// What the controller knows about the log of one replica.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Replica {
+    pub(crate) broker: i32,
+    state: String,
+    last_epoch: Option<i32>,
+    end_offset: Option<i64>,
+    pub(crate) description: String,
+}
 
 /// The reassignments and the elections of these partitions, which are sorted by topic, or of all. The elections are `None`
 /// with Apache Kafka and with a controller of an earlier release.

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{ArgGroup, Args};
-use jackdaw_broker_core::controller::log_election::{Overview, Status};
 use serde_json::json;
 
 use super::moves::Election;
 use super::plan::{self, Move, Part};
 use super::{MovingArgs, cordon, follow, moves, state};
-use crate::admin::elections;
+use crate::admin::elections::{self, Overview, Status};
 use crate::client::{Client, Topic};
 use crate::output::{self, CliError};
 use crate::pattern;
@@ -183,7 +182,7 @@ fn show_logs(overview: &Overview, count: usize, named: Option<i32>, report: &Rep
     for Status { topic, partition, replicas, best, .. } in overview.listed.iter().take(LISTED) {
         for replica in replicas {
             let leader = if named.or(*best) == Some(replica.broker) { "yes" } else { "no" };
-            let row = [topic, &partition.to_string(), &replica.broker.to_string(), leader, &replica.state.to_string()];
+            let row = [topic, &partition.to_string(), &replica.broker.to_string(), leader, &replica.description];
             rows.push(row.map(str::to_owned).to_vec());
         }
     }

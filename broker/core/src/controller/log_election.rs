@@ -16,7 +16,7 @@ mod report;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 pub use choice::{Policy, Replica, awaits_recovery};
 pub use deferral::defer_unclean_elections;
@@ -60,7 +60,7 @@ impl Settings {
 }
 
 /// The state of the election of one partition.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Status {
     /// The topic's name.
     pub topic: String,
@@ -79,7 +79,7 @@ pub struct Status {
 }
 
 /// The elections of all partitions that have no leader.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Overview {
     /// The number of partitions that get a leader once the `awaited` brokers have reported their logs.
     pub waiting: usize,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::{Serialize, Serializer};
 
 use super::report::{LogEnd, ReplicaState};
 use super::{OverrideError, Settings};
@@ -10,7 +10,7 @@ use crate::controller::leaders::ElectError;
 use crate::metadata::image::PartitionImage;
 
 /// When a partition without an active eligible replica gets a leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Policy {
     /// After `jackdaw cluster recover`: when all replicas have reported, or after `recovery.leader.election.wait.ms`.
@@ -24,13 +24,26 @@ pub enum Policy {
 }
 
 /// A replica and its log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replica {
     /// The broker's id.
     pub broker: i32,
     /// What is known about its log.
-    #[serde(flatten)]
     pub state: ReplicaState,
+}
+
+impl Serialize for Replica {
+    /// With a description, so that a command can show a state that it does not know.
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct Described {
+            broker: i32,
+            #[serde(flatten)]
+            state: ReplicaState,
+            description: String,
+        }
+        Described { broker: self.broker, state: self.state, description: self.state.to_string() }.serialize(serializer)
+    }
 }
 
 /// Whether `jackdaw cluster recover` has left the partition to be elected by log. Its last known ELR is then the ISR and the

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use uuid::Uuid;
 
 use super::leaderless::PartitionId;
@@ -16,7 +16,7 @@ const CORRUPT: u8 = 2;
 const OFFLINE: u8 = 3;
 
 /// Where a log ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct LogEnd {
     /// The leader epoch of the last record; none if the log has no record with an epoch.
     pub last_epoch: Option<i32>,
@@ -25,7 +25,7 @@ pub struct LogEnd {
 }
 
 /// What is known about a replica's log. A broker reports one of the first four.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum ReplicaState {
     /// The log is open and readable.
