@@ -13,8 +13,11 @@ pub(crate) mod resume;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use jackdaw_broker_core::fetch::session::Params;
+
 use super::Partition;
 use super::leader::Leader;
+use resume::{Copied, Resume, Source, latest_epochs};
 
 /// A copy may pause for this long, as when its broker restarts, however short the configured wait is.
 const MIN_COPY_PAUSE: Duration = Duration::from_secs(600);
@@ -86,6 +89,40 @@ impl Partition {
         }
         let removal_offset = log.removal_offset();
         (fetch_offset < removal_offset).then_some(BehindRemoval { removal_offset, must_start_over: !may_continue })
+    }
+
+    /// On the leader, before records are read for a follower; none unless it is behind the cleaned offset. Compaction then keeps
+    /// what a follower behind the removal offset still needs, in case it continues.
+    #[cold]
+    pub(crate) fn copy_source(&self, replica: i32, params: &Params) -> Option<Box<Source>> {
+        let (log, offset) = (self.log(), params.fetch_offset);
+        let cleaned_offset = log.cleaned_offset().filter(|cleaned| offset < *cleaned)?;
+        let role = self.role.load();
+        let leading = role.leading().filter(|_| offset < log.removal_offset());
+        let kept_from =
+            leading.and_then(|leading| leading.state.lock().keep_ahead_of(replica, offset, leading.view.now()));
+        Some(Box::new(Source { cleaned_offset, kept_from, epochs: self.read_locked(|| latest_epochs(&log)) }))
+    }
+
+    /// On a follower: whether its log is usable although the leader has removed records below `removal_offset`.
+    pub(crate) fn resume_copy(&self, source: &Source, removal_offset: i64) -> Resume {
+        let log = self.log();
+        let offsets = log.log_start_offset()..log.log_end_offset();
+        let resume = |copied: &Copied| copied.resume(offsets, log.first_unstable_offset(), source, removal_offset);
+        self.copied.lock().as_deref().map_or(Resume::StartOver, resume)
+    }
+
+    /// On a follower, after it has appended records from `source` to a log with the offsets `before`.
+    pub(crate) fn extend_copy(&self, before: std::ops::Range<i64>, source: Source, end_offset: i64) {
+        let mut copied = self.copied.lock();
+        *copied = Copied::extend(copied.as_deref(), before, source, end_offset).map(Box::new);
+    }
+
+    /// On a follower, after a truncation.
+    pub(crate) fn shorten_copy(&self) {
+        if let Some(copied) = self.copied.lock().as_deref_mut() {
+            copied.shorten(self.log().log_end_offset());
+        }
     }
 }
 

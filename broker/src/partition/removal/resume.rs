@@ -9,10 +9,7 @@
 //! The follower keeps this in memory only. After its restart, just the leader of the same epoch lets it continue.
 
 use bytes::{Buf, BufMut, Bytes};
-use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_storage::Log;
-
-use crate::partition::Partition;
 
 /// How many of its latest leader epochs a leader reports.
 const EPOCHS: usize = 16;
@@ -83,6 +80,11 @@ impl Copied {
         Some(Copied { end_offset, clean_below: clean_below.min(source.cleaned_offset), epochs: source.epochs })
     }
 
+    /// Follows a truncation. What holds for a copy holds for its beginning.
+    pub(super) fn shorten(&mut self, end_offset: i64) {
+        self.end_offset = self.end_offset.min(end_offset);
+    }
+
     /// `clean_below` for the log of `source`, which has other records after an unclean election.
     fn clean_below(&self, end_offset: i64, source: &Source) -> Option<i64> {
         let end_of = |epoch| Some(self.epochs.iter().find(|known| known.0 == epoch)?.1);
@@ -111,47 +113,11 @@ impl Copied {
 }
 
 /// The latest epochs of a log with their end offsets.
-fn latest_epochs(log: &Log) -> Vec<(i32, i64)> {
+pub(super) fn latest_epochs(log: &Log) -> Vec<(i32, i64)> {
     let latest = log.latest_epoch().and_then(|epoch| log.epoch_end_offset(epoch));
     let earlier =
         |&(epoch, end): &(i32, i64)| (end > log.log_start_offset()).then(|| log.epoch_end_offset(epoch - 1))?;
     std::iter::successors(latest, earlier).take(EPOCHS).collect()
-}
-
-impl Partition {
-    /// On the leader, before records are read for a follower; none unless it is behind the cleaned offset. Compaction then keeps
-    /// what a follower behind the removal offset still needs, in case it continues.
-    #[cold]
-    pub(crate) fn copy_source(&self, replica: i32, params: &Params) -> Option<Box<Source>> {
-        let (log, offset) = (self.log(), params.fetch_offset);
-        let cleaned_offset = log.cleaned_offset().filter(|cleaned| offset < *cleaned)?;
-        let role = self.role.load();
-        let leading = role.leading().filter(|_| offset < log.removal_offset());
-        let kept_from =
-            leading.and_then(|leading| leading.state.lock().keep_ahead_of(replica, offset, leading.view.now()));
-        Some(Box::new(Source { cleaned_offset, kept_from, epochs: self.read_locked(|| latest_epochs(&log)) }))
-    }
-
-    /// On a follower: whether its log is usable although the leader has removed records below `removal_offset`.
-    pub(crate) fn resume_copy(&self, source: &Source, removal_offset: i64) -> Resume {
-        let log = self.log();
-        let offsets = log.log_start_offset()..log.log_end_offset();
-        let resume = |copied: &Copied| copied.resume(offsets, log.first_unstable_offset(), source, removal_offset);
-        self.copied.lock().as_deref().map_or(Resume::StartOver, resume)
-    }
-
-    /// On a follower, after it has appended records from `source` to a log with the offsets `before`.
-    pub(crate) fn extend_copy(&self, before: std::ops::Range<i64>, source: Source, end_offset: i64) {
-        let mut copied = self.copied.lock();
-        *copied = Copied::extend(copied.as_deref(), before, source, end_offset).map(Box::new);
-    }
-
-    /// On a follower, after a truncation. What holds for a copy holds for its beginning.
-    pub(crate) fn shorten_copy(&self) {
-        if let Some(copied) = self.copied.lock().as_deref_mut() {
-            copied.end_offset = copied.end_offset.min(self.log().log_end_offset());
-        }
-    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, HashMap};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
-use super::resume::{Copied, Resume, Source};
 use super::*;
 
 const WAIT: Duration = MIN_COPY_PAUSE;
