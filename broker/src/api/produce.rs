@@ -410,7 +410,7 @@ impl ProduceRun {
     #[inline]
     fn settle_append(&mut self, broker: &Broker, item: usize, result: Result<Appended, AppendError>) {
         let failure =
-            |error| first_batch::failure(broker, &self.items[item].partition, &self.batches[item].header(), &error);
+            |error| self.rejections.failure(broker, &self.items[item].partition, &self.batches[item].header(), &error);
         self.settle(item, result.map_err(failure));
     }
 

@@ -3,8 +3,9 @@
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::describe_producers_request::TopicRequest;
 use jackdaw_test_support::messages::{DescribeProducersRequest, InitProducerIdRequest, ProduceRequest};
+use jackdaw_test_support::producer::{Producer, Protocol};
 use jackdaw_test_support::requests::{self, produce_bytes, producer_id, texts, topic};
-use jackdaw_test_support::{Broker, Client, Options, wire};
+use jackdaw_test_support::{Broker, Client, Options, transactions, wire};
 
 use crate::retention::until;
 use crate::{client, unique, with_topic};
@@ -125,6 +126,20 @@ fn a_running_producer_continues_in_a_new_log_with_its_oldest_batch() {
         }
         assert_eq!([70, 71].map(|sequence| send(&mut connection, &name, me, sequence, 1).0), [0; 2]);
     }
+}
+
+#[test]
+fn a_transaction_continues_in_a_new_log_without_an_error_that_aborts_it() {
+    let broker = Options::new().set("transaction.state.log.num.partitions", 1).start();
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "new", 1);
+    let mut producer = Producer::begin(&mut client, "running", Protocol::Old, 600_000);
+    assert_eq!(producer.add(&mut client, "new"), 0);
+    let errors = [70, 71, 70, 71].map(|sequence| {
+        let request = transactions::record("running", producer.identity, sequence, "new", "value");
+        client.call(9, &request).responses[0].partition_responses[0].error_code
+    });
+    assert_eq!(errors, [POSTPONED, POSTPONED, 0, 0]);
 }
 
 #[test]

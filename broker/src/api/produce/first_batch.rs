@@ -205,42 +205,56 @@ impl Rejections {
 
     /// Whether an earlier batch of the producer may await its retry.
     fn may_overtake(&self, broker: &Broker, partition: &Partition, batch: Sequenced) -> bool {
+        self.follows_rejected(partition, batch).unwrap_or_else(|| {
+            let may_be_elsewhere = self.has_unnamed
+                || self.earlier.as_ref().is_some_and(|earlier| earlier.lock().is_incomplete)
+                || partition.log().log_end_offset() == 0
+                || broker.topics.image().brokers.len() > 1;
+            let is_retry = || broker.new_producers.postponed.lock().get(batch.id(partition)).is_some();
+            batch.sequence != 0 && may_be_elsewhere && !is_retry()
+        })
+    }
+
+    /// Whether the batch follows one that this connection has rejected; false if its client has returned to its oldest batch.
+    /// None if no rejection is known.
+    fn follows_rejected(&self, partition: &Partition, batch: Sequenced) -> Option<bool> {
         let Sequenced { epoch, sequence, .. } = batch;
         let key = batch.key(partition.topic(), partition.index());
         if self.in_run.get(&key).is_some_and(|rejected| rejected.epoch == epoch && is_after(sequence, rejected.first)) {
-            return true;
+            return Some(true);
         }
-        let earlier = self.earlier.as_ref().map(|earlier| earlier.lock());
-        let rejected = earlier.as_ref().and_then(|earlier| earlier.rejected.get(key));
-        if let Some(rejected) = rejected.filter(|rejected| rejected.epoch == epoch) {
-            // Otherwise the client has returned to its oldest batch.
-            return is_after(sequence, rejected.last);
-        }
-        let may_be_elsewhere = self.has_unnamed
-            || earlier.is_some_and(|earlier| earlier.is_incomplete)
-            || partition.log().log_end_offset() == 0
-            || broker.topics.image().brokers.len() > 1;
-        sequence != 0 && may_be_elsewhere && broker.new_producers.postponed.lock().get(batch.id(partition)).is_none()
+        let rejected = *self.earlier.as_ref()?.lock().rejected.get(key)?;
+        (rejected.epoch == epoch).then(|| is_after(sequence, rejected.last))
     }
-}
 
-/// The response for a batch that `partition` has rejected. Remembers a postponed one, to recognize its retry.
-#[cold]
-pub(super) fn failure(broker: &Broker, partition: &Partition, header: &Header<'_>, error: &AppendError) -> Failure {
-    let batch @ Sequenced { producer_id, sequence, .. } = Sequenced::of(header);
-    let reason = match error {
-        AppendError::OutOfOrderSequence { last_sequence: POSTPONED, .. } => {
+    /// The response for a batch that `partition` has rejected. Remembers a postponed one, to recognize its retry.
+    #[cold]
+    pub(super) fn failure(
+        &self,
+        broker: &Broker,
+        partition: &Partition,
+        header: &Header<'_>,
+        error: &AppendError,
+    ) -> Failure {
+        let batch @ Sequenced { producer_id, sequence, .. } = Sequenced::of(header);
+        let &AppendError::OutOfOrderSequence { last_sequence, .. } = error else { return errors::append(error) };
+        // The log itself keeps the first batches of a transaction in order, but its error would abort that of librdkafka.
+        let is_postponed = last_sequence == POSTPONED
+            || (last_sequence == -1 && self.follows_rejected(partition, batch) == Some(true));
+        let reason = if is_postponed {
             broker.new_producers.postponed.lock().insert(batch.id(partition), ());
             format!(
                 "the partition has no state for producer {producer_id}, and a batch before sequence {sequence} may be \
                  missing: retry, beginning with the oldest unacknowledged batch"
             )
-        }
-        AppendError::OutOfOrderSequence { last_sequence: NO_MEMORY, .. } => format!(
-            "the broker has no memory for new producer {producer_id}: retry, reuse producers, or raise \
-             producer.state.max.bytes"
-        ),
-        _ => return errors::append(error),
-    };
-    Failure::with(ResponseError::NotEnoughReplicas, reason)
+        } else if last_sequence == NO_MEMORY {
+            format!(
+                "the broker has no memory for new producer {producer_id}: retry, reuse producers, or raise \
+                 producer.state.max.bytes"
+            )
+        } else {
+            return errors::append(error);
+        };
+        Failure::with(ResponseError::NotEnoughReplicas, reason)
+    }
 }
