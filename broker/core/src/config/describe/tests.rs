@@ -54,6 +54,7 @@ const OWN: &[&str] = &[
     "metadata.max.bytes.per.type",
     "metrics.listener",
     "producer.state.max.bytes",
+    "recovery.leader.election.wait.ms",
     "log.remote.upload.max.age.ms",
     "remote.log.cache.bytes",
     "remote.log.checkpoint.interval.ms",
@@ -71,6 +72,7 @@ const OWN: &[&str] = &[
     "ssl.crl.location",
     "transaction.state.max.bytes",
     "transactional.id.eviction.idle.ms",
+    "unclean.leader.election.wait.ms",
     "write.caching",
 ];
 
