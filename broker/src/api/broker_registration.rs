@@ -5,6 +5,7 @@
 //! answer says why a registration was refused. Another one lists the replicas that may have lost records.
 
 use bytes::Bytes;
+use jackdaw_broker_core::controller::log_election::awaits_recovery;
 use jackdaw_broker_core::controller::registration::{Application, Extras};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
@@ -64,7 +65,8 @@ fn tell_of_orphans(image: &Image, broker: i32) {
 fn orphans(image: &Image, broker: i32) -> impl Iterator<Item = (&str, usize)> {
     let is_orphan = move |partition: &&PartitionImage| {
         let (known, has_nobody) = (partition.last_known_elr(), partition.isr.is_empty() && partition.elr().is_empty());
-        has_nobody && partition.replicas.contains(&broker) && !known.is_empty() && !known.contains(&broker)
+        let has_lost_it = partition.replicas.contains(&broker) && !known.is_empty() && !known.contains(&broker);
+        has_nobody && has_lost_it && !awaits_recovery(partition)
     };
     let of_topic = move |topic: &TopicImage| topic.partitions.iter().filter(is_orphan).count();
     image.topics().map(move |topic| (&*topic.name, of_topic(topic))).filter(|(_, partitions)| *partitions > 0)

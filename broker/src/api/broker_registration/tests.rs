@@ -1,3 +1,4 @@
+use jackdaw_broker_core::controller::recovery::partition_records;
 use jackdaw_broker_core::controller::testing::{Cluster, registered, registration};
 use jackdaw_broker_core::metadata::record::Registration;
 
@@ -20,4 +21,13 @@ fn the_log_tells_of_partitions_whose_last_replica_in_sync_comes_back_without_its
     start(&mut cluster, 21, "new");
     assert_eq!(orphans(cluster.image(), 1).collect::<Vec<_>>(), [("t", 1)]);
     assert_eq!(orphans(cluster.image(), 2).count(), 0, "it still has something");
+}
+
+#[test]
+fn a_replica_outside_the_recovered_isr_is_not_reported_as_having_lost_its_disk() {
+    let mut cluster = Cluster::of(2);
+    cluster.topic("t", &[&[1, 2]]);
+    cluster.isr("t", 0, &[1]);
+    partition_records(cluster.image()).iter().for_each(|record| cluster.apply(record));
+    assert_eq!(orphans(cluster.image(), 2).count(), 0);
 }
