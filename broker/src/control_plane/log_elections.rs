@@ -82,6 +82,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 /// Commits the elections that are due, and returns what still waits.
 fn elect_due(broker: &Broker) -> Overview {
     let settings = Settings::of(&broker.config());
+    forget_recreated(broker);
     let due = |image: &_| lock(broker).due(image, broker.clock.monotonic(), &settings);
     // A wait does not take the command lock.
     let mut has_due = !due(broker.topics.quorum().catalog().image()).is_empty();
@@ -98,6 +99,15 @@ fn elect_due(broker: &Broker) -> Overview {
         }
     }
     overview(broker, 0, |_, _| true)
+}
+
+fn forget_recreated(broker: &Broker) {
+    let records = |image: &_| broker.members.log_elections.lock().forget_recreated(image);
+    while !records(broker.topics.quorum().catalog().image()).is_empty() {
+        if let Err(error) = broker.topics.store().change(|catalog| (records(catalog.image()), ())) {
+            return tracing::warn!(%error, "cannot record that logs were missing; retrying");
+        }
+    }
 }
 
 /// Logs a committed election with the logs that it compared.

@@ -129,7 +129,7 @@ pub enum OverrideError {
 struct Pending {
     /// Each with the broker and its epoch.
     reports: Vec<(i32, i64, ReplicaState)>,
-    /// Since when some replica could lead. The wait starts then, so a cluster that was down does not use it up.
+    /// Since when some replica could be elected without an operator. The wait starts then, so a cluster that was down does not use it up.
     electable_since: Option<Duration>,
 }
 
@@ -180,7 +180,7 @@ impl LogElections {
         let (settings, mut elected) = (Settings { defaults: least(image, settings.defaults), ..*settings }, Vec::new());
         for (id, pending) in self.pending.iter_mut() {
             let Some(case) = Case::new(image, &self.offline, id, pending, &settings) else { continue };
-            pending.electable_since = case.choice.best.map(|_| pending.electable_since.unwrap_or(now));
+            pending.electable_since = case.choice.wait.map(|_| pending.electable_since.unwrap_or(now));
             if elected.len() < ELECTIONS_PER_PASS
                 && case.remaining(pending, now) == Some(Duration::ZERO)
                 && let Some(best) = case.choice.best
@@ -189,6 +189,24 @@ impl LogElections {
             }
         }
         elected
+    }
+
+    /// The records that remove replicas with recreated logs from the last known ELR after a recovery, at most
+    /// [`ELECTIONS_PER_PASS`]. After its next restart, a broker no longer knows that its empty log was missing.
+    pub fn forget_recreated(&mut self, image: &Image) -> Vec<Record> {
+        self.pending.follow(image);
+        let record = |(id, pending): (PartitionId, &mut Pending)| {
+            let (_, partition) = locate(image, id).filter(|(_, it)| awaits_recovery(it))?;
+            let is_recreated = |replica: &i32| {
+                pending.reports.iter().any(|(broker, _, state)| broker == replica && *state == ReplicaState::Recreated)
+            };
+            partition.last_known_elr().iter().any(is_recreated).then(|| {
+                let mut state = PartitionState { partition_epoch: partition.partition_epoch + 1, ..partition.state() };
+                state.last_known_elr.retain(|replica| !is_recreated(replica));
+                Record::PartitionChanged { id: id.0, partition: id.1, state }
+            })
+        };
+        self.pending.iter_mut().filter_map(record).take(ELECTIONS_PER_PASS).collect()
     }
 
     /// The election that an operator requests: of `named`, or else of the best active replica, without waiting for absent ones.

@@ -105,16 +105,21 @@ impl Choice {
         let awaited: Vec<i32> = replicas.iter().filter(|it| policy.awaits(it.state)).map(|it| it.broker).collect();
         let wait = best.and_then(|best| match policy {
             Policy::Operator => None,
+            _ if matches!(best.state, ReplicaState::Corrupt(_)) => None,
             Policy::Recovery if !allows_unclean && !is_vouched_for(best, &replicas, partition.last_known_elr()) => None,
             _ if awaited.is_empty() => Some(Duration::ZERO),
+            // An empty log is no evidence that the absent ones are empty too.
+            Policy::Recovery if !allows_unclean && is_empty(best.state) => None,
             Policy::Recovery => Some(settings.recovery_wait),
+            // Its log cannot be compared with one that is reported later.
+            Policy::Unclean if best.state == ReplicaState::EarlierRelease => Some(Duration::ZERO),
             Policy::Unclean => Some(settings.unclean_wait),
             Policy::AllReplicas => None,
         });
         Choice { policy, best: best.map(|best| best.broker), replicas, awaited, wait }
     }
 
-    /// The leader of an operator's election. A corrupt log leads only if it is named, or if no other log is available.
+    /// The leader of an operator's election.
     pub(super) fn for_operator(&self, named: Option<i32>) -> Result<i32, OverrideError> {
         if let Some(named) = named {
             let replica =
@@ -128,12 +133,7 @@ impl Choice {
         if let Some(silent) = self.replicas.iter().find(|it| it.state == ReplicaState::NotReported) {
             return Err(OverrideError::NotReported(silent.broker));
         }
-        let corrupt = self.replicas.iter().filter_map(|it| match it.state {
-            ReplicaState::Corrupt(end) => Some((*it, end)),
-            _ => None,
-        });
-        let leader = self.best.or_else(|| furthest(corrupt).map(|replica| replica.broker));
-        Ok(leader.ok_or(ElectError::NobodyEligible)?)
+        Ok(self.best.ok_or(ElectError::NobodyEligible)?)
     }
 
     /// Whether the election of `leader` is no sign of a loss: all logs were compared, and they either have what the recovered
@@ -152,16 +152,21 @@ fn is_empty(state: ReplicaState) -> bool {
     matches!(state, ReplicaState::Recreated | ReplicaState::Intact(LogEnd { end_offset: 0, .. }))
 }
 
-/// The replica with the best log. An unknown log of an earlier release is better only than an empty one. Among equal logs
-/// the first of the assignment wins, so leadership stays balanced.
+/// The replica with the best log. An unknown log of an earlier release, and then a corrupt one, are better only than an empty
+/// one. Among equal logs the first of the assignment wins, so leadership stays balanced.
 fn best(replicas: &[Replica], last_known_elr: &[i32]) -> Option<Replica> {
     let written = replicas.iter().filter_map(|it| match it.state {
         ReplicaState::Intact(end) if end.end_offset > 0 => Some((*it, end)),
         _ => None,
     });
     let unknown = replicas.iter().filter(|it| it.state == ReplicaState::EarlierRelease);
+    let corrupt = replicas.iter().filter_map(|it| match it.state {
+        ReplicaState::Corrupt(end) if end.end_offset > 0 => Some((*it, end)),
+        _ => None,
+    });
     furthest(written)
         .or_else(|| unknown.min_by_key(|it| !last_known_elr.contains(&it.broker)).copied())
+        .or_else(|| furthest(corrupt))
         .or_else(|| replicas.iter().find(|it| is_empty(it.state)).copied())
 }
 

@@ -93,6 +93,8 @@ impl Scene {
 
     /// The leader after a check at that time, in seconds.
     fn leader_at(&mut self, now: u64) -> Option<i32> {
+        let forgotten = self.elections.forget_recreated(self.cluster.image());
+        self.commit(&forgotten);
         for elected in self.elections.due(self.cluster.image(), Duration::from_secs(now), &SETTINGS) {
             self.commit(&[elected.record]);
         }
@@ -202,7 +204,7 @@ fn a_topic_that_allows_unclean_elections_waits_briefly_and_only_for_brokers() {
     scene.start(3, log(0, 5));
     assert_eq!(scene.leader_at(0), None);
     scene.cluster.configure("t", UNCLEAN, "true");
-    assert_eq!([UNCLEAN_WAIT - 1, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None, Some(3)]);
+    assert_eq!([0, UNCLEAN_WAIT - 1, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None, None, Some(3)]);
 
     // The new leader's disk fails, and the other logs are compared at once.
     scene.cluster.unfence(1);
@@ -252,12 +254,12 @@ fn replicas_that_all_may_have_lost_records_are_compared_without_a_deadline() {
 
 #[test]
 fn a_broker_of_an_earlier_release_is_preferred_only_to_an_empty_log() {
-    for (other, leader) in [(EMPTY, 3), (log(0, 1), 2)] {
+    for (other, leaders) in [(EMPTY, [Some(3); 2]), (log(0, 1), [None, Some(2)])] {
         let mut scene = Scene::down();
         scene.cluster.configure("t", UNCLEAN, "true");
         scene.commit(&registered(3, Registration { reads: 4, ..registration(3, 50) }));
         scene.start(2, other);
-        assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None, Some(leader)]);
+        assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), leaders);
     }
 }
 
@@ -277,6 +279,41 @@ fn an_unregistered_replica_is_awaited() {
     let mut scene = Scene::recovered(&[1, 2, 3]);
     scene.commit(&[Record::BrokerUnregistered { broker: 3 }]);
     (1..=2).for_each(|broker| scene.start(broker, log(0, 1)));
+    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+}
+
+#[test]
+fn a_replica_that_needs_an_operator_does_not_use_up_the_wait() {
+    let mut scene = Scene::recovered(&[2, 3]);
+    scene.start(1, log(0, 1));
+    assert_eq!(scene.leader_at(0), None);
+    scene.start(2, log(0, 10));
+    assert_eq!(scene.leader_at(2 * RECOVERY_WAIT), None, "[DATA_LOSS]");
+}
+
+#[test]
+fn an_empty_log_is_not_elected_in_place_of_a_corrupt_one() {
+    let mut scene = Scene::down();
+    scene.cluster.configure("t", UNCLEAN, "true");
+    scene.start(2, Corrupt(end(0, 199)));
+    scene.start(3, EMPTY);
+    assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None; 2], "[DATA_LOSS]");
+    assert_eq!(scene.elect_now(None), Ok(2));
+}
+
+#[test]
+fn after_a_recovery_an_empty_log_leads_neither_by_timeout_nor_after_it_was_missing() {
+    let mut scene = Scene::recovered(&[1, 2, 3]);
+    scene.start(1, EMPTY);
+    assert_eq!([0, RECOVERY_WAIT].map(|now| scene.leader_at(now)), [None; 2], "[DATA_LOSS]");
+
+    let mut scene = Scene::recovered(&[1, 2, 3]);
+    (1..=3).for_each(|broker| scene.start(broker, Recreated));
+    assert_eq!(scene.leader_at(0), None);
+    for broker in 1..=3 {
+        scene.commit(&registered(broker, registration(broker, 50)));
+        scene.report(broker, EMPTY);
+    }
     assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
 }
 
