@@ -36,6 +36,8 @@ pub(crate) struct Request<'a> {
     pub(crate) reason: Reason,
     /// Without the offsets that retention or a user has deleted.
     pub(crate) offsets: Range<i64>,
+    /// The log's next start offset, if those below it are kept only because they may not be the ones that were deleted.
+    pub(crate) restart_offset: i64,
     pub(crate) high_watermark: i64,
     /// Records below it may be committed although the high watermark is lower, because that is from a checkpoint.
     pub(crate) unconfirmed_end: i64,
@@ -99,8 +101,8 @@ impl Request<'_> {
     fn entry(&self) -> Entry {
         let first_offset = self.offsets.start;
         let severity = match self.reason.may_lose_records() {
-            true if first_offset < self.high_watermark => Severity::Incident,
-            true if first_offset < self.unconfirmed_end => Severity::Unconfirmed,
+            true if first_offset.max(self.restart_offset) < self.high_watermark => Severity::Incident,
+            true if first_offset < self.unconfirmed_end.max(self.restart_offset) => Severity::Unconfirmed,
             _ => Severity::Ordinary,
         };
         Entry {
@@ -114,6 +116,7 @@ impl Request<'_> {
             end_offset: self.offsets.end,
             kept_from: self.offsets.end,
             high_watermark: self.high_watermark,
+            log_bytes: 0,
         }
     }
 }

@@ -132,10 +132,23 @@ fn only_a_loss_below_the_high_watermark_is_an_incident() {
 }
 
 #[test]
+fn a_restart_keeps_the_log_if_size_based_retention_may_have_deleted_other_records_at_its_offsets() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    let log = filled(&dir, 0, 20);
+    log.update_config(jackdaw_storage::LogConfig { retention_bytes: 1 << 20, ..tiny() });
+    log.restart_at(50, 50).unwrap();
+    assert_eq!(all_kept(&dir), expected(0..20), "[DATA_LOSS]");
+    let kept = only_entry(&dir);
+    assert_eq!((kept.entry.reason, kept.entry.severity), (Reason::Retention, Severity::Unconfirmed));
+}
+
+#[test]
 fn a_removed_replica_keeps_the_records_that_only_the_journal_had_synced() {
     let (temp, after) = (fast_temp(), fast_temp());
     let disk = Arc::new(Faulty::new(temp.path()));
     let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+    dir.tend_journal().unwrap();
     let log = create(&dir, &tiny());
     for offset in 0..4 {
         append(&log, &batch(&[std::str::from_utf8(&value(offset)).unwrap()])).unwrap();
@@ -241,6 +254,22 @@ fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_then_incidents_and_
 }
 
 #[test]
+fn a_large_entry_is_evicted_before_an_older_small_one_of_its_severity() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    filled(&dir, 0, 20).truncate_to(19).unwrap();
+    filled(&dir, 1, 20).truncate_to(0).unwrap();
+    // A sparse file: the entry exceeds the share, and takes no space.
+    let (share, large) = (dir.total_and_usable_bytes().unwrap().0 / 100, temp.path().join(&*dir.discarded()[1].name));
+    std::fs::File::options().write(true).open(&data_files(&large)[0]).unwrap().set_len(share + 1).unwrap();
+    drop(dir);
+    let dir = open(temp.path(), &tiny());
+    dir.set_discard_limits(Limits { retention_ms: i64::MAX, disk_percent: 1 });
+    dir.expire_discarded(NOW).unwrap();
+    assert_eq!(dir.discarded().iter().map(|kept| kept.entry.kept_from).collect::<Vec<_>>(), [19, 5], "[DATA_LOSS]");
+}
+
+#[test]
 fn an_incident_on_a_full_disk_is_reported_although_nothing_is_kept() {
     let temp = fast_temp();
     let disk = Arc::new(Faulty::new(temp.path()));
@@ -283,6 +312,8 @@ fn a_deletion_removes_whole_segments_of_an_entry_and_hides_the_rest() {
     drop(dir);
     let dir = open(temp.path(), &tiny());
     assert_eq!((only_entry(&dir).entry.kept_from, all_kept(&dir)), (12, expected(10..20)));
-    dir.delete_discarded_before(&only_entry(&dir).name, 20).unwrap();
+    dir.delete_discarded_before(&only_entry(&dir).name, 30).unwrap();
+    assert!(all_kept(&dir).is_empty() && only_entry(&dir).entry.severity == Severity::Incident);
+    dir.delete_discarded_before(&only_entry(&dir).name, i64::MAX).unwrap();
     assert_eq!((dir.discarded().len(), directories(temp.path())), (0, 1));
 }

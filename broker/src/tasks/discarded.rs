@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_storage::discard::{Entry, Kept, Reason};
+use jackdaw_storage::discard::{Entry, Kept, Reason, Severity};
 use jackdaw_storage::{LogDir, StorageError};
+use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
@@ -27,13 +28,13 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// Each log directory has its own loop, so a slow disk delays no other.
 async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
-    let (mut known_strays, mut has_warned) = (HashSet::new(), false);
+    let (mut known_topics, mut has_warned) = (HashSet::new(), false);
     for round in 0_u64.. {
         dir.set_discard_limits(broker.config().discard_limits());
         // Before the image is read, which then knows the topics of all these entries.
         let entries = dir.discarded();
         if !entries.is_empty() && dir.is_online() {
-            let deletions = deletions(broker, &entries, &mut known_strays, round.is_multiple_of(REMOTE_ROUNDS)).await;
+            let deletions = deletions(broker, &entries, &mut known_topics, round.is_multiple_of(REMOTE_ROUNDS)).await;
             let (on_thread, now_ms) = (dir.clone(), broker.clock.now_ms());
             let removed = tokio::task::spawn_blocking(move || remove(&on_thread, &deletions, now_ms)).await;
             // The panic hook reports a panic, and the directory reports that it is full or offline.
@@ -55,28 +56,42 @@ fn remove(dir: &LogDir, deletions: &[Deletion], now_ms: i64) -> Result<(), Stora
     deleted.fold(Ok(()), Result::and).and(dir.expire_discarded(now_ms))
 }
 
-/// `known_strays` are the strays whose topic has existed since startup.
+/// `known_topics` are those of the entries that have existed at some time since startup.
 async fn deletions(
     broker: &Broker,
     entries: &[Arc<Kept>],
-    known_strays: &mut HashSet<Arc<str>>,
+    known_topics: &mut HashSet<Uuid>,
     asks_leaders: bool,
 ) -> Vec<Deletion> {
     let (image, mut deletions, mut remote) = (broker.topics.image(), Vec::new(), Vec::new());
     for kept in entries {
         let (entry, is_stray) = (&kept.entry, kept.entry.reason == Reason::Stray);
         let Some(topic) = topic_of(&image, entry) else {
-            // The metadata may have been rolled back, and the stray be the only copy.
-            if !is_stray || known_strays.contains(&kept.name) {
+            // With a stray, the metadata may have been rolled back, and these be the only copies.
+            let has_stray =
+                || broker.flushers().iter().any(|it| it.dir().has_strays_of(entry.topic_id, entry.partition));
+            if known_topics.contains(&entry.topic_id) || !(is_stray || has_stray()) {
+                if entry.severity == Severity::Incident {
+                    let (topic, partition) = (&*entry.topic, entry.partition);
+                    tracing::info!(
+                        topic,
+                        partition,
+                        entry = &*kept.name,
+                        "removing discarded records, because their topic is deleted"
+                    );
+                }
                 deletions.push((kept.name.clone(), i64::MAX));
             }
             continue;
         };
-        if is_stray && topic.id == entry.topic_id {
-            known_strays.insert(kept.name.clone());
+        if topic.id == entry.topic_id {
+            known_topics.insert(topic.id);
         }
         // A stray may be taken back whole, and the offsets of a recreated mirror topic are those of other records.
         if is_stray || entry.reason == Reason::MirrorRecreated {
+            continue;
+        }
+        if entry.severity > Severity::Ordinary && may_be_trimmed_by_size(broker, topic, entry.partition) {
             continue;
         }
         match broker.topics.partition_by_id(topic.id, entry.partition) {
@@ -85,11 +100,26 @@ async fn deletions(
             None => {}
         }
     }
+    let listed: HashSet<Uuid> = entries.iter().map(|kept| kept.entry.topic_id).collect();
+    known_topics.retain(|id| listed.contains(id));
     let leaders = Leaders { broker, connection: Channel::broker, timeout: REMOTE_TIMEOUT };
     let partitions: HashSet<_> = remote.iter().map(|(partition, _)| *partition).collect();
     let starts: ByPartition<i64> = leaders.log_start_offsets(partitions).await;
     deletions.extend(remote.iter().filter_map(|(partition, kept)| deletion(kept, *starts.get(partition)?)));
     deletions
+}
+
+/// Whether `retention.bytes` may have moved the log start offset. The records that reuse the offsets of lost ones must not displace
+/// those, and a follower cannot tell that from DeleteRecords, unless no record is left.
+fn may_be_trimmed_by_size(broker: &Broker, topic: &TopicImage, index: i32) -> bool {
+    let config = broker.topics.topic_by_id(topic.id).map(|topic| topic.config.shared_log());
+    let state = usize::try_from(index).ok().and_then(|index| topic.partitions.get(index));
+    let is_in_isr = state.is_some_and(|state| state.isr.contains(&broker.node_id()));
+    let is_emptied = broker.topics.partition_by_id(topic.id, index).is_some_and(|local| {
+        let log = local.log();
+        is_in_isr && log.log_start_offset() == log.log_end_offset()
+    });
+    config.is_none_or(|config| config.delete && config.retention_bytes >= 0) && !is_emptied
 }
 
 fn deletion(kept: &Kept, log_start: i64) -> Option<Deletion> {

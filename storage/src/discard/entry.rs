@@ -30,6 +30,8 @@ pub enum Reason {
     MirrorRewind,
     /// A rewind replaced the mirror topic by a new one of its name.
     MirrorRecreated,
+    /// The leader's log starts beyond the end of this one. Size-based retention may have deleted other records there than these.
+    Retention,
     /// The follower copies the log again, because compaction on the leader has passed it.
     Compaction,
     /// The replica continues at the end of the tiered records.
@@ -48,11 +50,12 @@ pub enum Reason {
     Moved,
 }
 
-const REASONS: [(Reason, &str); 12] = [
+const REASONS: [(Reason, &str); 13] = [
     (Reason::Diverged, "diverged"),
     (Reason::Recovery, "recovery"),
     (Reason::MirrorRewind, "mirror-rewind"),
     (Reason::MirrorRecreated, "mirror-recreated"),
+    (Reason::Retention, "retention"),
     (Reason::Compaction, "compaction"),
     (Reason::Tiered, "tiered"),
     (Reason::Reassigned, "reassigned"),
@@ -76,7 +79,10 @@ impl Reason {
 
     /// Whether the partition may lack the records afterwards. For the other reasons, it has them elsewhere.
     pub(super) fn may_lose_records(self) -> bool {
-        matches!(self, Reason::Diverged | Reason::Recovery | Reason::MirrorRewind | Reason::MirrorRecreated)
+        matches!(
+            self,
+            Reason::Diverged | Reason::Recovery | Reason::Retention | Reason::MirrorRewind | Reason::MirrorRecreated
+        )
     }
 }
 
@@ -85,7 +91,7 @@ impl Reason {
 pub enum Severity {
     /// An uncommitted tail, or records that the partition has elsewhere.
     Ordinary,
-    /// Above a high watermark that was read from a checkpoint, and so possibly committed.
+    /// Possibly lost: above a high watermark that was read from a checkpoint, or below the leader's log start offset.
     Unconfirmed,
     /// Below the replica's high watermark.
     Incident,
@@ -128,6 +134,8 @@ pub struct Entry {
     pub kept_from: i64,
     /// The replica's, at that time.
     pub high_watermark: i64,
+    /// The size of the segment files, by which a reader detects a missing one; 0 if it is unknown.
+    pub log_bytes: u64,
 }
 
 impl Entry {
@@ -138,12 +146,13 @@ impl Entry {
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        let Entry { topic, partition, time_ms, first_offset, end_offset, kept_from, high_watermark, .. } = self;
+        let Entry { topic, partition, time_ms, first_offset, end_offset, kept_from, high_watermark, log_bytes, .. } =
+            self;
         let (id, reason, severity) = (encode_uuid(self.topic_id), self.reason.name(), self.severity.name());
         format!(
             "version={VERSION}\ntopic={topic}\npartition={partition}\ntopic.id={id}\nreason={reason}\nseverity={severity}\n\
              time.ms={time_ms}\nfirst.offset={first_offset}\nend.offset={end_offset}\nkept.from={kept_from}\n\
-             high.watermark={high_watermark}\n"
+             log.bytes={log_bytes}\nhigh.watermark={high_watermark}\n"
         )
         .into_bytes()
     }
@@ -171,6 +180,7 @@ impl Entry {
             end_offset: offset("end.offset")?,
             kept_from: offset("kept.from")?,
             high_watermark: offset("high.watermark")?,
+            log_bytes: if fields.0.contains_key("log.bytes") { fields.number("log.bytes")? } else { 0 },
         })
     }
 

@@ -136,7 +136,9 @@ fn settle(disk: &Disk, path: &Path) -> Result<(), StorageError> {
 }
 
 /// Writes the description into `directory`, durably.
-pub(super) fn describe(disk: &Disk, entry: &Entry, directory: &Path) -> Result<(), StorageError> {
+pub(super) fn describe(disk: &Disk, entry: &mut Entry, directory: &Path) -> Result<(), StorageError> {
+    entry.log_bytes =
+        disk.list(directory)?.iter().filter(|file| base_of(&file.name, "log").is_some()).map(|file| file.len).sum();
     disk.replace_file(&directory.join(DESCRIPTION), &entry.encode())?;
     disk.sync_dir(directory)
 }

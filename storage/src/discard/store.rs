@@ -1,5 +1,6 @@
 //! The entries of one log directory: how long they stay, how much space they may take, and which are evicted first.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -182,11 +183,12 @@ impl Store {
         total / 100 * u64::from(self.limits.lock().disk_percent)
     }
 
-    /// The entries that may be evicted, the least valuable first.
+    /// The entries that may be evicted, the least valuable first. Within a severity that is the largest, so that one which
+    /// cannot stay anyway does not displace the others.
     fn by_value(&self) -> Vec<Arc<Kept>> {
         let mut entries = self.list();
         entries.retain(|kept| kept.entry.reason != Reason::Stray);
-        entries.sort_by_key(|kept| (kept.entry.severity, kept.entry.time_ms));
+        entries.sort_by_key(|kept| (kept.entry.severity, Reverse(kept.bytes), kept.entry.time_ms));
         entries
     }
 
@@ -268,19 +270,27 @@ impl Store {
         Ok(())
     }
 
-    /// Deletes the records below `offset` of the entry `name`, and the entry itself if none is left.
+    /// Deletes the records below `offset` of the entry `name`, and the entry itself if none is left. An incident remains
+    /// without its records, unless `offset` is `i64::MAX`.
     pub(crate) fn delete_before(&self, disk: &Disk, name: &str, offset: i64) -> Result<(), StorageError> {
         let _changing = self.changing.lock();
         let Some(kept) = self.entries.lock().get(name).cloned() else { return Ok(()) };
-        if offset >= kept.entry.end_offset {
-            self.remove(disk, &kept)
-        } else if offset <= kept.entry.kept_from {
-            Ok(())
-        } else if disk.exists(&disk.root().join(name))? {
-            self.trim(disk, &kept, offset)
-        } else {
-            self.remove(disk, &kept)
+        let (entry, is_incident) = (&kept.entry, kept.entry.severity == Severity::Incident);
+        if offset == i64::MAX || (offset >= entry.end_offset && !is_incident) {
+            return self.remove(disk, &kept);
         }
+        let offset = offset.min(entry.end_offset);
+        if offset <= entry.kept_from {
+            return Ok(());
+        }
+        if !disk.exists(&disk.root().join(name))? {
+            return self.remove(disk, &kept);
+        }
+        self.trim(disk, &kept, offset)?;
+        if is_incident {
+            entry.report_erased(entry.kept_from..offset, "DeleteRecords or retention.ms has deleted these offsets");
+        }
+        Ok(())
     }
 
     /// Removes the segments that end at or below `offset`, and hides the other records below it, as a log does.
@@ -293,9 +303,9 @@ impl Store {
             disk.remove_file(&path.join(name))?;
         }
         let bytes = segments.range(first..).map(|(_, segment)| segment.bytes).sum();
-        let entry = Entry { kept_from: offset.max(kept.entry.kept_from), ..kept.entry.clone() };
+        let mut entry = Entry { kept_from: offset.max(kept.entry.kept_from), ..kept.entry.clone() };
         // Last, because it needs the space. After a failure the files say what is kept, and a deletion is retried.
-        let described = describe(disk, &entry, &path);
+        let described = describe(disk, &mut entry, &path);
         let entry = if described.is_ok() || bytes == 0 { entry } else { kept.entry.clone() };
         self.put(Kept { entry, bytes, ..kept.clone() });
         unless_full(described).map(drop)

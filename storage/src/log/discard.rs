@@ -10,11 +10,12 @@ use crate::error::StorageError;
 use crate::segment::Segment;
 
 impl Log {
-    /// Keeps the records from `from` on, and calls `remove` to take them out of the log.
+    /// Keeps the records from `from` on, and calls `remove` to take them out of the log. If it then starts at a higher offset,
+    /// that is `restart_offset`.
     pub(super) fn discard_from<T>(
         &self,
         reason: Reason,
-        from: i64,
+        (from, restart_offset): (i64, i64),
         records: Records<'_>,
         remove: impl FnOnce(&Permit<'_>) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
@@ -25,6 +26,7 @@ impl Log {
             topic_id: self.topic_id(),
             reason,
             offsets: from.max(self.local_start_offset())..self.log_end_offset(),
+            restart_offset,
             high_watermark: self.high_watermark(),
             unconfirmed_end: self.loaded_end.load(Ordering::Relaxed),
         };
@@ -38,7 +40,19 @@ impl Log {
         reason: Reason,
         remove: impl FnOnce(&Permit<'_>) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        self.discard_from(reason, 0, Records::Directory(&self.path), remove)
+        self.discard_from(reason, (0, 0), Records::Directory(&self.path), remove)
+    }
+
+    /// The reason of a restart at `start`, and the first offset to keep.
+    ///
+    /// The leader has deleted its records below `start`, and with them the epochs that would show whether these are the same.
+    /// DeleteRecords and `retention.ms` cover older records too, but `retention.bytes` may have counted only others.
+    pub(super) fn kept_by_restart(&self, reason: Reason, start: i64) -> (Reason, i64) {
+        let config = self.config.load();
+        if reason != Reason::Diverged || !config.delete || config.retention_bytes < 0 {
+            return (reason, start);
+        }
+        (if start >= self.log_end_offset() { Reason::Retention } else { reason }, 0)
     }
 
     /// Those of `segments` that have records at or above `from`, as whole files.

@@ -142,7 +142,7 @@ impl Log {
         self.restart_for(offset, start, Reason::Diverged)
     }
 
-    /// [`Log::restart_at`] for any reason. Records below `start` count as deleted, and are not kept. Internal.
+    /// [`Log::restart_at`] for any reason. Internal.
     #[doc(hidden)]
     pub fn restart_for(&self, offset: i64, start: i64, reason: Reason) -> Result<(), StorageError> {
         let _not_cleaning = self.pause_cleaning();
@@ -164,15 +164,20 @@ impl Log {
     ) -> Result<(), StorageError> {
         // The next start would put the leftovers of a failed compaction in the place of the new records.
         remove_leftovers(&self.disk, &self.path)?;
-        let (remains, from, parts) = if let Some(start) = start_over {
-            (Remains::Nothing(self.prepare_empty(offset)?), start, self.whole_parts(&self.segments.load(), start))
+        let (remains, (reason, from), parts) = if let Some(start) = start_over {
+            let (reason, from) = self.kept_by_restart(reason, start);
+            (
+                Remains::Nothing(self.prepare_empty(offset)?),
+                (reason, from),
+                self.whole_parts(&self.segments.load(), from),
+            )
         } else {
             let mut prefix = self.prepare_prefix(writer, offset)?;
             let parts: Vec<_> = prefix.tail.take().into_iter().chain(self.whole_parts(&prefix.removed, 0)).collect();
-            (Remains::Prefix(Box::new(prefix)), parts.first().map_or(i64::MAX, |first| first.base), parts)
+            (Remains::Prefix(Box::new(prefix)), (reason, parts.first().map_or(i64::MAX, |first| first.base)), parts)
         };
         let shorten = |permit: &Permit<'_>| self.shorten(permit, writer, remains, offset, start_over);
-        self.discard_from(reason, from, Records::Files(parts), shorten)
+        self.discard_from(reason, (from, start_over.unwrap_or(0)), Records::Files(parts), shorten)
     }
 
     /// Reduces the log to `remains`.

@@ -33,6 +33,7 @@ pub(super) fn discard_parts(
         topic_id: read_topic_id(load.disk, &load.path)?,
         reason,
         offsets: parts.first().map_or(0, |first| first.base.max(from))..end_offset(load.disk, parts.last())?,
+        restart_offset: 0,
         high_watermark: load.high_watermark,
         unconfirmed_end: i64::MAX,
     };
@@ -59,6 +60,7 @@ pub(crate) fn discard_unfinished_move(
         topic_id: read_topic_id(disk, path)?,
         reason: Reason::UnfinishedMove,
         offsets: parts.first().map_or(0, |first| first.base)..end_offset(disk, parts.last())?,
+        restart_offset: 0,
         high_watermark: 0,
         unconfirmed_end: 0,
     };

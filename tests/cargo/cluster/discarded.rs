@@ -117,6 +117,32 @@ fn a_failover_and_a_reassignment_are_no_incidents_and_deletions_reach_what_they_
 }
 
 #[test]
+fn size_based_retention_of_the_records_in_their_place_does_not_remove_lost_ones() {
+    let unclean = ("unclean.leader.election.enable", "true");
+    let configs = [("min.insync.replicas", "1"), unclean, ("retention.bytes", "1"), ("segment.ms", "1")];
+    let mut cluster = start(|options| options.set("log.retention.check.interval.ms", 50), &configs[..2]);
+    lose_three_records(&mut cluster);
+    requests::alter_topic(&mut cluster.client(1), TOPIC, &configs[2..]);
+    cluster.wait_for("retention", |cluster| {
+        cluster.produce(TOPIC, 0, &numbered(0, 10));
+        (requests::list_offset(&mut cluster.client(cluster.leader(TOPIC, 0)), TOPIC, 0, -2) > 20).then_some(())
+    });
+    // The round that removes this entry has also seen that log start offset.
+    cluster.create_topic("probe", 1, 3, &[]);
+    cluster.produce("probe", 0, &numbered(0, 1));
+    cluster.wait_isr("probe", 0, &[1, 2, 3]);
+    cluster.jackdaw(&["topic", "reassign", "probe", "--partition", "0", "--replicas", "1,3", "--yes"]);
+    cluster.wait_for("the probe's entry", |cluster| (entries(cluster).last()?["topic"] == "probe").then_some(()));
+    requests::delete_topic(&mut cluster.client(1), "probe");
+    wait_entries(&cluster, &["topic", "kept_from"], &json!([[TOPIC, 3]]));
+
+    let mut leader = cluster.client(cluster.leader(TOPIC, 0));
+    let end = requests::list_offset(&mut leader, TOPIC, 0, -1);
+    requests::delete_records(&mut leader, TOPIC, 0, end);
+    wait_entries(&cluster, &["incident", "kept_from"], &json!([[true, null]]));
+}
+
+#[test]
 fn discarded_records_are_removed_by_their_limits() {
     let cluster = start(|options| options, &[("min.insync.replicas", "1")]);
     for (limit, restored) in [
@@ -126,9 +152,9 @@ fn discarded_records_are_removed_by_their_limits() {
         cluster.wait_isr(TOPIC, 0, &[2, 3]);
         cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3", "--yes"]);
         wait_entries(&cluster, &["reason"], &json!([["reassigned"]]));
-        cluster.jackdaw(&["config", "set", limit]);
+        cluster.jackdaw(&["config", "set", limit, "--all-brokers"]);
         wait_entries(&cluster, &["reason"], &json!([]));
-        cluster.jackdaw(&["config", "set", restored]);
+        cluster.jackdaw(&["config", "set", restored, "--all-brokers"]);
         cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3,2", "--yes"]);
     }
     let log = cluster.said(2);

@@ -6,6 +6,8 @@ use crate::tree::{Source, code_of, sources, top};
 const IMPLEMENTATION: &[&str] = &["storage/src/disk", "storage/src/discard"];
 /// Operations that can destroy the records of a log.
 const DESTRUCTIVE: &[&str] = &[
+    "fs::remove_",
+    "fs::rename(",
     ".set_len(",
     ".remove_dir_all(",
     ".set_dir_deleted(",
@@ -37,9 +39,10 @@ const ALLOWED: &[(&str, &str, &str)] = &[
     ("producers/rollback.rs", "apply_window", "removes from a map"),
 ];
 
-/// `Segment::remove` takes a delay. Maps and sets take a reference, and their entries nothing.
+/// `Segment::remove` takes a delay. Maps and sets take a reference, their entries nothing, and journal files the disk.
 fn removes_segment(code: &str) -> bool {
-    code.contains("Segment::remove") || code.split(".remove(").skip(1).any(|argument| !argument.starts_with(['&', ')']))
+    let is_delay = |argument: &str| !["&", ")", "disk"].iter().any(|other| argument.starts_with(other));
+    code.contains("Segment::remove") || code.split(".remove(").skip(1).any(is_delay)
 }
 
 /// The file, function and line of each use.
@@ -79,6 +82,24 @@ fn only_discard_shortens_or_removes_a_log() {
     let unused =
         unused.map(|(file, function, _)| format!("{function} in {file} needs no exception: remove it from ALLOWED"));
     crate::assert_tidy(findings(&uses).into_iter().chain(unused).collect());
+}
+
+/// `LogDir::detach` means that a user has deleted the topic, and keeps nothing.
+fn removes_without_a_reason(code: &str) -> bool {
+    code.split(".detach(").skip(1).any(|argument| !argument.starts_with(')'))
+        || code.contains("dir.delete(")
+        || code.contains("dir().delete(")
+}
+
+#[test]
+fn the_broker_gives_a_reason_for_each_log_that_it_removes() {
+    let sources = sources();
+    let found =
+        sources.iter().filter(|it| it.path.starts_with("broker/src/") && removes_without_a_reason(it.product_code()));
+    crate::assert_tidy(
+        found.map(|it| format!("{} removes a log without a reason; call LogDir::discard", it.path)).collect(),
+    );
+    assert!(removes_without_a_reason("flusher.dir().detach(logs)") && !removes_without_a_reason("monitor.detach()"));
 }
 
 #[test]

@@ -64,6 +64,12 @@ impl Outcome {
         self.0 = self.0.max(DAMAGED);
     }
 
+    fn check_files(&mut self, found: &Found) {
+        if found.missing_bytes() > 0 {
+            self.incomplete(&found.path, &format!("{} bytes of its segment files are missing", found.missing_bytes()));
+        }
+    }
+
     fn failed(&mut self, error: &dyn std::fmt::Display) {
         output::complain(error);
         self.0 = CANNOT;
@@ -88,6 +94,7 @@ pub(super) fn run(args: &DiscardedArgs) -> ExitCode {
             }
         }
         found.sort_by(|a, b| (a.entry.time_ms, &a.path).cmp(&(b.entry.time_ms, &b.path)));
+        found.iter().for_each(|one| outcome.check_files(one));
         if let Err(error) = print_list(&found, args.output.is_json()) {
             outcome.failed(&error);
         }
@@ -104,6 +111,7 @@ fn print_records(dir: &Path, args: &DiscardedArgs, outcome: &mut Outcome) -> Res
         )));
     }
     let found = Found::read(dir).map_err(failed)?;
+    outcome.check_files(&found);
     let selection = records::Selection { from_offset: args.from_offset.unwrap_or(0), open: args.open_transactions };
     records::print(&found, selection, outcome).map_err(failed)
 }

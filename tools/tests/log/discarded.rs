@@ -104,6 +104,27 @@ fn a_corrupt_abort_marker_is_reported_and_does_not_revive_its_records() {
 }
 
 #[test]
+fn a_missing_segment_is_reported_and_does_not_revive_the_records_that_it_aborted() {
+    let temp = tempfile::tempdir().unwrap();
+    let batches = [transactional(1, "aborted"), marker(1, false), transactional(1, "committed"), marker(1, true)];
+    let entry = stray(temp.path(), &batches);
+    let segment = |base: i64| entry.join(format!("{base:020}.log"));
+    let bytes = std::fs::read(segment(0)).unwrap();
+    std::fs::write(segment(0), &bytes[..batches[0].len()]).unwrap();
+    std::fs::write(segment(2), &bytes[batches[0].len() + batches[1].len()..]).unwrap();
+    let description = format!(
+        "version=1 topic=orders partition=1 topic.id=AAAAAAAAAAAAAAAAAAAAAA reason=stray severity=ordinary time.ms=0 \
+         first.offset=0 end.offset=4 kept.from=0 high.watermark=4 log.bytes={}",
+        bytes.len()
+    );
+    std::fs::write(entry.join("discarded.properties"), description.replace(' ', "\n")).unwrap();
+    assert_eq!(values(&records(&entry, &["--open-transactions", "skip"]).expect(1)), ["committed"]);
+    std::fs::remove_file(segment(2)).unwrap();
+    records(&entry, &["--open-transactions", "skip"]).expect(1);
+    log(&[Path::new("discarded"), &entry]).expect(1);
+}
+
+#[test]
 fn a_path_that_is_no_data_directory_or_entry_is_an_error() {
     let temp = tempfile::tempdir().unwrap();
     log(&[Path::new("discarded"), temp.path()]).expect(2);

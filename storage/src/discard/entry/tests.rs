@@ -12,6 +12,7 @@ fn entry(reason: Reason) -> Entry {
         end_offset: 9,
         kept_from: 7,
         high_watermark: 2,
+        log_bytes: 300,
     }
 }
 

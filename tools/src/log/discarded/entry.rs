@@ -34,6 +34,11 @@ fn name_of(path: &Path) -> Result<String, FileError> {
 }
 
 impl Found {
+    /// How many bytes of segment files have vanished.
+    pub(super) fn missing_bytes(&self) -> u64 {
+        self.entry.log_bytes.saturating_sub(self.bytes)
+    }
+
     pub(super) fn read(path: &Path) -> Result<Found, FileError> {
         let (mut segments, mut bytes) = (Vec::new(), 0);
         for file in files::list(path)? {
@@ -53,6 +58,9 @@ impl Found {
         };
         // Evicted segments are removed before the description is updated.
         entry.kept_from = entry.kept_from.max(segments.first().map_or(entry.end_offset, |(base, _)| *base));
+        if !entry.has_records() {
+            entry.log_bytes = 0;
+        }
         Ok(Found { path: path.to_owned(), entry, segments, bytes })
     }
 }
@@ -82,5 +90,6 @@ fn undescribed_stray(
         end_offset,
         kept_from: first_offset,
         high_watermark: -1,
+        log_bytes: 0,
     })
 }

@@ -29,7 +29,12 @@ fn for_each_batch(
     found: &Found,
     mut visit: impl FnMut(&Path, Result<&Batch, String>) -> Result<(), FileError>,
 ) -> Result<(), FileError> {
+    let mut next_offset = None;
     for (base, path) in &found.segments {
+        // Otherwise compaction has left the gap.
+        if let Some(next) = next_offset.filter(|next| next < base && found.missing_bytes() > 0) {
+            visit(path, Err(format!("offsets {next} to {} before it are missing", base - 1)))?;
+        }
         let mut reader = files::segment(path, *base)?;
         let mut position = 0;
         while let Some(item) = reader.next().map_err(FileError::new("read", path))? {
@@ -47,6 +52,7 @@ fn for_each_batch(
             )?;
             position = end;
         }
+        next_offset = Some(reader.next_offset());
     }
     Ok(())
 }
@@ -89,6 +95,9 @@ pub(super) fn print(found: &Found, selection: Selection, outcome: &mut Outcome) 
     let first = entry.first_offset.max(selection.from_offset);
     if first < wanted.start.min(wanted.end) {
         outcome.incomplete(&found.path, &format!("offsets {first} to {} are not kept", wanted.start - 1));
+    }
+    if selection.from_offset >= entry.end_offset.max(1) {
+        outcome.incomplete(&found.path, &format!("--from-offset is beyond its last offset, {}", entry.end_offset - 1));
     }
     let (is_terminal, mut out) = (io::stdout().is_terminal(), BufWriter::new(io::stdout().lock()));
     let unwritten = |error| FileError::new("write to", Path::new("standard output"))(error);

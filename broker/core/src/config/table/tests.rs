@@ -97,6 +97,7 @@ struct Told {
     metrics: Option<(String, u16)>,
     quota_windows: [(usize, usize); 2],
     creation_rate: Option<f64>,
+    discard_limits: jackdaw_storage::discard::Limits,
 }
 
 impl Told {
@@ -105,6 +106,7 @@ impl Told {
             metrics: config.metrics_listener(),
             quota_windows: [config.quota_windows(), config.mutation_quota_windows()],
             creation_rate: config.max_connection_creation_rate(),
+            discard_limits: config.discard_limits(),
             // The text of all settings says nothing of what is made of it.
             fields: Config { values: Values::default(), ..config },
         }
