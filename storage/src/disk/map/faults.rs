@@ -121,7 +121,8 @@ pub fn copy_records(records: &[u8]) -> Result<Bytes, StorageError> {
 /// Internal. Calls `write`, which passes `slices` to the kernel, unless one belongs to a failed map. If the kernel cannot read
 /// one, its directory goes offline.
 ///
-/// `write` must neither block nor read the slices itself: the SIGBUS handler waits for it.
+/// `write` must neither wait for the socket nor read the slices itself: the SIGBUS handler waits for it. So if the kernel waits
+/// for a page of a disk that hangs, a thread that meets a read error on another disk waits too.
 #[inline]
 pub fn write_records(
     slices: &[IoSlice<'_>],
