@@ -5,6 +5,7 @@
 mod compaction;
 mod configs;
 mod damage;
+mod discard_format;
 mod exactly_once;
 mod group_kinds;
 mod idempotence;
