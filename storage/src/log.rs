@@ -40,7 +40,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
 
 use crate::checkpoint::{PARTITION_METADATA, encode_partition_metadata};
@@ -55,7 +55,6 @@ use crate::tiering::Tiering;
 
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
-pub use fence::PausedLog;
 pub(crate) use flush::{EpochFile, FlushJob};
 pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
@@ -125,6 +124,10 @@ pub struct Log {
     /// Boxed, as is all that few logs have: most partitions are sound and idle.
     damage: Option<Box<Damage>>,
 }
+
+/// Internal to Jackdaw. The append lock of a log: no append or truncation is in flight until this is dropped.
+#[doc(hidden)]
+pub struct PausedLog<'a>(MutexGuard<'a, Writer>);
 
 /// What only appends (and flushes and cuts, briefly) touch.
 pub(crate) struct Writer {

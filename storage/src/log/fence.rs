@@ -3,13 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use parking_lot::MutexGuard;
-
-use super::{Log, Writer};
-
-/// Internal to Jackdaw. The append lock of a log: no append or truncation is in flight until this is dropped.
-#[doc(hidden)]
-pub struct PausedLog<'a>(MutexGuard<'a, Writer>);
+use super::{Log, PausedLog};
 
 impl PausedLog<'_> {
     /// See [`Log::forget_empty_epochs`].
