@@ -55,7 +55,7 @@ pub struct Cleaner {
     pub stats: CleanerStats,
     pub(crate) config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
-    flushers: Vec<Arc<Flusher>>,
+    pub(crate) flushers: Vec<Arc<Flusher>>,
     /// Knows the other replicas of each log. Without it, no log has any.
     topics: Option<Arc<Topics>>,
     work: Mutex<Work>,
@@ -174,8 +174,11 @@ impl Cleaner {
 
     /// Takes the place of a worker, if there is one left.
     fn begin_worker(&self) -> bool {
+        // All workers may be stuck in directories that hang, and none enters one.
+        let hung_dirs = self.flushers.iter().filter(|flusher| flusher.is_hung()).count();
+        let limit = self.config.load().log_cleaner_threads.max(1) * (1 + hung_dirs);
         let mut work = self.work.lock();
-        if self.stopping.load(Ordering::Acquire) || work.workers >= self.config.load().log_cleaner_threads.max(1) {
+        if self.stopping.load(Ordering::Acquire) || work.workers >= limit {
             return false;
         }
         work.workers += 1;
@@ -207,7 +210,7 @@ impl Cleaner {
         let (mut dirtiest, mut best) = (0.0f64, None::<Due>);
         for flusher in &self.flushers {
             let dir = flusher.dir();
-            if !dir.is_online() {
+            if !flusher.is_available() {
                 continue;
             }
             for log in dir.logs_to_compact() {

@@ -3,6 +3,7 @@
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
 //! - `discarded`: removes the records that logs have set aside.
+//! - `disk_round`: keeps a log directory that hangs from stopping these tasks for the others.
 //! - `upload`: uploads to tiered storage.
 //! - `bucket`: checkpoints in the bucket of tiered storage, and the sweeper.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
@@ -16,6 +17,7 @@ pub(crate) mod bucket;
 pub(crate) mod cleaner;
 pub(crate) mod credential_upkeep;
 pub(crate) mod discarded;
+mod disk_round;
 pub(crate) mod hot_keys;
 pub(crate) mod housekeeping;
 pub(crate) mod key_refresh;

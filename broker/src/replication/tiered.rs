@@ -16,7 +16,7 @@ use crate::partition::tiered::{Footer, TierStep};
 
 /// The footers that are downloaded or held at once.
 const FOOTERS_MAX: usize = 64;
-/// The threads that steps occupy at once.
+/// The threads that steps occupy at once in one log directory.
 const THREADS_MAX: usize = 16;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
@@ -24,12 +24,14 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 struct Steps {
     broker: Arc<Broker>,
     footers: Semaphore,
-    threads: Semaphore,
+    /// In the order of the log directories, so that one that hangs delays only its own partitions.
+    threads: Vec<Semaphore>,
 }
 
 /// Runs until its task is dropped.
 pub(super) async fn run(broker: Arc<Broker>) {
-    let steps = Arc::new(Steps { broker, footers: Semaphore::new(FOOTERS_MAX), threads: Semaphore::new(THREADS_MAX) });
+    let threads = broker.flushers().iter().map(|_| Semaphore::new(THREADS_MAX)).collect();
+    let steps = Arc::new(Steps { broker, footers: Semaphore::new(FOOTERS_MAX), threads });
     let mut tasks = JoinSet::new();
     loop {
         tokio::select! {
@@ -96,7 +98,9 @@ impl Steps {
         partition: &Arc<Partition>,
         work: impl FnOnce(&Arc<Partition>) -> T + Send + 'static,
     ) -> Option<T> {
-        let (_permit, partition) = (self.threads.acquire().await, partition.clone());
+        let flusher = partition.flusher();
+        let dir = self.broker.flushers().iter().position(|dir| Arc::ptr_eq(dir, &flusher))?;
+        let (_permit, partition) = (self.threads[dir].acquire().await, partition.clone());
         tokio::task::spawn_blocking(move || work(&partition)).await.ok()
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::limits;
 
+use super::disk_round;
 use crate::cleaner::Cleaner;
 
 /// Runs until its task is dropped.
@@ -16,8 +17,7 @@ pub(crate) async fn run(cleaner: Arc<Cleaner>) {
         let backoff = Duration::from_millis(cleaner.config.load().log_cleaner_backoff_ms);
         tokio::time::sleep(backoff.max(limits::CLEANER_REST_MIN)).await;
         let checking = cleaner.clone();
-        // The panic hook has reported any panic in there; the next check runs as usual.
-        if tokio::task::spawn_blocking(move || checking.has_work()).await.is_ok_and(|has_work| has_work) {
+        if disk_round::run(&cleaner.flushers, move || checking.has_work()).await == Some(true) {
             cleaner.spawn_worker();
         }
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use jackdaw_storage::Log;
 
+use super::disk_round;
 use crate::broker::Broker;
 
 /// Runs until its task is dropped.
@@ -34,10 +35,9 @@ async fn each_log(broker: &Arc<Broker>, look: fn(&Log, i64)) {
     let on_thread = broker.clone();
     let round = move || {
         let now_ms = on_thread.clock.now_ms();
-        for flusher in on_thread.flushers() {
+        for flusher in on_thread.flushers().iter().filter(|flusher| !flusher.is_hung()) {
             flusher.dir().logs().iter().for_each(|log| look(log, now_ms));
         }
     };
-    // A panic in there has been reported by the panic hook; the next round tries again.
-    let _ = tokio::task::spawn_blocking(round).await;
+    disk_round::run(broker.flushers(), round).await;
 }

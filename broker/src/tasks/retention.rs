@@ -26,6 +26,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::{Dropped, Hold, Outlook, Reason};
 use parking_lot::Mutex;
 
+use super::disk_round;
 use crate::broker::Broker;
 use crate::coordinator::CommittedOffset;
 use crate::partition::Partition;
@@ -60,11 +61,11 @@ async fn run_local(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Late
     let mut warned = Warned::default();
     loop {
         let on_thread = broker.clone();
-        let round = tokio::task::spawn_blocking(move || {
+        let round = disk_round::run(broker.flushers(), move || {
             let gauges = Round::new(&on_thread, &mut warned).run();
             (gauges, warned)
         });
-        // A panic in there has been reported by the panic hook; its warnings are given again.
+        // The warnings of an unfinished round are given again.
         let gauges;
         (gauges, warned) = round.await.unwrap_or_default();
         if let Some(gauges) = gauges {
@@ -127,8 +128,8 @@ impl Round<'_> {
     fn look(&self) -> Vec<(Arc<Partition>, Outlook)> {
         let mut found = Vec::new();
         let registry = self.broker.topics.registry();
-        let dirs = self.broker.flushers().iter().map(|flusher| flusher.dir());
-        for (log, outlook) in dirs.filter(|dir| dir.is_online()).flat_map(|dir| dir.retention_candidates(self.now_ms)) {
+        let dirs = self.broker.flushers().iter().filter(|flusher| flusher.is_available());
+        for (log, outlook) in dirs.flat_map(|flusher| flusher.dir().retention_candidates(self.now_ms)) {
             let hosted = registry.topic(log.topic()).and_then(|topic| topic.partition(log.partition()).ok());
             let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), &log)) else { continue };
             match outlook {

@@ -31,6 +31,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
+use super::disk_round;
 use crate::broker::Broker;
 use crate::control_plane::tiered_heads::{self, MAX_PARTITIONS, NotCommitted};
 use crate::partition::throttle::Throttle;
@@ -53,8 +54,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
         slots = slots.max(wanted) - shared.slots.forget_permits(slots.saturating_sub(wanted));
 
         let scanned = broker.clone();
-        // A panic has been reported by the panic hook.
-        let pending = tokio::task::spawn_blocking(move || scan(&scanned)).await.unwrap_or_default();
+        let pending = disk_round::run(broker.flushers(), move || scan(&scanned)).await.unwrap_or_default();
         for (topic, index, lag_bytes) in pending {
             if shared.tiering.progress.add(topic, index, lag_bytes, broker.clock.now_ms()) {
                 tasks.spawn(PartitionUploader::new(shared.clone(), topic, index).run());
@@ -68,7 +68,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
 /// The led partitions that have something to upload, each with its bytes that are not tiered. Blocks.
 fn scan(broker: &Broker) -> Vec<(Uuid, i32, u64)> {
     let (registry, now_ms) = (broker.topics.registry(), broker.clock.now_ms());
-    let dirs = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| dir.is_online());
+    let dirs = broker.flushers().iter().filter(|flusher| flusher.is_available()).map(|flusher| flusher.dir());
     let pending = dirs.flat_map(|dir| dir.upload_candidates(now_ms)).filter_map(|log| {
         let partition = registry.topic(log.topic())?.partition(log.partition()).ok()?;
         if !partition.is_leader() || !partition.with_config(|config| config.remote.uploads()) {

@@ -12,6 +12,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::Log;
 
 use crate::broker::Broker;
+use crate::tasks::disk_round;
 
 /// One producer in one partition, with the spare capacity of its hash map.
 const ENTRY_BYTES: usize = 384;
@@ -43,9 +44,9 @@ pub(super) async fn run(broker: &Arc<Broker>) {
                 && broker.new_producers.admitted() < scan.half_full_at
         };
         if !last.as_ref().is_some_and(is_current) {
-            let broker = broker.clone();
-            // After a panic, which the hook has logged, the next round scans again.
-            last = tokio::task::spawn_blocking(move || scan(&broker, limit)).await.ok();
+            let scanned = broker.clone();
+            // After an unfinished scan, the next round scans again.
+            last = disk_round::run(broker.flushers(), move || scan(&scanned, limit)).await;
         }
         broker.pause(limits::CONNECTION_CHECK).await;
     }
@@ -53,7 +54,7 @@ pub(super) async fn run(broker: &Arc<Broker>) {
 
 fn scan(broker: &Broker, limit: usize) -> Scan {
     let (added, admitted) = (Log::producers_added(), broker.new_producers.admitted());
-    let online = broker.flushers().iter().filter(|flusher| flusher.dir().is_online());
+    let online = broker.flushers().iter().filter(|flusher| flusher.is_available());
     let logs: Vec<_> = online.flat_map(|flusher| flusher.dir().logs()).collect();
     let (led, copied): (Vec<&Log>, Vec<&Log>) =
         logs.iter().map(|log| &**log).partition(|log| accepts_writes(broker, log));

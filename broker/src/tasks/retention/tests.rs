@@ -4,10 +4,12 @@ use jackdaw_broker_core::controller::testing::{far_epoch, registered, registrati
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_protocol::messages::{OffsetCommitRequest, StrBytes};
+use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
+use jackdaw_storage::{Operation, Origin};
 
 use super::*;
 use crate::http::metrics::text;
-use crate::testing::{TestBroker, topic};
+use crate::testing::{TestBroker, batch, topic, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_group_loses_is_told_by_the_leader_alone() {
@@ -39,4 +41,30 @@ async fn what_a_group_loses_is_told_by_the_leader_alone() {
     let told: Vec<&str> =
         text.lines().filter(|line| line.starts_with("jackdaw_retention_lost_records_total")).collect();
     assert_eq!(told, ["jackdaw_retention_lost_records_total{group=\"g\",topic=\"led\",partition=\"0\"} 2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retention_and_producer_expiry_continue_while_another_directory_hangs() {
+    let (test, hang) = TestBroker::with_two_dirs(&[
+        ("log.dir.io.timeout.ms", "1000"),
+        ("broker.heartbeat.interval.ms", "50"),
+        ("log.retention.check.interval.ms", "20"),
+        ("producer.id.expiration.check.interval.ms", "20"),
+        ("producer.id.expiration.ms", "1"),
+    ])
+    .await;
+    test.create("stuck", 1, &[("retention.ms", "1000")]);
+    // Retention rolls the expired segment, and hangs with the log's append lock.
+    hang.begin(Operation::Create, "stuck-0/00000000000000000001");
+    test.append("stuck", &[1]);
+    let topics = &test.broker().topics;
+    until("the directory hangs", || topics.dirs()[0].is_hung() && topics.dirs()[1].is_available()).await;
+
+    test.create("healthy", 1, &[("retention.ms", "1000")]);
+    let healthy = topics.find("healthy", 0).unwrap();
+    let mut idempotent = BatchBuilder::new(Codec::None).producer(7, 0, 0);
+    idempotent.push(1, None, Some(b"v"), &[]);
+    healthy.append(&[Batch::check(idempotent.build()).unwrap(), batch(&[1])], Origin::Client, 1, &mut Vec::new());
+    until("retention deletes the records", || healthy.log().log_start_offset() == 2).await;
+    until("the producer expires", || healthy.log().producers().is_empty()).await;
 }
