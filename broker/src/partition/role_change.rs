@@ -44,16 +44,15 @@ impl Partition {
             if self.role.load().follows(leader, image.leader_epoch) {
                 return true;
             }
-            if let Some(changing) = self.changing_role.try_lock_for(patience) {
-                if self.change_role(changing, view, image, leader, patience).is_some() {
-                    return true;
-                }
-            } else if self.leader_and_epoch() == (leader, image.leader_epoch) {
-                // Only the ISR or the replicas differ, and the current role is still right.
-                return false;
+            let change = |changing| self.change_role(changing, view, image, leader, patience);
+            if self.changing_role.try_lock_for(patience).and_then(change).is_some() {
+                return true;
             }
         }
-        self.suspend(view, leader, image.leader_epoch);
+        // A leader is never suspended within its epoch: it would forget an ISR change that the controller may still commit.
+        if self.leader_and_epoch() != (leader, image.leader_epoch) {
+            self.suspend(view, leader, image.leader_epoch);
+        }
         false
     }
 

@@ -157,3 +157,18 @@ async fn a_topic_is_deleted_while_an_append_hangs() {
     assert!(late.join().unwrap().is_err());
     until("the log is deleted", || partition.log().is_deleted()).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_is_not_suspended_within_its_epoch() {
+    let (test, hang, partition) = replica(1).await;
+    let mut config = TopicConfig::clone(&partition.topic_config());
+    config.mirror = MirrorMode::Following;
+    partition.set_config(Arc::new(config));
+    let late = hung((&hang, Operation::Write), &partition, |it| it.append_mirrored(1, 0, &[batch(&[1])], 1)).await;
+    let configs = [("retention.ms".to_owned(), "-1".to_owned())].into();
+    test.publish(vec![Record::TopicConfigsChanged { id: ID, configs }]).await;
+    assert!(partition.is_mirror() && partition.is_leader(), "[DATA_LOSS] it forgot its pending ISR changes");
+    hang.resume();
+    late.join().unwrap().unwrap();
+    until("the mode changes", || !partition.is_mirror()).await;
+}
