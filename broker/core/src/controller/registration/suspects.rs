@@ -1,7 +1,7 @@
 //! Suspect replicas: those that may have lost acknowledged records. When their broker registers, they leave the ISR and the ELR. Pure.
 //!
 //! A broker reports the replicas whose logs it found missing or incomplete. After an unclean shutdown, the replicas of topics
-//! with `write.caching=true` are suspect too. Internal to Jackdaw.
+//! with `write.caching=true` are suspect too, and so are all replicas on an older copy of the broker's disks. Internal to Jackdaw.
 
 use std::collections::BTreeSet;
 
@@ -16,6 +16,8 @@ use super::Application;
 
 /// The most replicas that one registration reports. A broker with more repeats its registration.
 pub const REPORTED_AT_ONCE: usize = 10_000;
+/// The generation from which brokers report their logs for a comparison.
+const COMPARES_SINCE: u16 = 5;
 
 /// Whether the broker's replica could be elected without a comparison of logs, and another replica exists.
 pub fn is_counted_on(partition: &PartitionImage, broker: i32) -> bool {
@@ -39,12 +41,27 @@ pub fn removals(
         return Vec::new();
     }
     let mut suspects: BTreeSet<(Uuid, i32)> = reported.iter().take(REPORTED_AT_ONCE).copied().collect();
-    if known.incarnation != application.incarnation && known.epoch != application.previous_epoch {
+    let is_restart = known.incarnation != application.incarnation;
+    if is_restart && (0..known.epoch).contains(&application.previous_epoch) {
+        // The mark of a clean shutdown is from an earlier broker epoch, as in a snapshot of the volume.
+        for topic in image.topics() {
+            let counted = (0..).zip(&topic.partitions).filter(|(_, partition)| is_counted_on(partition, broker));
+            suspects.extend(counted.map(|(index, _)| (topic.id, index)));
+        }
+    } else if is_restart && known.epoch != application.previous_epoch {
         let by_its_file = known.write_caching || application.extras.write_caching;
+        let reads = |replica: &i32| match *replica == broker {
+            true => Some(application.extras.reads),
+            false => image.brokers.get(replica).map(|other| other.registration.reads),
+        };
+        // The registration removes the replicas that are not the last eligible one. That one stays while a replica runs an
+        // earlier release, because no comparison of logs could follow.
+        let is_suspect = |partition: &PartitionImage| {
+            partition.isr.iter().chain(partition.elr()).eq([&broker])
+                && partition.replicas.iter().filter_map(reads).all(|reads| reads >= COMPARES_SINCE)
+        };
         for topic in image.topics().filter(|topic| is_cached(image, topic, broker, by_its_file)) {
-            // The registration removes the replicas that are not the last eligible one.
-            let is_last = |partition: &PartitionImage| partition.isr.iter().chain(partition.elr()).eq([&broker]);
-            let last = (0..).zip(&topic.partitions).filter(|(_, partition)| is_last(partition));
+            let last = (0..).zip(&topic.partitions).filter(|(_, partition)| is_suspect(partition));
             suspects.extend(last.map(|(index, _)| (topic.id, index)));
         }
     }

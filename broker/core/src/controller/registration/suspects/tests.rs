@@ -20,7 +20,7 @@ fn application(broker: i32) -> Application {
         listeners: Vec::new(),
         dirs: vec![Uuid::from_u128(1000)],
         previous_epoch: -1,
-        extras: Extras::default(),
+        extras: Extras { reads: COMPARES_SINCE, ..Extras::default() },
     }
 }
 
@@ -102,4 +102,24 @@ fn replaced_disk_is_left_to_the_registration() {
     cluster.isr("t", 0, &[1, 2, 3]);
     let id = cluster.image().topic("t").unwrap().id;
     assert_eq!(removals(cluster.image(), &application(1), &[(id, 0)], DEFAULTS), []);
+}
+
+#[test]
+fn last_eligible_replica_with_write_caching_stays_while_another_runs_an_earlier_release() {
+    let mut cluster = cluster();
+    cluster.configure("t", "write.caching", "true");
+    registered(1, Registration { reads: 4, ..registration(1, 1) }).iter().for_each(|record| cluster.apply(record));
+    fence_all(&mut cluster);
+    restart(&mut cluster, 2, &[]);
+    restart(&mut cluster, 3, &[]);
+    assert_eq!(cluster.partition("t", 0).leader, 3);
+}
+
+#[test]
+fn all_replicas_on_an_older_copy_of_the_disk_are_suspect() {
+    let mut cluster = cluster();
+    fence_all(&mut cluster);
+    let older = Application { previous_epoch: 2, ..application(3) };
+    removals(cluster.image(), &older, &[], DEFAULTS).iter().for_each(|record| cluster.apply(record));
+    assert_eq!(cluster.partition("t", 0).elr(), [2], "[DATA_LOSS]");
 }
