@@ -84,4 +84,6 @@ fn records_that_were_deleted_from_a_stray_stay_deleted() {
     dir.set_aside(&log).unwrap();
     assert!(take_back(&dir));
     assert_eq!(values(&only_log(&dir)), ["kept"]);
+    assert_eq!(only_log(&dir).high_watermark(), 2);
+    assert!(!partition_path(temp.path()).join("discarded.properties").exists());
 }

@@ -97,8 +97,9 @@ impl FoundLogs {
         self.logs.sort_by(|one, other| one.name().cmp(&other.name()));
     }
 
-    pub(super) fn has(&self, topic: &TopicImage, partition: i32) -> bool {
-        self.position(topic, partition).is_some()
+    /// What [`FoundLogs::take`] would return.
+    pub(super) fn get(&self, topic: &TopicImage, partition: i32) -> Option<(usize, Arc<Log>)> {
+        self.position(topic, partition).map(|position| (self.logs[position].dir, self.logs[position].log.clone()))
     }
 
     pub(super) fn take(&mut self, topic: &TopicImage, partition: i32) -> Option<(usize, Arc<Log>)> {

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
+use jackdaw_storage::discard::{Entry, Reason};
 use jackdaw_storage::{Log, StorageError};
 
 use super::found_logs::FoundLogs;
@@ -21,10 +22,10 @@ impl Hosting {
         for topic in image.topics() {
             for (index, partition) in (0..).zip(&topic.partitions) {
                 let has_stray = || self.dirs.iter().any(|flusher| flusher.dir().has_strays_of(topic.id, index));
-                if !partition.replicas.contains(&self.node_id) || !has_stray() || found.has(topic, index) {
+                if !partition.replicas.contains(&self.node_id) || !has_stray() {
                     continue;
                 }
-                match self.latest_stray(topic, index, 0..self.dirs.len()) {
+                match self.stray_to_take(topic, index, found) {
                     Ok(Some((dir, path))) => by_dir[dir].push((path, topic.name.clone(), index)),
                     Ok(None) => continue,
                     Err(error) => {
@@ -49,29 +50,96 @@ impl Hosting {
         }
     }
 
-    /// The log of a new replica in the `dir`-th directory. It is a stray if no replica is known to have every record: then
-    /// the controller compares the logs, and the stray may be the best.
+    /// The stray that becomes the partition's log. An earlier release may have created a log beside it: one that was never
+    /// written is removed, and any other supersedes it.
+    fn stray_to_take(
+        &self,
+        topic: &TopicImage,
+        index: i32,
+        found: &mut FoundLogs,
+    ) -> Result<Option<(usize, PathBuf)>, StorageError> {
+        let Some((dir, log)) = found.get(topic, index) else {
+            return self.latest_stray(topic, index, 0..self.dirs.len());
+        };
+        if log.quarantine().is_some() {
+            return Ok(None);
+        }
+        if log.log_end_offset() > 0 {
+            return self.supersede_strays(topic, index).map(|()| None);
+        }
+        let stray = self.latest_stray(topic, index, 0..self.dirs.len())?;
+        if stray.is_some() {
+            found.take(topic, index);
+            self.dirs[dir].dir().discard(&[log], Reason::Duplicate)?;
+        } else {
+            tracing::error!(
+                topic = %topic.name, partition = index,
+                "the log is empty, and its stray directory has a later leader epoch than the metadata, so it is not taken back"
+            );
+        }
+        Ok(stray)
+    }
+
+    /// The log of a new replica in the `dir`-th directory. Unless another replica has every record, a stray may be the best or
+    /// the only copy: it is taken back, or the partition stays offline.
     pub(super) fn new_log(&self, dir: usize, topic: &Topic, index: i32) -> Result<Arc<Log>, StorageError> {
         let (here, config) = (self.dirs[dir].dir(), topic.config.shared_log());
         let partition = &topic.image.partitions[index as usize];
-        if partition.isr.is_empty()
-            && partition.elr().is_empty()
-            && let Some((_, path)) = self.latest_stray(&topic.image, index, dir..dir + 1)?
-        {
+        if partition.isr.iter().chain(partition.elr()).any(|replica| *replica != self.node_id) {
+            self.supersede_strays(&topic.image, index)?;
+        } else if let Some((_, path)) = self.latest_stray(&topic.image, index, dir..dir + 1)? {
             let stray = (path, topic.name().clone(), index);
             if let Some(log) = here.take_back(std::slice::from_ref(&stray), &config)?.pop() {
                 log_taken_back(&stray);
-                // The cluster does not count on it.
+                // No other replica is known to be better.
                 if self.registry.load().withholding().len() == 0 {
                     self.clear_suspects(dir);
                 }
                 return Ok(log);
             }
-        }
-        for flusher in self.dirs.iter().filter(|flusher| flusher.dir().is_online()) {
-            flusher.dir().supersede_strays(topic.id(), index)?;
+        } else {
+            self.check_no_stray(&topic.image, index)?;
+            self.log_reassigned_copies(&topic.image, index);
         }
         here.create(topic.name(), topic.id(), index, config)
+    }
+
+    fn supersede_strays(&self, topic: &TopicImage, index: i32) -> Result<(), StorageError> {
+        let mut online = self.dirs.iter().map(|flusher| flusher.dir()).filter(|dir| dir.is_online());
+        online.try_for_each(|dir| dir.supersede_strays(topic.id, index))
+    }
+
+    /// Fails if the partition has a stray, which could not be taken back.
+    fn check_no_stray(&self, topic: &TopicImage, index: i32) -> Result<(), StorageError> {
+        for flusher in &self.dirs {
+            if let Some((reach, path)) = flusher.dir().strays_of(topic.id, index)?.pop() {
+                let (own, known) = (reach.leader_epoch.unwrap_or(-1), topic.partitions[index as usize].leader_epoch);
+                let cause = std::io::Error::other(format!(
+                    "this stray may be the only copy; its last leader epoch is {own}, and that of the metadata is {known}. \
+                     Restart with current metadata, or after `jackdaw cluster recover`. To start the partition empty, move the \
+                     stray out of the log directory"
+                ));
+                let operation = "create an empty log beside";
+                return Err(StorageError::Io { operation, path: path.into(), source: Arc::new(cause) });
+            }
+        }
+        Ok(())
+    }
+
+    /// Metadata from before a reassignment names a broker that has discarded its replica since.
+    fn log_reassigned_copies(&self, topic: &TopicImage, index: i32) {
+        for dir in self.dirs.iter().map(|flusher| flusher.dir()) {
+            for kept in dir.discarded() {
+                let Entry { topic_id, partition, reason, .. } = kept.entry;
+                if (topic_id, partition, reason) == (topic.id, index, Reason::Reassigned) && kept.entry.has_records() {
+                    tracing::error!(
+                        topic = %topic.name, partition, path = %dir.path().join(&*kept.name).display(),
+                        "creating an empty log, although this broker still has the records of a replica that was reassigned; \
+                         bring them back with `jackdaw log discarded` before they expire"
+                    );
+                }
+            }
+        }
     }
 
     /// The stray of the partition that was written last, with the index of its directory.

@@ -44,14 +44,13 @@ fn identify(disk: &Disk, path: &Path) -> Result<Option<(Uuid, i32)>, StorageErro
     Ok(id.map(|id| (id, partition)))
 }
 
-/// The log start offset that a stray had, which keeps deleted records deleted. Earlier releases did not store it, and a
-/// tiered log has it in its own file.
-fn described_start(disk: &Disk, path: &Path) -> Result<Option<i64>, StorageError> {
-    if disk.exists(&path.join(LOCAL_START))? {
-        return Ok(None);
-    }
+/// The log start offset and the high watermark that a stray had. Earlier releases stored neither, and a tiered log has its
+/// start in its own file.
+fn described_offsets(disk: &Disk, path: &Path) -> Result<(Option<i64>, i64), StorageError> {
     let entry = disk.read_file(&path.join(DESCRIPTION))?.and_then(|bytes| Entry::decode(&bytes).ok());
-    Ok(entry.filter(|entry| entry.reason == Reason::Stray).map(|entry| entry.first_offset))
+    let Some(entry) = entry.filter(|entry| entry.reason == Reason::Stray) else { return Ok((None, 0)) };
+    let is_tiered = disk.exists(&path.join(LOCAL_START))?;
+    Ok(((!is_tiered).then_some(entry.first_offset), entry.high_watermark))
 }
 
 impl LogDir {
@@ -94,6 +93,10 @@ impl LogDir {
             if disk.exists(&path)? {
                 disk.write_file(&path.join(SUPERSEDED), &[])?;
                 disk.sync_dir(&path)?;
+                tracing::warn!(
+                    path = %path.display(),
+                    "marked a stray directory as superseded, because its partition has a later log; its records are not served"
+                );
             }
         }
         self.strays.lock().remove(&(topic_id, partition));
@@ -174,9 +177,9 @@ impl LogDir {
         before: Option<&Arc<Log>>,
     ) -> Result<Arc<Log>, StorageError> {
         let shared = Arc::downgrade(&self.shared);
-        let log_start = match before {
-            Some(log) => Some(log.log_start_offset()),
-            None => described_start(&self.shared.disk, path)?,
+        let (log_start, high_watermark) = match before {
+            Some(log) => (Some(log.log_start_offset()), log.high_watermark()),
+            None => described_offsets(&self.shared.disk, path)?,
         };
         let loaded = load(LoadRequest {
             disk: &self.shared.disk,
@@ -189,7 +192,7 @@ impl LogDir {
             recovery_point: before.map(|log| log.flushed_offset()),
             cleaned: 0,
             log_start: log_start.filter(|start| *start > 0),
-            high_watermark: 0,
+            high_watermark,
             clean: false,
             watch: &Watch::new(&|_| {}),
         });

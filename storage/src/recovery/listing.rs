@@ -51,9 +51,11 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
         settle(disk, path)?;
         entries = disk.list(path)?;
     }
+    // A stray that is being taken back keeps its description until it has its partition's name.
+    let is_stray = path.to_string_lossy().ends_with("-stray");
     for entry in entries.iter().filter(|e| !e.is_dir) {
         let name = entry.name.as_str();
-        if name.ends_with(".deleted") || name.ends_with(".tmp") || name == DESCRIPTION {
+        if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_stray) {
             disk.remove_file(&path.join(name))?;
         } else if let Some(base) = base_of(name, "log") {
             listing.logs.insert(base, entry.len);

@@ -164,3 +164,27 @@ fn replica_that_is_reassigned_back_takes_its_stray_only_if_no_replica_is_eligibl
         assert!(!node.topics.dirs()[0].dir().has_strays_of(ID, 0), "a stale stray could be taken back later");
     }
 }
+
+#[test]
+fn stray_replaces_an_empty_log_that_an_earlier_release_created_beside_it() {
+    let create_empty = |root: &Path| {
+        make_stray(root);
+        let dir = open_dir(root);
+        dir.create("t", ID, 0, LogConfig::default()).unwrap();
+        dir.close().unwrap();
+    };
+    assert_eq!(Node::start(create_empty, changed(&[1], &[1], 1)).log_end(), Some(1), "[DATA_LOSS]");
+}
+
+#[test]
+fn only_copy_with_a_later_leader_epoch_keeps_its_partition_offline_until_it_is_moved_away() {
+    let stray_of_later_epoch = |root: &Path| {
+        std::fs::write(root.join("t-0/leader-epoch-checkpoint"), "0\n1\n9 0\n").unwrap();
+        make_stray(root);
+    };
+    let node = Node::start(stray_of_later_epoch, changed(&[1], &[1], 1));
+    assert!(!node.has("t-0") && !node.has("t-0.0123-stray/superseded"), "[DATA_LOSS]");
+    std::fs::remove_dir_all(node.root.path().join("t-0.0123-stray")).unwrap();
+    node.topics.make_missing_logs();
+    assert_eq!(node.log_end(), Some(0));
+}
