@@ -1,8 +1,12 @@
 //! What a broker needs to limit the producer state of all its logs together.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use super::Log;
+
+/// A log whose append lock is held for longer, as by a write that hangs, is skipped.
+const LOCK_WAIT: Duration = Duration::from_millis(200);
 
 static ADDED: AtomicUsize = AtomicUsize::new(0);
 
@@ -18,14 +22,15 @@ impl Log {
         ADDED.load(Ordering::Relaxed)
     }
 
-    /// Adds to `times_ms` when each producer without an open transaction last wrote. Returns the number of all producers.
+    /// Adds to `times_ms` when each producer without an open transaction last wrote. Returns the number of all producers; 0
+    /// while a write hangs.
     pub fn producer_last_writes(&self, now_ms: i64, times_ms: &mut Vec<i64>) -> usize {
-        self.writer.lock().producers.last_writes(now_ms, times_ms)
+        self.writer.try_lock_for(LOCK_WAIT).map_or(0, |writer| writer.producers.last_writes(now_ms, times_ms))
     }
 
     /// Evicts up to `most` producers without an open transaction that last wrote at or before `cutoff_ms`, and returns
     /// their number. As after expiry, the log accepts any sequence number from them and does not recognize a retry.
     pub fn evict_producers(&self, now_ms: i64, cutoff_ms: i64, most: usize) -> usize {
-        self.writer.lock().producers.evict(now_ms, cutoff_ms, most)
+        self.writer.try_lock_for(LOCK_WAIT).map_or(0, |mut writer| writer.producers.evict(now_ms, cutoff_ms, most))
     }
 }

@@ -325,7 +325,9 @@ fn idle_producers_are_evicted_and_open_transactions_are_not() {
     }
     broker.stop();
     // The limit holds 170 producers.
-    broker.start_again_with(options().set("producer.state.max.bytes", 65_536));
+    broker.start_again_with(
+        options().set("producer.state.max.bytes", 65_536).set("producer.id.expiration.check.interval.ms", 100),
+    );
     broker.wait_for_log("evicted idle producers");
     let mut client = broker.client();
     let ids = producer_ids(&mut client, &["t"]);

@@ -133,7 +133,7 @@ fn a_transaction_continues_in_a_new_log_without_an_error_that_aborts_it() {
     let broker = Options::new().set("transaction.state.log.num.partitions", 1).start();
     let mut client = broker.client();
     requests::create_topic(&mut client, "new", 1);
-    let mut producer = Producer::begin(&mut client, "running", Protocol::Old, 600_000);
+    let producer = Producer::begin(&mut client, "running", Protocol::Old, 600_000);
     assert_eq!(producer.add(&mut client, "new"), 0);
     let errors = [70, 71, 70, 71].map(|sequence| {
         let request = transactions::record("running", producer.identity, sequence, "new", "value");

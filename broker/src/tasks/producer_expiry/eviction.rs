@@ -18,6 +18,9 @@ use crate::tasks::disk_round;
 const ENTRY_BYTES: usize = 384;
 /// A producer is active for this long after a write. By default, librdkafka retries a batch for five minutes, and Java for two.
 const ACTIVE_MS: i64 = 300_000;
+/// No producer counts as idle for this long after startup, when retries are likely and only record timestamps are known. It is
+/// shorter than clients retry, because new producers may be rejected meanwhile.
+const STARTUP_MS: u64 = 60_000;
 
 static EVICTED_IDLE: LogThrottle = LogThrottle::new();
 static EVICTED_ACTIVE: LogThrottle = LogThrottle::new();
@@ -36,6 +39,8 @@ struct Scan {
 /// Runs until its task is dropped. It scans the logs at startup, and then only when the limit may have been reached.
 pub(super) async fn run(broker: &Arc<Broker>) {
     let mut last: Option<Scan> = None;
+    let startup_ms = STARTUP_MS.min(broker.config().producer_id_expiration_check_interval_ms);
+    let started_at_ms = broker.clock.coarse_ms() + startup_ms;
     loop {
         let limit = broker.config().memory.producer_bytes / ENTRY_BYTES;
         let is_current = |scan: &Scan| {
@@ -44,21 +49,21 @@ pub(super) async fn run(broker: &Arc<Broker>) {
                 && broker.new_producers.admitted() < scan.half_full_at
         };
         if !last.as_ref().is_some_and(is_current) {
-            let scanned = broker.clone();
+            let (scanned, is_starting) = (broker.clone(), broker.clock.coarse_ms() < started_at_ms);
             // After an unfinished scan, the next round scans again.
-            last = disk_round::run(broker.flushers(), move || scan(&scanned, limit)).await;
+            last = disk_round::run(broker.flushers(), move || scan(&scanned, limit, is_starting)).await;
         }
         broker.pause(limits::CONNECTION_CHECK).await;
     }
 }
 
-fn scan(broker: &Broker, limit: usize) -> Scan {
+fn scan(broker: &Broker, limit: usize, is_starting: bool) -> Scan {
     let (added, admitted) = (Log::producers_added(), broker.new_producers.admitted());
     let online = broker.flushers().iter().filter(|flusher| flusher.is_available());
     let logs: Vec<_> = online.flat_map(|flusher| flusher.dir().logs()).collect();
     let (led, copied): (Vec<&Log>, Vec<&Log>) =
         logs.iter().map(|log| &**log).partition(|log| accepts_writes(broker, log));
-    let usage = enforce(&led, &copied, limit, broker.clock.now_ms());
+    let usage = enforce(&led, &copied, limit, broker.clock.now_ms(), is_starting);
     broker.new_producers.set_capacity(admitted + usage.free, limit / 8 / led.len().max(1));
     report(&usage, broker.clock.coarse_ms());
     Scan { limit, entries: usage.entries, added, half_full_at: admitted + usage.free / 2 }
@@ -80,9 +85,9 @@ struct Usage {
 }
 
 /// Evicts producers until the logs that clients write to, and those that are copied from other brokers, have at most `limit`.
-fn enforce(led: &[&Log], copied: &[&Log], limit: usize, now_ms: i64) -> Usage {
+fn enforce(led: &[&Log], copied: &[&Log], limit: usize, now_ms: i64, is_starting: bool) -> Usage {
     // Evicting below the limit keeps scans rare, and leaves an eighth for logs with few producers.
-    let (target, idle_ms) = (limit - limit / 8, now_ms - ACTIVE_MS);
+    let (target, idle_ms) = (limit - limit / 8, if is_starting { i64::MIN } else { now_ms - ACTIVE_MS });
     let (mut times_ms, all) = (Vec::new(), [led, copied].concat());
     let [(led_entries, led_active), (copied_entries, copied_active)] = [led, copied].map(|logs| {
         let (entries, times) = last_writes(logs, now_ms);

@@ -25,15 +25,36 @@ async fn idle_producers_are_evicted_first_and_active_ones_only_from_copied_logs(
 
     write(0, 0..10, ACTIVE_MS);
     write(0, 10..70, ACTIVE_MS - 1);
-    write(1, 0..15, 0);
-    let usage = enforce(&[led], &[copied], 80, now_ms);
+    write(1, 0..10, 0);
+    assert_eq!(enforce(&[led], &[copied], 80, now_ms, true).entries, 80, "none is idle just after startup");
+    write(1, 10..15, 0);
+    let usage = enforce(&[led], &[copied], 80, now_ms, false);
     assert_eq!(usage, Usage { entries: 75, free: 0, evicted_idle: 10, evicted_active: 0 });
 
     write(1, 15..100, 0);
-    let usage = enforce(&[led], &[copied], 80, now_ms);
+    let usage = enforce(&[led], &[copied], 80, now_ms, false);
     assert_eq!(usage, Usage { entries: 80, free: 0, evicted_idle: 0, evicted_active: 80 });
     assert!((10..70).all(|id| led.knows_producer(id)));
 
     write(1, 100..200, 0);
-    assert_eq!(enforce(&[led], &[copied], 80, now_ms + 1).free, 17, "copied logs leave a quarter");
+    assert_eq!(enforce(&[led], &[copied], 80, now_ms + 1, false).free, 17, "copied logs leave a quarter");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_scan_does_not_wait_for_a_hung_append() {
+    let test = TestBroker::start(&[]).await;
+    test.create("t", 1, &[]);
+    let (log, now_ms) = (test.broker().topics.find("t", 0).unwrap().log(), test.broker().clock.now_ms());
+    let mut batch = BatchBuilder::new(Codec::None).producer(7, 0, 0);
+    batch.push(now_ms, None, Some(b"v"), &[]);
+    let batch = jackdaw_protocol::records::Batch::check(batch.build()).unwrap();
+    let (log, mut results): (&Log, _) = (&log, Vec::new());
+    // The gate runs under the append lock.
+    let gate = |_: &jackdaw_protocol::records::Header<'_>, _, _| {
+        assert_eq!(enforce(&[log], &[], 80, now_ms, false).free, 70);
+        Ok(())
+    };
+    let append = jackdaw_storage::Append { batch: &batch, leader_epoch: 100, origin: Origin::Client };
+    log.append_gated(&[append], jackdaw_storage::TxnCheck::None, Some(&gate), now_ms, &mut results);
+    assert!(results[0].is_ok());
 }
