@@ -50,7 +50,7 @@ fn check(dir: &Path) {
     assert_eq!(entry["reason"], "reassigned");
     let printed = jackdaw(&["log", "discarded", "--records", entry["path"].as_str().unwrap()]);
     let values: Vec<Value> =
-        printed.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["value"].take()).collect();
+        printed.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["payload"].take()).collect();
     assert_eq!(values, VALUES, "[DATA_LOSS]");
 
     // The broker knows the entry too, or it would not remove it with its topic.
