@@ -29,6 +29,7 @@ static FULL: LogThrottle = LogThrottle::new();
 /// The state at a scan, from which the need for the next one follows.
 struct Scan {
     limit: usize,
+    is_starting: bool,
     /// The entries that it left, and [`Log::producers_added`] before it.
     entries: usize,
     added: usize,
@@ -43,13 +44,14 @@ pub(super) async fn run(broker: &Arc<Broker>) {
     let started_at_ms = broker.clock.coarse_ms() + startup_ms;
     loop {
         let limit = broker.config().memory.producer_bytes / ENTRY_BYTES;
+        let is_starting = broker.clock.coarse_ms() < started_at_ms;
         let is_current = |scan: &Scan| {
-            scan.limit == limit
+            (scan.limit, scan.is_starting) == (limit, is_starting)
                 && scan.entries + Log::producers_added().wrapping_sub(scan.added) <= limit
                 && broker.new_producers.admitted() < scan.half_full_at
         };
         if !last.as_ref().is_some_and(is_current) {
-            let (scanned, is_starting) = (broker.clone(), broker.clock.coarse_ms() < started_at_ms);
+            let scanned = broker.clone();
             // After an unfinished scan, the next round scans again.
             last = disk_round::run(broker.flushers(), move || scan(&scanned, limit, is_starting)).await;
         }
@@ -66,7 +68,7 @@ fn scan(broker: &Broker, limit: usize, is_starting: bool) -> Scan {
     let usage = enforce(&led, &copied, limit, broker.clock.now_ms(), is_starting);
     broker.new_producers.set_capacity(admitted + usage.free, limit / 8 / led.len().max(1));
     report(&usage, broker.clock.coarse_ms());
-    Scan { limit, entries: usage.entries, added, half_full_at: admitted + usage.free / 2 }
+    Scan { limit, is_starting, entries: usage.entries, added, half_full_at: admitted + usage.free / 2 }
 }
 
 fn accepts_writes(broker: &Broker, log: &Log) -> bool {
