@@ -113,7 +113,7 @@ fn only_a_loss_below_the_high_watermark_is_an_incident() {
         (|_, log| log.truncate_to(9).unwrap(), Some((9, Severity::Incident))),
         (|_, log| log.restart_at(5, 5).unwrap(), Some((5, Severity::Incident))),
         (|_, log| log.restart_for(0, 0, Reason::Compaction).unwrap(), Some((0, Severity::Ordinary))),
-        (|dir, log| dir.discard(&[log.clone()], Reason::Reassigned).unwrap(), Some((0, Severity::Ordinary))),
+        (|dir, log| dir.discard(std::slice::from_ref(log), Reason::Reassigned).unwrap(), Some((0, Severity::Ordinary))),
         (|dir, log| drop(dir.set_aside(log).unwrap()), Some((0, Severity::Ordinary))),
         // Retention or a user has deleted these.
         (|_, log| log.restart_at(50, 50).unwrap(), None),

@@ -21,7 +21,7 @@ impl Nemesis {
         let (node, key) = self.leader_on_last_disk(drawn).await?;
         let mut client = ChaosClient::new(&[self.plan.address(node)], 0);
         let mut fetch =
-            async || attempt(async { read_numbers(&*client.get().await?, &key.topic, key.partition, 0).await }).await;
+            async || attempt(async { read_numbers(client.get().await?, &key.topic, key.partition, 0).await }).await;
         // It connects. The result is of no use: the workloads check the records.
         let _ = fetch().await;
         let before = self.node(node).log_len();
