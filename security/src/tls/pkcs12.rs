@@ -78,8 +78,9 @@ fn converted(bytes: &[u8], password: &str) -> Result<Vec<u8>, Error> {
     let envelope = to_der(bytes, Payload::Kept)?;
     let mut store = Pfx::from_der(&envelope)?;
     // The MAC covers the payload as it was written. It is verified before the payload is parsed and decrypted, which may fail.
+    // With another password than the key's, one decryption in 256 has valid padding, and fails as an invalid key.
     match Pkcs12Archive::from_pkcs12(&envelope, password) {
-        Ok(_) | Err(Error::DerError(_) | Error::Pkcs5Error(_) | Error::UnpadError) => {}
+        Ok(_) | Err(Error::DerError(_) | Error::Pkcs5Error(_) | Error::UnpadError | Error::InvalidPrivateKey) => {}
         Err(error) => return Err(error),
     }
     let payload = to_der(store.auth_safe.content.value(), Payload::Converted)?;

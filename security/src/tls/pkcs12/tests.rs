@@ -75,9 +75,8 @@ fn truncated_or_deeply_nested_ber_is_rejected() {
     assert!(to_der(&[[SEQUENCE, 0x89].as_slice(), &[0xff; 9]].concat(), Payload::Kept).is_err());
 }
 
-#[test]
-fn key_may_have_another_password_than_the_store() {
-    let original = open(STORE, "").unwrap();
+/// A store with the password `store`, whose key has the password `key`. Its salts are random.
+fn with_two_passwords(original: &KeyStore) -> Pfx {
     let written = |password| {
         let writer = original.writer(password).encryption_iterations(1).mac_iterations(1);
         let store = Pfx::from_der(&writer.write().unwrap()).unwrap();
@@ -87,6 +86,22 @@ fn key_may_have_another_password_than_the_store() {
     parts.retain(|part| part[0].value() != DATA.as_bytes());
     keys.retain(|part| part[0].value() == DATA.as_bytes());
     store.auth_safe.content = Any::new(Tag::OctetString, [parts, keys].concat().to_der().unwrap()).unwrap();
+    store
+}
+
+#[test]
+fn key_opens_even_if_the_password_of_the_store_decrypts_it_with_valid_padding() {
+    let original = open(STORE, "").unwrap();
+    let bytes = std::iter::repeat_with(|| Pfx { mac_data: None, ..with_two_passwords(&original) }.to_der().unwrap())
+        .take(20_000)
+        .find(|bytes| matches!(open(bytes, "store"), Err(Error::InvalidPrivateKey)))
+        .unwrap();
+    Identity::from_store(&bytes, Some("store"), Some("key")).unwrap();
+}
+
+#[test]
+fn key_may_have_another_password_than_the_store() {
+    let mut store = with_two_passwords(&open(STORE, "").unwrap());
     let opened = |store: &Pfx, key_password| {
         Identity::from_store(&store.to_der().unwrap(), Some("store"), key_password).map(|found| found.key)
     };
