@@ -1,5 +1,7 @@
 //! A transactional producer of Kafka's, request by request.
 
+use std::collections::HashMap;
+
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::Client;
 use jackdaw_test_support::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -18,7 +20,8 @@ pub(crate) struct Transactional {
     client: Client,
     pub(crate) id: i64,
     epoch: i16,
-    sequence: i32,
+    /// The next sequence number for partition 0 of each topic.
+    sequences: HashMap<String, i32>,
 }
 
 impl Transactional {
@@ -40,7 +43,7 @@ impl Transactional {
             client,
             id: answer.producer_id.0,
             epoch: answer.producer_epoch,
-            sequence: 0,
+            sequences: HashMap::new(),
         }
     }
 
@@ -71,7 +74,8 @@ impl Transactional {
         timestamp: i64,
         records: &[(&str, Option<&str>)],
     ) {
-        let mut batch = BatchBuilder::new(codec).producer(self.id, self.epoch, self.sequence).transactional(true);
+        let sequence = self.sequences.entry(name.to_owned()).or_default();
+        let mut batch = BatchBuilder::new(codec).producer(self.id, self.epoch, *sequence).transactional(true);
         for (key, value) in records {
             batch.push(timestamp, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
         }
@@ -80,7 +84,7 @@ impl Transactional {
         let answer = self.client.call(11, &request);
         let answer = &answer.responses[0].partition_responses[0];
         assert_eq!(answer.error_code, 0, "{:?}", answer.error_message);
-        self.sequence += i32::try_from(records.len()).unwrap();
+        *sequence += i32::try_from(records.len()).unwrap();
     }
 
     /// Commits or aborts, and waits until the marker is in the log.
