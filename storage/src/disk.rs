@@ -145,6 +145,8 @@ pub(crate) struct Disk {
     root_file: fs::File,
     system: Arc<dyn FileSystem>,
     failure: OnceLock<StorageError>,
+    /// A read has failed, which may have been after the first failure.
+    is_unreadable: AtomicBool,
     /// The directory is being closed in order: records appended now would be missing from the files that the close
     /// leaves.
     closing: AtomicBool,
@@ -190,6 +192,7 @@ impl Disk {
             root_file,
             system,
             failure: OnceLock::new(),
+            is_unreadable: AtomicBool::new(false),
             closing: AtomicBool::new(false),
             can_allocate: AtomicBool::new(true),
             space: Space::default(),

@@ -80,9 +80,9 @@
 //!   replaces the map with zeros, and the directory goes offline. Other faults end the process. So whatever is read
 //!   through a map counts only after a check (`storage/src/disk/map/faults.rs`), code that decodes or stores records
 //!   works on a checked copy, and the handler waits for socket writes in flight.
-//! - An offline directory rejects fetches, and is never read through its maps. Moves from it use `pread`
+//! - An offline directory rejects fetches once a read has failed. It is never read through its maps, but with `pread`
 //!   (`storage/src/segment/unmapped.rs`), as `jackdaw log verify`, recovery, uploads, lookups by time and compaction
-//!   always do.
+//!   read every directory.
 //! - Only retention, compaction and DeleteRecords erase records by themselves. Every other truncation, restart or
 //!   removal of a log goes through `discard`, with its reason, which keeps the records durably first. A lack of space
 //!   never stops it. `tests/cargo/tidy` checks this.

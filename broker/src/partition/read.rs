@@ -229,7 +229,7 @@ impl Partition {
     /// Gives a remote read the local records from `offset` on, after a gap that compaction once left at the tiered end.
     pub(super) fn read_after_gap(&self, offset: i64, limit: Limit, read: &mut PartitionRead) -> Option<()> {
         let log = self.log();
-        log.check_online().ok()?;
+        log.check_readable().ok()?;
         let records = log.read(offset, limit.max_bytes, limit.at_least_one, read.bound).ok()?.bytes;
         if let Some(txns) = &mut read.aborted {
             *txns = aborted(&log, &records, offset).ok()?;
@@ -359,7 +359,7 @@ fn read_records(
     let is_wanted = offset < read.bound && offset >= read.offsets.log_start_offset;
     let is_wanted = is_wanted && (max_bytes > 0 || limit.at_least_one);
     if is_wanted {
-        log.check_online()?;
+        log.check_readable()?;
     }
     read.is_cold = is_wanted
         && match limit.cache {

@@ -79,11 +79,11 @@ impl Log {
         Ok(copy_records(&self.read(offset, max_bytes, true, upper_bound)?.bytes)?)
     }
 
-    /// Internal. Fails if the log directory is offline: a read may then wait for a failing disk.
+    /// Internal. Fails once a read in the log directory has failed: another one may wait for the failing disk.
     #[doc(hidden)]
     #[inline]
-    pub fn check_online(&self) -> Result<(), StorageError> {
-        self.disk.check_online()
+    pub fn check_readable(&self) -> Result<(), StorageError> {
+        self.disk.check_readable()
     }
 
     #[cold]
@@ -103,6 +103,10 @@ impl Log {
     /// system call; for older records, a few pages are looked up in the page cache. The result is an estimate. It may stay
     /// `true` if that read fails or its upper bound is not above `offset`, or if memory is short.
     pub fn probably_cold(&self, offset: i64, max_bytes: usize) -> bool {
+        // An offline directory has no maps to probe, and its disk may be slow to fail.
+        if self.disk.failure().is_some() {
+            return offset < self.log_end_offset();
+        }
         if offset >= self.log_end_offset() || self.recent.contains(offset, self.disk.period.load(Ordering::Relaxed)) {
             return false;
         }

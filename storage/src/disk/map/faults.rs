@@ -152,6 +152,7 @@ fn find_unreadable(slices: &[IoSlice<'_>]) -> Result<(), StorageError> {
 impl Directory for Disk {
     fn fail(&self, error: &StorageError) {
         self.take_offline(error);
+        self.is_unreadable.store(true, Ordering::Release);
     }
 }
 
@@ -167,7 +168,13 @@ impl Disk {
     /// Takes the directory offline if `error` is a read error of its device.
     pub(crate) fn note_read_error(&self, error: &StorageError) {
         if matches!(error, StorageError::Io { source, .. } if is_unreadable(source)) {
-            self.take_offline(error);
+            self.fail(error);
         }
+    }
+
+    /// Fails once a read has failed. A directory that only rejects writes is offline, but readable.
+    #[inline]
+    pub(crate) fn check_readable(&self) -> Result<(), StorageError> {
+        if self.is_unreadable.load(Ordering::Acquire) { self.check_online() } else { Ok(()) }
     }
 }
