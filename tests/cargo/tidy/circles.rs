@@ -15,6 +15,7 @@ const CRATES: &[(&str, usize)] = &[
     ("oauth", 10),
     ("storage", 10),
     ("quorum", 10),
+    ("tiered", 10),
     ("broker", 10),
     ("broker/core", 10),
     ("tools", 10),

@@ -55,6 +55,20 @@ fn every_path_in_the_architecture_exists() {
 }
 
 #[test]
+fn every_source_path_in_a_module_header_exists() {
+    let (files, mut findings) = (files(), Vec::new());
+    for path in files.iter().filter(|path| path.contains("/src/") && path.ends_with(".rs")) {
+        let text = std::fs::read_to_string(top().join(path)).unwrap();
+        let header: String = text.lines().filter(|line| line.starts_with("//!")).collect();
+        // Headers also name the directories of a broker's data.
+        let missing =
+            missing_paths(&header, &files).into_iter().filter(|it| !it.ends_with('/') || it.contains("/src/"));
+        findings.extend(missing.map(|missing| format!("{path} names {missing}, which does not exist")));
+    }
+    crate::assert_tidy(findings);
+}
+
+#[test]
 fn the_architecture_names_every_module_of_the_broker() {
     let page = architecture();
     let files = files();
