@@ -116,8 +116,10 @@ api! {
             /// The APIs that have had a request.
             apis: Vec<ApiStatistics>,
             /// Committed records that the broker has discarded: the first few incidents of each log directory.
+            #[doc(hidden)]
             discard_incidents: Vec<DiscardIncident> [tag 0],
         }
+        #[doc(hidden)]
         pub struct DiscardIncident {
             log_dir: StrBytes,
             /// Null if the principal may not describe the topic.

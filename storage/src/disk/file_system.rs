@@ -99,6 +99,7 @@ pub trait FileSystem: Send + Sync {
     }
 
     /// Gives a file a second name, which must be free.
+    #[doc(hidden)]
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
         fs::hard_link(from, to)
     }
