@@ -99,7 +99,7 @@
 //!   concluded from files below the log start offset.
 //! - The journal holds nothing of a file once another file has its name: truncation, compaction and a new log of an old
 //!   name empty it first.
-//! - Indexes, producer snapshots and leader epochs can be rebuilt (`docs/durability.md`) from the `.log` files and
+//! - Indexes, producer snapshots and leader epochs can be rebuilt (`docs/reference/files.md`) from the `.log` files and
 //!   `local-start`. A missing `.txnindex` means "nothing was aborted" only if the segment has an `.index` and no
 //!   `.aborts` file.
 //! - Only NotFound means that a file is missing. Any other error of `stat` is returned.

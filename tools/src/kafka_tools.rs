@@ -2,7 +2,7 @@
 //!
 //! A tool is selected by the name of a link to this binary or by the first argument, with or without `.sh`. Each is a
 //! [`Tool`] in a file of its own, with a table of flags and a function that calls the code of the other commands and
-//! prints in Kafka's format. `docs/kafka-tools.md` lists the intended differences.
+//! prints in Kafka's format. `docs/reference/kafka-tools.md` lists the intended differences.
 //!
 //! `options` parses flags as Java's libraries do, which clap cannot. `kafka-storage format` only records its arguments,
 //! and `serve` adds them to the configuration (`serve/formatted.rs`).

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! `collect` runs on the metrics thread. It must not wait for a disk, or for a lock that is held during disk IO. Each
-//! metric is added once, also when it has no series, and has a row in `docs/monitoring.md`.
+//! metric is added once, also when it has no series, and has a row in `docs/reference/metrics.md`.
 //!
 //! Values that are read at scrape time are written straight into the response: copying the series of 10,000 partitions
 //! into a `prometheus_client` registry would take several times as long. Metrics of that library go into

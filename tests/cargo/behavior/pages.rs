@@ -16,6 +16,8 @@ use std::process::Command;
 
 use jackdaw_test_support::broker::{self, repository};
 
+use crate::reference::NOTICE;
+
 /// The beginning of what is not typed as it stands, what is typed in its place, if anything, and why. A command ends with a line break.
 const NOT_HERE: &[(&str, &str, &str)] = &[
     ("cargo run", "", "builds, which takes a checkout: tests/packages/run types it"),
@@ -531,12 +533,15 @@ fn judge(name: &str, number: usize, typed: &Typed, said: &str) -> Option<String>
     if is_same { None } else { complain(&format!("prints\n{printed}instead of\n{}", expected.join("\n"))) }
 }
 
-/// The pages whose commands are run. `docs/reference` is left out: it is generated, and shows usage lines instead of commands.
+/// The pages whose commands are run. Generated pages are left out: they show usage lines instead of commands.
 fn pages() -> Vec<String> {
-    let docs = std::fs::read_dir(repository().join("docs")).unwrap();
-    let docs = docs.map(|page| format!("docs/{}", page.unwrap().file_name().to_str().unwrap()));
-    let mut pages: Vec<String> =
-        docs.filter(|page| Path::new(page).extension().is_some_and(|end| end == "md")).collect();
+    let mut pages: Vec<String> = Vec::new();
+    for directory in ["docs", "docs/reference"] {
+        let files = std::fs::read_dir(repository().join(directory)).unwrap();
+        pages.extend(files.map(|file| format!("{directory}/{}", file.unwrap().file_name().to_str().unwrap())));
+    }
+    pages.retain(|page| Path::new(page).extension().is_some_and(|end| end == "md"));
+    pages.retain(|page| !std::fs::read_to_string(repository().join(page)).unwrap().starts_with(NOTICE));
     pages.extend(["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "benches/README.md"].map(str::to_owned));
     pages
 }

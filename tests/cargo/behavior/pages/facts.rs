@@ -31,8 +31,8 @@ fn cells<'a>(page: &'a str, head: &str) -> Vec<Vec<&'a str>> {
 }
 
 #[test]
-fn the_page_on_kafka_has_every_api_with_the_versions_that_are_served() {
-    let page = read("docs/kafka.md");
+fn the_api_reference_has_every_api_with_the_versions_that_are_served() {
+    let page = read("docs/reference/apis.md");
     let mut told: Vec<&str> =
         cells(&page, "| for | APIs and versions |").iter().flat_map(|row| row[1].split(", ")).collect();
     let api = |row: &Row| match row.min == row.max {
@@ -71,9 +71,9 @@ fn registered_metrics(source: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_monitoring_page_lists_every_metric() {
+fn the_metrics_reference_lists_every_metric() {
     const HEAD: &str = "| metric | type | labels | meaning |";
-    let page = read("docs/monitoring.md");
+    let page = read("docs/reference/metrics.md");
     let mut listed = BTreeSet::new();
     for row in page.match_indices(HEAD).flat_map(|(at, _)| cells(&page[at..], HEAD)) {
         let name = row[0].trim_matches('`');
@@ -86,22 +86,23 @@ fn the_monitoring_page_lists_every_metric() {
     for family in scrape.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
         let (name, kind) = family.split_once(' ').unwrap();
         let suffix = if kind == "counter" { "_total" } else { "" };
-        assert!(page.contains(&format!("| `{name}{suffix}` | {kind} |")), "docs/monitoring.md lacks {family}");
+        assert!(page.contains(&format!("| `{name}{suffix}` | {kind} |")), "the metrics reference lacks {family}");
         exported.insert(name.to_owned());
     }
     assert_eq!(listed.symmetric_difference(&exported).collect::<Vec<_>>(), Vec::<&String>::new());
 }
 
 #[test]
-fn the_monitoring_page_lists_every_alert_and_every_metric_that_one_uses() {
+fn the_manual_lists_every_alert_and_every_metric_that_one_uses() {
     let (page, rules) = (read("docs/monitoring.md"), read("packaging/monitoring/alerts.yml"));
     let rows = cells(&page, "| alert | severity | fires when | what to do |");
     let listed: Vec<_> = rows.iter().map(|row| (row[0].trim_matches('`'), row[1])).collect();
     let values = |key: &'static str| rules.lines().filter_map(move |line| line.trim().strip_prefix(key));
     assert_eq!(listed, values("- alert: ").zip(values("severity: ")).collect::<Vec<_>>());
     let words = values("expr: ").flat_map(|query| query.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'));
+    let reference = read("docs/reference/metrics.md");
     for name in words.filter(|word| ["jackdaw_", "kafka_", "process_"].iter().any(|prefix| word.starts_with(prefix))) {
-        assert!(page.contains(&format!("| `{name}` |")), "an alert uses {name}, which is no metric");
+        assert!(reference.contains(&format!("| `{name}` |")), "an alert uses {name}, which is no metric");
     }
 }
 
@@ -157,8 +158,8 @@ fn options_that_sentences_name_exist() {
     let help: String = help_texts(&[]).into_iter().map(|(_, text)| text).collect();
     let known: BTreeSet<&str> = help.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').collect();
     assert!(known.contains("--data-dir") && known.contains("--overlap"), "{known:?}");
-    // That page names the options of Kafka's tools, including unsupported ones.
-    let is_on_jackdaw = |page: &String| !ON_BENCHMARKS.contains(&page.as_str()) && page != "docs/kafka-tools.md";
+    // Two pages name the options of Kafka's tools, including unsupported ones.
+    let is_on_jackdaw = |page: &String| !ON_BENCHMARKS.contains(&page.as_str()) && !page.ends_with("/kafka-tools.md");
     for page in pages().into_iter().filter(is_on_jackdaw) {
         let text = read(&page);
         for (line, option) in code(&text).into_iter().filter(|(_, text)| text.starts_with("--")) {
