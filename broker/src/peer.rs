@@ -19,6 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::limits;
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::Request;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
@@ -302,15 +303,15 @@ impl Peer {
 
     fn rest(&self, dialing: &mut Dialing, why: PeerError) {
         let config = &self.door.config;
-        let pause = config.backoff.saturating_mul(1 << dialing.failures.min(16)).min(config.max_backoff);
+        let pause = Backoff::new(config.backoff, config.max_backoff).pause(dialing.failures, rand::random());
         dialing.failures = dialing.failures.saturating_add(1);
         if let (PeerError::Insecure { address, reason }, Some(tls)) = (&why, &config.tls) {
             tls.complain(address, reason);
         }
-        // Nodes that lost the same peer shall not come back in step. Silence was pause enough.
+        // A timeout has already delayed the next attempt.
         let pause = match why {
             PeerError::TimedOut { .. } => Duration::ZERO,
-            _ => pause.mul_f64(rand::random_range(0.8..=1.0)),
+            _ => pause,
         };
         dialing.resting = Some((why, tokio::time::sleep(pause).deadline()));
     }

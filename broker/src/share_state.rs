@@ -40,6 +40,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::SHARE_GROUP_STATE;
 use jackdaw_broker_core::share::coordinator::{Command, State};
 use jackdaw_broker_core::share::state::{ShareKey, StateError, StateWrite, StoredState};
+use jackdaw_protocol::backoff::Backoff;
 
 use crate::broker::Broker;
 use crate::control_plane::auto_create;
@@ -48,8 +49,7 @@ use crate::coordinator::share_states::coordinator_key;
 
 /// How long a command is retried.
 const TIMEOUT: Duration = Duration::from_secs(10);
-const FIRST_BACKOFF: Duration = Duration::from_millis(5);
-const MAX_BACKOFF: Duration = Duration::from_millis(250);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(250));
 const CREATION_BACKOFF: Duration = Duration::from_secs(2);
 /// The commands of one job or request that are in flight at a time.
 const CONCURRENT_CALLS: usize = 256;
@@ -100,7 +100,7 @@ async fn call_each<T, F: Future<Output = Result<T, StateError>>>(
 async fn call(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Result<State, StateError> {
     let mut cause = String::from("it did not respond in time");
     let retrying = async {
-        let mut backoff = FIRST_BACKOFF;
+        let mut backoff = BACKOFF;
         loop {
             cause = match attempt(broker, key, command.clone()).await {
                 Err(StateError::NotAvailable(cause)) => cause,
@@ -109,8 +109,7 @@ async fn call(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Result<
                 Err(error @ StateError::UnknownPartition) if exists(&broker.topics.image(), key) => error.to_string(),
                 result => return result,
             };
-            tokio::time::sleep(backoff).await;
-            backoff = (backoff * 2).min(MAX_BACKOFF);
+            tokio::time::sleep(backoff.next_pause(rand::random())).await;
         }
     };
     let result = tokio::time::timeout(TIMEOUT, retrying).await;

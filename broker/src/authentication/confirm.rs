@@ -12,6 +12,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::metadata::access::{Access, ScramCredential};
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
 use jackdaw_security::sasl::Mechanism;
 use parking_lot::Mutex;
@@ -24,8 +25,7 @@ use crate::peer::{Peer, PeerConfig, PeerError};
 
 /// The time limit of one request, including the connection and its authentication.
 const TIMEOUT: Duration = Duration::from_secs(3);
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 /// The most credentials in one response.
 const MOST_USERS: usize = 1024;
 
@@ -101,7 +101,7 @@ async fn confirm_at(address: &str, authentication: &Authentication, config: &Con
         let usual = PeerConfig::new(format!("node-{}", config.node_id));
         Peer::new(host, port, PeerConfig { login, tls: tls.to_controllers(), ..usual })
     };
-    let (users, mut pause) = (&authentication.bootstrap_users, FIRST_PAUSE);
+    let (users, mut backoff) = (&authentication.bootstrap_users, BACKOFF);
     loop {
         let (unconfirmed, salted) = (users.unconfirmed(), users.salted());
         if (unconfirmed.is_empty() && salted.is_empty()) || authentication.metadata_state() != MetadataState::Missing {
@@ -126,8 +126,7 @@ async fn confirm_at(address: &str, authentication: &Authentication, config: &Con
                 users.confirm(&credentials);
             }
         }
-        tokio::time::sleep(pause).await;
-        pause = (2 * pause).min(LONGEST_PAUSE);
+        tokio::time::sleep(backoff.next_pause(rand::random())).await;
     }
 }
 

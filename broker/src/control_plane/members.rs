@@ -16,6 +16,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
 use uuid::Uuid;
@@ -29,6 +30,7 @@ use crate::topics::ChangeError;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How often a broker is dialled in a row that takes connections and drops them.
 const KNOCKS: u32 = 5;
+const KNOCK_BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(16));
 /// A connection that holds for so long is one to a process that runs.
 const MOMENT: Duration = Duration::from_millis(20);
 /// A broker that somebody misses has so long to answer a question, however busy it is.
@@ -418,7 +420,7 @@ async fn knock(host: &str, port: u16, config: &PeerConfig) -> Dialed {
         match peer.connect(limits::DIAL_DEADLINE).await {
             Ok(()) if tokio::time::timeout(MOMENT, peer.closed()).await.is_err() => return Dialed::Taken,
             // One that lives may do so too, with too many connections: it is not to be kept busy.
-            Ok(()) => tokio::time::sleep(Duration::from_millis(1 << attempt)).await,
+            Ok(()) => tokio::time::sleep(KNOCK_BACKOFF.pause(attempt, rand::random())).await,
             Err(error) if error.is_refused() => return Dialed::Refused,
             Err(_) => return Dialed::Unknown,
         }

@@ -88,8 +88,8 @@ pub(crate) struct Inner<M: Machine> {
     status: Status,
     /// A thread is at it: another one could come to its end when the log has gone on.
     is_being_read: bool,
-    /// How long it was left alone when it could not be read last, in milliseconds; 0 if it could.
-    pause_ms: u64,
+    /// The failed attempts to read it since the last success.
+    load_failures: u32,
     /// It is not read again before, on the monotonic clock in milliseconds.
     again_ms: u64,
     pub(crate) machine: M,
@@ -381,7 +381,7 @@ impl<M: Machine> Cell<M> {
         let inner = Inner {
             status: Status::Loading,
             is_being_read: false,
-            pause_ms: 0,
+            load_failures: 0,
             again_ms: 0,
             machine: M::default(),
             timers: Timers::default(),

@@ -18,6 +18,7 @@ use jackdaw_broker_core::metadata::features::TRANSACTION_VERSION;
 use jackdaw_broker_core::txn::{
     Described, EndTxn, InitProducer, Listed, Shard, Step, TransactionalId, TxnError, TxnVersion,
 };
+use jackdaw_protocol::backoff::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use uuid::Uuid;
@@ -32,9 +33,10 @@ pub use partitions::{NotAdded, missing};
 #[doc(hidden)]
 pub use crate::compat::coordinator_transactions::*;
 
-/// Between two looks at whether a transaction has ended: at first, and when the producer is told to ask again.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(1);
-const PATIENCE: Duration = Duration::from_millis(100);
+/// The pauses between checks of whether a transaction has ended.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(64));
+/// After this many checks, the producer gets CONCURRENT_TRANSACTIONS and retries itself.
+const RETRIES: u32 = 7;
 
 /// All transactional ids that this broker coordinates.
 pub struct Transactions {
@@ -193,10 +195,9 @@ impl Transactions {
             Outcome::Now(result) if result != Err(TxnError::ConcurrentTransactions) => Outcome::Now(result),
             first => Outcome::Later(Box::pin(async move {
                 let mut result = first.wait().await;
-                let mut pause = SHORTEST_PAUSE;
-                while result == Err(TxnError::ConcurrentTransactions) && pause < PATIENCE {
-                    tokio::time::sleep(pause).await;
-                    pause *= 2;
+                let mut backoff = BACKOFF;
+                while result == Err(TxnError::ConcurrentTransactions) && backoff.failures() < RETRIES {
+                    tokio::time::sleep(backoff.next_pause(rand::random())).await;
                     result = add().wait().await;
                 }
                 result

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::controller::mirrors::{EPOCH_MARGIN, Event, is_epoch_too_close};
 use jackdaw_broker_core::metadata::mirrors::Mirror;
+use jackdaw_protocol::backoff::Backoff;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use uuid::Uuid;
@@ -32,9 +33,9 @@ use append::{Next, Outcome, Work};
 use fetcher::{Fetcher, Finished};
 use request::{Reply, Response};
 
-/// The first pause of a partition after an error. It doubles up to the longest.
+/// The first pause of a partition after an error.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(FIRST_PAUSE, Duration::from_secs(1));
 /// A batch that is corrupt this many times in a row fails its topic.
 const CORRUPT_ATTEMPTS: u32 = 3;
 /// An error is logged once a partition has failed this often in a row, and at most once in this time for the whole mirror.
@@ -109,6 +110,8 @@ pub(super) struct Copier {
     fetchers: HashMap<Place, Fetcher>,
     /// When each pause ends. An item is obsolete if its entry has another pause by then.
     pause_ends: BTreeSet<(Duration, Key)>,
+    /// The random number of all backoffs, so that partitions that have failed together are retried together.
+    jitter: u32,
     /// The partitions for the next Metadata request.
     unrouted: BTreeSet<Key>,
     is_routing: bool,
@@ -137,6 +140,7 @@ impl Copier {
             entries: BTreeMap::new(),
             fetchers: HashMap::new(),
             pause_ends: BTreeSet::new(),
+            jitter: rand::random(),
             unrouted: BTreeSet::new(),
             is_routing: false,
             logged_at: None,
@@ -362,7 +366,7 @@ impl Copier {
     fn back_off(&mut self, key: Key, resume: Resume, reason: &str) {
         let now = self.now();
         let Some(entry) = self.entries.get_mut(&key) else { return };
-        let pause = FIRST_PAUSE.saturating_mul(1 << entry.failures.min(10)).min(LONGEST_PAUSE);
+        let pause = BACKOFF.pause(entry.failures, self.jitter);
         entry.failures = entry.failures.saturating_add(1);
         let partition = &entry.led.partition;
         partition.track_mirror(|tracker| tracker.set_error(Some(reason.into())));

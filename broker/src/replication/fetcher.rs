@@ -72,6 +72,8 @@ pub(super) struct Fetcher {
     /// Some partition is out of the session and waits for something that sends no notice.
     has_deferred: bool,
     pause: Pause,
+    /// The random number of all backoffs, so that partitions that have failed together return in one request.
+    jitter: u32,
     peer: Option<((String, u16), Peer)>,
     /// The metadata version at which the peer's address was last checked.
     peer_checked_at: u64,
@@ -109,6 +111,7 @@ impl Fetcher {
             truncation_permits: Arc::new(Semaphore::new(TRUNCATIONS_MAX)),
             has_deferred: false,
             pause: Pause::default(),
+            jitter: rand::random(),
             peer: None,
             peer_checked_at: 0,
             gave_up: false,
@@ -146,7 +149,7 @@ impl Fetcher {
                 tracing::debug!(leader = self.leader, %error, "replica fetch from the leader failed");
                 self.session.restart();
                 self.peer = None;
-                self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause());
+                self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
             }
         }
     }
@@ -291,7 +294,7 @@ impl Fetcher {
 
     fn back_off(&mut self, key: Key) {
         self.session.remove(&key);
-        self.replicas.back_off(key, self.broker.clock.monotonic(), self.longest_pause());
+        self.replicas.back_off(key, self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
     }
 
     /// Points the peer at the leader's registered address.
@@ -410,7 +413,7 @@ impl Fetcher {
                 Some(ResponseError::FetchSessionIdNotFound | ResponseError::InvalidFetchSessionEpoch)
             );
             if !is_session {
-                self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause());
+                self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
             }
             return;
         }

@@ -8,11 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
+use jackdaw_protocol::backoff::Backoff;
 
 use super::round::{Followed, Key};
 
 /// The first pause after an error; it doubles up to `replica.fetch.backoff.ms`.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
+/// The limit of a pause, however high that setting is.
+const MAX_PAUSE: Duration = FIRST_PAUSE.saturating_mul(1024);
 
 /// The backoff of one partition, or of a connection.
 #[derive(Clone, Copy, Default)]
@@ -22,8 +25,8 @@ pub(super) struct Pause {
 }
 
 impl Pause {
-    pub(super) fn after_error(self, now: Duration, longest: Duration) -> Pause {
-        let pause = FIRST_PAUSE.saturating_mul(1 << self.failures.min(10)).min(longest.max(FIRST_PAUSE));
+    pub(super) fn after_error(self, now: Duration, longest: Duration, jitter: u32) -> Pause {
+        let pause = Backoff::new(FIRST_PAUSE, longest.clamp(FIRST_PAUSE, MAX_PAUSE)).pause(self.failures, jitter);
         Pause { failures: self.failures.saturating_add(1), until: now + pause }
     }
 }
@@ -98,9 +101,9 @@ impl Replicas {
     }
 
     /// Pauses a partition after an error, each time for longer.
-    pub(super) fn back_off(&mut self, key: Key, now: Duration, longest: Duration) {
+    pub(super) fn back_off(&mut self, key: Key, now: Duration, longest: Duration, jitter: u32) {
         if let Some(replica) = self.all.get_mut(&key) {
-            replica.pause = replica.pause.after_error(now, longest);
+            replica.pause = replica.pause.after_error(now, longest, jitter);
             self.pause_ends.insert((replica.pause.until, key));
         }
     }

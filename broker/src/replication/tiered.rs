@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_storage::Boundary;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -18,8 +19,7 @@ use crate::partition::tiered::{Footer, TierStep};
 const FOOTERS_MAX: usize = 64;
 /// The threads that steps occupy at once in one log directory.
 const THREADS_MAX: usize = 16;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
 struct Steps {
     broker: Arc<Broker>,
@@ -47,10 +47,10 @@ pub(super) async fn run(broker: Arc<Broker>) {
 
 impl Steps {
     async fn run_all(self: Arc<Self>, partition: Arc<Partition>) {
-        let (mut pause, mut reported) = (FIRST_PAUSE, false);
+        let (mut backoff, mut reported) = (BACKOFF, false);
         while let Some(Some(step)) = self.blocking(&partition, |partition| partition.next_tier_step()).await {
             let Err(error) = self.run_one(&partition, step).await else {
-                (pause, reported) = (FIRST_PAUSE, false);
+                (backoff, reported) = (BACKOFF, false);
                 continue;
             };
             // Errors of the store differ in their timings, so only the first of a series is logged.
@@ -60,8 +60,7 @@ impl Steps {
                     "cannot bring the replica in line with tiered storage; retrying"
                 );
             }
-            tokio::time::sleep(pause).await;
-            pause = (2 * pause).min(LONGEST_PAUSE);
+            tokio::time::sleep(backoff.next_pause(rand::random())).await;
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::config::sasl::{KeySource, redacted_url};
 use jackdaw_broker_core::config::{Config, read_named_file};
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_security::sasl::jwt::Keys;
 use jackdaw_security::tls::Settings;
 use tokio::task::JoinSet;
@@ -63,11 +64,10 @@ impl Pace {
         Pace { refresh, backoff, longest }
     }
 
-    /// The pauses between tries that fail, one after the other.
-    fn pauses(self) -> impl Iterator<Item = Duration> {
+    /// The pauses between failed attempts.
+    fn pauses(self) -> Backoff {
         let first = self.backoff.max(Duration::from_millis(1));
-        let longest = self.longest.max(first);
-        std::iter::successors(Some(first), move |pause| Some((2 * *pause).min(longest)))
+        Backoff::new(first, self.longest.max(first))
     }
 }
 
@@ -104,13 +104,12 @@ pub async fn follow(broker: Arc<Broker>) {
 async fn keep(set: Arc<KeySet>, pace: Pace) {
     loop {
         let _ = tokio::time::timeout(pace.refresh, set.wanted.notified()).await;
-        let mut is_news = true;
-        for pause in pace.pauses() {
-            let Err(error) = read(&set).await else { break };
-            if std::mem::take(&mut is_news) {
+        let mut backoff = pace.pauses();
+        while let Err(error) = read(&set).await {
+            if backoff.failures() == 0 {
                 complain(&set, &error);
             }
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(backoff.next_pause(rand::random())).await;
         }
         tokio::time::sleep(PAUSE.min(pace.refresh)).await;
     }

@@ -9,6 +9,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_protocol::backoff::Backoff;
 use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
 
@@ -17,8 +18,7 @@ use super::registry::Topic;
 use super::update::Update;
 use crate::partition::Partition;
 
-const FIRST_PAUSE: Duration = Duration::from_millis(1);
-const LONGEST_PAUSE: Duration = Duration::from_millis(50);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(50));
 
 /// The replicas whose roles are behind the published metadata.
 pub(super) struct RoleRetries {
@@ -31,7 +31,8 @@ pub(super) struct RoleRetries {
 struct State {
     /// By topic id and partition index.
     partitions: HashSet<(Uuid, i32)>,
-    pause: Duration,
+    /// The attempts since a partition was last added.
+    attempts: u32,
     thread: Option<JoinHandle<()>>,
     is_stopped: bool,
 }
@@ -44,7 +45,7 @@ impl RoleRetries {
     fn add(&self, partition: &Partition) {
         let mut state = self.state.lock();
         state.partitions.insert((partition.topic_id(), partition.index()));
-        state.pause = FIRST_PAUSE;
+        state.attempts = 0;
         self.wake.notify_one();
         if state.thread.is_some() || state.is_stopped {
             return;
@@ -66,8 +67,8 @@ impl RoleRetries {
             state.thread = None;
             return false;
         }
-        let pause = state.pause;
-        state.pause = (2 * pause).min(LONGEST_PAUSE);
+        let pause = BACKOFF.pause(state.attempts, rand::random());
+        state.attempts = state.attempts.saturating_add(1);
         self.wake.wait_for(&mut state, pause);
         true
     }

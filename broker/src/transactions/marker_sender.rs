@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::txn::Shard;
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use jackdaw_protocol::messages::{ResponseError, StrBytes, TopicName, WriteTxnMarkersRequest};
 
@@ -20,9 +21,7 @@ use crate::coordinator::shards::Shards;
 use crate::coordinator::transactions::Transactions;
 use crate::coordinator::transactions::machine::Decided;
 
-/// Between two attempts, at first and at most.
-const PAUSE: Duration = Duration::from_millis(10);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(1));
 /// What the leaders of other brokers' partitions understand.
 const VERSION: i16 = 1;
 
@@ -37,20 +36,20 @@ impl Transactions {
 }
 
 async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, cell, until }: Decided) {
-    let mut pause = PAUSE;
+    let mut backoff = BACKOFF;
     // A marker cannot be taken back, so the decision must be where no failover loses it.
     while let Err(error) = cell.when_durable(until, Ok::<_, Unserved>(())).wait().await {
         if error == Unserved::NotHere {
             return;
         }
-        rest(&mut pause).await;
+        tokio::time::sleep(backoff.next_pause(rand::random())).await;
     }
     let mut left: Vec<_> = ending.partitions.iter().cloned().map(TopicPartition::from).collect();
-    let mut pause = PAUSE;
+    let mut backoff = BACKOFF;
     loop {
         let Some(is_ending) = cell.is_ready_and(|shard| shard.is_ending(&ending)) else {
             // The disk is slow. No other task would send these markers.
-            rest(&mut pause).await;
+            tokio::time::sleep(backoff.next_pause(rand::random())).await;
             continue;
         };
         // After a failover or a reload, another task completes the transaction. A producer that keeps its epoch may have
@@ -93,13 +92,8 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
         if left.is_empty() {
             return;
         }
-        rest(&mut pause).await;
+        tokio::time::sleep(backoff.next_pause(rand::random())).await;
     }
-}
-
-async fn rest(pause: &mut Duration) {
-    tokio::time::sleep(*pause).await;
-    *pause = (*pause * 2).min(LONGEST_PAUSE);
 }
 
 /// The partitions by who leads them now, without those that have no leader; and those that are gone.

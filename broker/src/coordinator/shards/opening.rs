@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_protocol::backoff::Backoff;
 use uuid::Uuid;
 
 use super::{Cell, Cells, Inner, RESUME_EVERY_MS, Shards, Status};
@@ -13,8 +14,8 @@ use crate::coordinator::machine::{Machine, Unserved};
 use crate::partition::Partition;
 use crate::topics::{Registry, Topic};
 
-/// The longest pause between two attempts to read a partition.
-const LONGEST_PAUSE_MS: u64 = 60_000;
+/// The pauses between attempts to read a partition.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(RESUME_EVERY_MS), Duration::from_secs(60));
 
 impl<M: Machine> Shards<M> {
     /// Follows the metadata: takes over the partitions that this broker leads now, and gives up those that others lead,
@@ -194,7 +195,7 @@ impl<M: Machine> Cell<M> {
             Ok(machine) => {
                 inner.machine = machine;
                 inner.machine.attach(&shards.outside);
-                (inner.status, inner.pause_ms) = (Status::Ready, 0);
+                (inner.status, inner.load_failures) = (Status::Ready, 0);
                 let _ = shards.take_step(self, &mut inner, "", |machine, step| machine.resume(step));
                 shards.publish_due(self, &inner);
             }
@@ -211,12 +212,14 @@ impl<M: Machine> Cell<M> {
             tracing::error!(topic, partition, %error, "cannot load the coordinator partition: its groups or transactions are unavailable");
             return;
         }
-        if inner.pause_ms == 0 {
+        if inner.load_failures == 0 {
             tracing::error!(topic, partition, %error, "cannot load the coordinator partition; retrying, and its groups or transactions are unavailable until then");
         }
         inner.status = Status::Failed;
-        inner.pause_ms = (2 * inner.pause_ms).clamp(RESUME_EVERY_MS, LONGEST_PAUSE_MS);
-        inner.again_ms = now_ms + inner.pause_ms;
+        // The jitter only shortens the pause: a longer one would miss its poll, and wait for the next.
+        let pause = BACKOFF.pause(inner.load_failures, rand::random::<u32>() / 2);
+        inner.load_failures = inner.load_failures.saturating_add(1);
+        inner.again_ms = now_ms + pause.as_millis() as u64;
         self.failed.notify_one();
     }
 }

@@ -160,7 +160,7 @@ async fn a_fetcher_asks_for_as_much_and_rests_as_long_as_is_set() {
     let ask = fetcher.session.next_request();
     let request = fetcher.request(ask, Duration::ZERO);
     assert_eq!((request.min_bytes, request.max_bytes), (77, 7_777_777));
-    let error = |pause: Pause, _| pause.after_error(Duration::ZERO, fetcher.longest_pause());
+    let error = |pause: Pause, _| pause.after_error(Duration::ZERO, fetcher.longest_pause(), u32::MAX);
     assert_eq!((0..5).fold(Pause::default(), error).until, Duration::from_millis(30));
 }
 

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::share::partition::{Cause, Undeliverable};
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::{CreateTopicsRequest, ProduceRequest, ResponseError, StrBytes, TopicName};
@@ -26,8 +27,7 @@ use crate::share_leader::partition::LedPartition;
 use crate::topics::Topic;
 
 const GROUP_ENABLE: &str = "errors.deadletterqueue.group.enable";
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 /// The attempts between two warnings with the same reason.
 const ATTEMPTS_PER_WARNING: u32 = 60;
 const PRODUCE_VERSION: i16 = 11;
@@ -42,7 +42,7 @@ const SOURCE_RECORDS: usize = 10_000;
 /// Archives the first of the records that are due, after writing their dead letters. Retries until that succeeds.
 pub(super) async fn archive(broker: &Arc<Broker>, led: &LedPartition, source: &Partition, due: Vec<Undeliverable>) {
     let group = &*led.key.group;
-    let (mut pause, mut last_reason, mut attempts) = (FIRST_PAUSE, String::new(), 0u32);
+    let (mut backoff, mut last_reason, mut attempts) = (BACKOFF, String::new(), 0u32);
     loop {
         let reason = match write(broker, group, source, &due).await {
             Ok(written) => return led.dead_letters_written(&written),
@@ -57,8 +57,7 @@ pub(super) async fn archive(broker: &Arc<Broker>, led: &LedPartition, source: &P
         }
         last_reason = reason;
         led.verify_if_unused();
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        tokio::time::sleep(backoff.next_pause(rand::random())).await;
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload};
 use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_protocol::backoff::Backoff;
 use jackdaw_storage::ReadError;
 use jackdaw_tiered::{EndState, NewSegment, ObjectId, PartitionId, SegmentRef};
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -26,6 +27,8 @@ const STEP_OBJECTS: usize = 32;
 const STEP_BYTES: u64 = 64 << 20;
 /// The pause after a failure doubles from this up to `remote.log.manager.task.interval.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(200);
+/// The limit of that pause, however long the interval is.
+const MAX_BACKOFF: Duration = FIRST_BACKOFF.saturating_mul(1024);
 const QUOTA_POLL: Duration = Duration::from_millis(50);
 
 /// What the uploaders of all partitions share.
@@ -318,7 +321,8 @@ impl PartitionUploader {
 
     async fn back_off(&self, failures: &mut u32) {
         let longest = Duration::from_millis(self.shared.broker.config().remote.task_interval_ms);
-        tokio::time::sleep((FIRST_BACKOFF * (1 << (*failures).min(10))).min(longest)).await;
+        let backoff = Backoff::new(FIRST_BACKOFF, longest.min(MAX_BACKOFF));
+        tokio::time::sleep(backoff.pause(*failures, rand::random())).await;
         *failures = failures.saturating_add(1);
     }
 
