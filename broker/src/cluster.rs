@@ -3,13 +3,11 @@
 //! - `preflight`: startup checks against the configured controllers.
 //! - `channel`: the connections to the active controller and to other brokers.
 //! - `metadata_cache`: the encoded topics of large Metadata responses.
-//! - `mirror_status`: what this node reports for each mirror.
 //! - `state`: the state that `control_plane` works with.
 
 pub mod channel;
 pub(crate) mod dedicated_runtime;
 pub(crate) mod metadata_cache;
-pub(crate) mod mirror_status;
 pub(crate) mod preflight;
 pub mod state;
 

@@ -92,6 +92,9 @@ pub(crate) mod net {
 
 pub(crate) mod partition {
     pub use super::methods::{Duty, Wish};
+    pub mod head_check {
+        pub use crate::tiering::head_check::*;
+    }
     pub mod intake {
         use jackdaw_broker_core::config::TopicConfig;
         use jackdaw_protocol::records::Batch;

@@ -4,7 +4,6 @@
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
-//! - `mirror_reports`: events of mirror partitions. `tiered_heads`: uploads and log start offsets of tiered partitions.
 //! - `log_reports`, `log_elections`: both sides of the elections that compare logs.
 //! - `members`, `growth`, `features`: on the active controller, broker fencing, growth from one node, and feature levels.
 //!
@@ -41,6 +40,4 @@ pub(crate) mod lifecycle;
 pub(crate) mod log_elections;
 pub(crate) mod log_reports;
 pub(crate) mod members;
-pub(crate) mod mirror_reports;
 pub(crate) mod producer_ids;
-pub(crate) mod tiered_heads;

@@ -3,7 +3,7 @@
 //!
 //! Reading order: `machine` (the interface of a state machine), `shards` (its partitions, their locks, the timer task),
 //! `load` (replays a partition), `batches` (records to batches), `timers` (deadlines); then `groups` with `committed`
-//! (committed offsets) and `summaries` (for the metrics), `transactions` and `share_states`; `topic` (creates the internal topics), `placement` (the partition of a group
+//! (committed offsets) and `summaries` (for the metrics), `transactions` and `share/coordinator.rs`; `topic` (creates the internal topics), `placement` (the partition of a group
 //! or transactional id), `limit_warning` (logs rejections at a limit).
 //!
 //! # Groups and transactions
@@ -51,17 +51,15 @@
 //! - The response to a request that wrote waits for `min.insync.replicas`. The response to one that only read waits
 //!   until the records that it depends on are committed.
 
-mod batches;
+pub(crate) mod batches;
 mod committed;
 pub(crate) mod groups;
-mod limit_warning;
-mod load;
+pub(crate) mod limit_warning;
+pub(crate) mod load;
 pub(crate) mod machine;
 pub(crate) mod outcome;
 mod placement;
 pub(crate) mod shards;
-pub(crate) mod share_calls;
-pub(crate) mod share_states;
 pub(crate) mod summaries;
 mod timers;
 mod topic;

@@ -8,13 +8,15 @@
 //!
 //! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata
 //! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], `clients`, [`cluster`],
-//!    [`coordinator`], [`metrics`], `share_leader`, [`tiering`]
+//!    [`coordinator`], [`metrics`]
 //! 3. [`broker`]: the state that all parts share
-//! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `share_state`, `mirror`, `tasks`, `http`;
+//! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `tasks`, `http`;
 //!    [`errors`] has the wire codes
 //! 5. [`api`]: the request handlers
 //! 6. `server`: listeners and connections
 //! 7. [`start`]: the order of startup and shutdown
+//!
+//! Three features have a directory each, with modules in several layers: [`tiering`], `share` and `mirror`.
 //!
 //! Files are opened through `jackdaw_storage`, and the time comes from [`jackdaw_broker_core::clock`].
 
@@ -37,8 +39,7 @@ pub mod partition;
 pub mod peer;
 pub mod replication;
 mod server;
-mod share_leader;
-mod share_state;
+mod share;
 pub mod start;
 mod tasks;
 #[cfg(test)]

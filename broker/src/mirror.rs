@@ -6,9 +6,10 @@
 //!
 //! - `source`: the client for the source cluster.
 //! - `leaders`: gives each partition that this broker leads (`led`) to a `copier`, which fetches and appends, or to `stop`.
-//!   Both send `reports` to the controller.
+//!   Both send `reports` to the controller (`report_request`).
 //! - `tasks`: runs each mirror's `poller`, for the topics that `discovery` finds, and its copier of group `offsets`.
 //! - `promotion`: checks that nothing is left to copy.
+//! - `status` (layer 2): what this node reports for each mirror.
 //!
 //! # Copying records
 //!
@@ -49,7 +50,9 @@ mod led;
 mod offsets;
 mod poller;
 pub(crate) mod promotion;
+pub(crate) mod report_request;
 mod reports;
 pub(crate) mod source;
+pub(crate) mod status;
 mod stop;
 pub(crate) mod tasks;

@@ -2,10 +2,9 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log. `role_change`: changes of role while a write is in flight.
-//! - `tiered`, `tier_state`, `head_check` (pure): the head, and what a replica does if its log lacks tiered records.
+//! - `tiered`, `tier_state`: the head, and what a replica does if its log lacks tiered records.
 //! - `mirror`: a leader that appends the batches of another cluster. `mirror_gate`: whether it does.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
-//! - `tiered_reads`: reads of the records that only the object store has.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
 //! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
@@ -36,7 +35,6 @@ mod flush_scheduler;
 mod flusher;
 pub mod follower;
 mod hang_watch;
-pub mod head_check;
 mod lag_watch;
 pub mod leader;
 mod location;
@@ -52,7 +50,6 @@ mod stall;
 pub mod throttle;
 mod tier_state;
 pub(crate) mod tiered;
-pub(crate) mod tiered_reads;
 pub(crate) mod traffic;
 pub(crate) mod validation;
 mod view;

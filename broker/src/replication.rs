@@ -3,7 +3,6 @@
 //! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `assigned`, `replicas`: the partitions of one
 //!   fetcher, and which of them have changed. `session`: pure, what goes into a request.
 //! - `isr`: asks the controller for changes of ISRs.
-//! - `tiered`: restarts logs at the end of their tiered records, and raises their log start offsets.
 //! - `leader_offsets`: reads high watermarks and record times from the leaders, for the lag of groups.
 //!
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
@@ -59,7 +58,6 @@ mod progress;
 mod replicas;
 mod round;
 pub mod session;
-mod tiered;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,6 +66,7 @@ use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
+use crate::tiering::tasks::steps;
 
 #[doc(hidden)]
 pub use crate::compat::replication::*;
@@ -79,7 +78,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut tasks = JoinSet::new();
     tasks.spawn(fetchers::run(broker.clone()));
     tasks.spawn(isr::run(broker.clone()));
-    tasks.spawn(tiered::run(broker.clone()));
+    tasks.spawn(steps::run(broker.clone()));
     tasks.spawn(watch_lags(broker.clone()));
     tasks.spawn(look_after_waits(broker.clone()));
     tasks.spawn(make_missing_logs(broker));

@@ -27,12 +27,9 @@ use crate::cluster::Cluster;
 use crate::cluster::channel::Channel;
 use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
-use crate::cluster::mirror_status::MirrorStatuses;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::control_plane::{growth, join, lifecycle, log_elections, log_reports, members};
-use crate::coordinator::share_calls::ShareCalls;
-use crate::coordinator::share_states::ShareStates;
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -40,21 +37,25 @@ use crate::http::server::MetricsListener;
 use crate::metrics::Metrics;
 use crate::metrics::requests::RequestMetrics;
 use crate::metrics::workers::WorkerLoad;
+use crate::mirror::status::MirrorStatuses;
 use crate::net::bind::{Bound, ListenError, Reserved, bind, reserve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
-use crate::partition::tiered_reads::TieredReads;
 use crate::replication;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
-use crate::share_leader::ShareLeader;
+use crate::share::calls::ShareCalls;
+use crate::share::coordinator::ShareStates;
+use crate::share::leader::ShareLeader;
 use crate::tasks::{
     credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention,
-    sketches, state_change_log, upload,
+    sketches, state_change_log,
 };
 use crate::tiering::Tiering;
+use crate::tiering::reads::TieredReads;
+use crate::tiering::tasks::{bucket, upload};
 use crate::topics::Topics;
 use crate::topics::log_dirs;
 use crate::topics::log_dirs::{DirsError, Opened};
@@ -393,7 +394,7 @@ impl Running {
         tasks.push(tokio::spawn(retention::run(broker.clone())));
         if let Some(tiering) = &broker.tiering {
             tasks.push(tokio::spawn(upload::run(broker.clone(), tiering.clone())));
-            tasks.push(tokio::spawn(crate::tasks::bucket::run(broker.clone(), tiering.clone())));
+            tasks.push(tokio::spawn(bucket::run(broker.clone(), tiering.clone())));
         }
         tasks.push(tokio::spawn(sketches::run(broker.clone())));
         tasks.push(tokio::spawn(hot_keys::run(broker.clone())));

@@ -1,9 +1,10 @@
-//! The broker's handle on tiered storage.
+//! Tiered storage, and the broker's handle on it.
 //!
-//! - `progress`: the uploads that are pending on this broker.
-//! - `checkpoints`: the state of `tasks::bucket`, which uploads checkpoints and deletes unused objects.
-//!
-//! `tasks::upload` uploads segments, and `tasks::retention` expires them.
+//! - Layer 1, with partitions. `reads`: reads of the records that only the object store has. `head_check` (pure): compares a
+//!   log with its head.
+//! - Layer 2, in the handle. `progress`: the pending uploads. `checkpoints`: the state of checkpoints and of the sweeper.
+//! - Layer 4, with the whole broker. `tasks`: uploads, retention and the upkeep of logs and the bucket. `heads`: proposes
+//!   changes of heads to the active controller.
 //!
 //! The older records of a tiered partition are immutable objects in a store, and the quorum decides which of them
 //! count. For each partition the metadata holds one *head* (`broker/core/src/metadata/tiered.rs`): a generation, the
@@ -11,7 +12,11 @@
 //! neither this handle nor any task, thread or cache of tiered storage exists.
 
 pub(crate) mod checkpoints;
+pub(crate) mod head_check;
+pub(crate) mod heads;
 pub(crate) mod progress;
+pub(crate) mod reads;
+pub(crate) mod tasks;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -8,7 +8,7 @@ use jackdaw_protocol::messages::{AdvanceTieredHeadsRequest, AdvanceTieredHeadsRe
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::control_plane::tiered_heads::{MAX_PARTITIONS, code, decode};
+use crate::tiering::heads::{MAX_PARTITIONS, code, decode};
 
 impl Handler for AdvanceTieredHeadsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AdvanceTieredHeadsResponse> {

@@ -15,7 +15,7 @@ use super::shared::group::{owned, wire};
 use super::shared::response_budget::Room;
 use super::shared::share_offsets::{check_group, readable_topic};
 use super::{Context, Handler, Reply};
-use crate::share_state::jobs::{self, StartOffsets};
+use crate::share::state::jobs::{self, StartOffsets};
 
 impl Handler for AlterShareGroupOffsetsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterShareGroupOffsetsResponse> {

@@ -8,7 +8,7 @@ use super::errors::{self, Failure};
 use super::shared::group::{owned, reply, wire};
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
-use crate::share_state::jobs;
+use crate::share::state::jobs;
 
 impl Handler for DeleteGroupsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DeleteGroupsResponse> {

@@ -19,9 +19,9 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::errors;
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::control_plane::tiered_heads::{self, NotCommitted};
 use crate::partition::Partition;
 use crate::partition::View;
+use crate::tiering::heads::{self, NotCommitted};
 
 const HIGH_WATERMARK: i64 = -1;
 const NO_WATERMARK: i64 = -1;
@@ -129,7 +129,7 @@ async fn commit_heads(
             proposed.push(one);
         }
     }
-    for (one, result) in proposed.into_iter().zip(tiered_heads::propose(broker, &advances).await) {
+    for (one, result) in proposed.into_iter().zip(heads::propose(broker, &advances).await) {
         let error = match result {
             // Tiering may have been disabled meanwhile.
             Ok(()) | Err(NotCommitted::Rejected(Rejection::NotTiered)) => {

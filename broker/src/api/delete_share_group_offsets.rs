@@ -10,7 +10,7 @@ use super::shared::group::{owned, wire};
 use super::shared::response_budget::Room;
 use super::shared::share_offsets::{check_group, readable_topic};
 use super::{Context, Handler, Reply};
-use crate::share_state::jobs;
+use crate::share::state::jobs;
 
 impl Handler for DeleteShareGroupOffsetsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DeleteShareGroupOffsetsResponse> {

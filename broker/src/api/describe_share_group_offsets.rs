@@ -24,7 +24,7 @@ use super::shared::response_budget::{ResponseLimit, Room, once};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::replication::leader_offsets::ByPartition;
-use crate::share_state::lag::{high_watermarks, lag, summaries};
+use crate::share::state::lag::{high_watermarks, lag, summaries};
 
 const LAG_SINCE: i16 = 1;
 const UNKNOWN_LAG: i64 = -1;

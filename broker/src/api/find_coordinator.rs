@@ -16,8 +16,8 @@ use super::shared::topology::{Brokers, Node};
 use super::shared::txn;
 use super::{Context, Handler, Reply};
 use crate::coordinator::partition_for;
-use crate::coordinator::share_states::{coordinator_key, parse_coordinator_key};
-use crate::share_state;
+use crate::share;
+use crate::share::coordinator::{coordinator_key, parse_coordinator_key};
 
 const MANY_KEYS_SINCE: i16 = 4;
 const ERROR_MESSAGE_SINCE: i16 = 1;
@@ -134,7 +134,7 @@ fn share_partition(ctx: &Context<'_>, key: &str) -> Result<Node, Failure> {
     let key = coordinator_key(&key);
     if ctx.broker.topics.topic(SHARE_GROUP_STATE).is_none() {
         ctx.check_feature(&SHARE_VERSION)?;
-        ctx.broker.blocking(|| share_state::ensure_topic(ctx.broker)).map_err(|error| errors::share_state(&error))?;
+        ctx.broker.blocking(|| share::state::ensure_topic(ctx.broker)).map_err(|error| errors::share_state(&error))?;
     }
     if let Some(elsewhere) = leader(ctx, SHARE_GROUP_STATE, &key)? {
         return Ok(elsewhere);

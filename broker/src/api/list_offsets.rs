@@ -27,8 +27,8 @@ use tokio::time::timeout;
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
-use crate::partition::tiered_reads::{Lookup, TieredReads};
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
+use crate::tiering::reads::{Lookup, TieredReads};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;

@@ -31,11 +31,11 @@ use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::partition::traffic::Flow;
-use crate::share_leader;
-use crate::share_leader::partition::{Admission, Attachment, ShareError, Visit, Wanted};
-use crate::share_leader::session::SessionState;
-use crate::share_leader::turns::PartitionId;
-use crate::tasks::share_partition;
+use crate::share;
+use crate::share::leader::partition::{Admission, Attachment, ShareError, Visit, Wanted};
+use crate::share::leader::session::SessionState;
+use crate::share::leader::turns::PartitionId;
+use crate::share::partition_task;
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
@@ -226,7 +226,7 @@ impl Fetch {
             };
             let fetch = &mut *waiting.0;
             let group = &fetch.member.key.group;
-            fetch.member.settings = share_leader::settings(&broker.config(), &broker.topics.glance().image, group);
+            fetch.member.settings = share::leader::settings(&broker.config(), &broker.topics.glance().image, group);
         }
     }
 
@@ -322,7 +322,7 @@ impl Fetch {
             if attachment.is_none() {
                 let partition = share_session::led_partition(broker, id)?;
                 let epoch = partition.leader_epoch();
-                let start = |led| share_partition::start(broker.clone(), led, partition);
+                let start = |led| partition_task::start(broker.clone(), led, partition);
                 let attached = broker.share_leader.attach(self.member.share_key(id), epoch, inbox, start);
                 *attachment = Some(attached.map_err(share_session::failure)?);
             }

@@ -11,7 +11,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::errors::{self, Failure};
 use super::shared::group::{ensure_open, owned, owned_or_none, reply, wire};
 use super::{Context, Handler, Reply};
-use crate::share_state::jobs;
+use crate::share::state::jobs;
 
 impl Handler for ShareGroupHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ShareGroupHeartbeatResponse> {

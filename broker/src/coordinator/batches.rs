@@ -7,10 +7,10 @@ use crate::partition::Partition;
 /// What a record costs in a batch beside its key and value.
 const RECORD_OVERHEAD: usize = 40;
 /// What a batch of one record costs beside its key and value.
-pub(super) const BATCH_OVERHEAD: usize = 128;
+pub(crate) const BATCH_OVERHEAD: usize = 128;
 
 /// The largest batch that a partition takes. No batch is larger than a segment, whatever `max.message.bytes` says.
-pub(super) fn max_bytes(partition: &Partition) -> usize {
+pub(crate) fn max_bytes(partition: &Partition) -> usize {
     partition.with_config(|config| config.max_message_bytes.min(config.segment_bytes as usize))
 }
 
@@ -18,7 +18,7 @@ pub(super) fn max_bytes(partition: &Partition) -> usize {
 /// one of its own, and the log refuses it.
 ///
 /// `empty` is what each batch begins with: its codec, and whose transaction it belongs to.
-pub(super) fn pack(
+pub(crate) fn pack(
     records: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     now_ms: i64,
     empty: &BatchBuilder,

@@ -17,19 +17,19 @@ pub(crate) struct Full {
     /// When the log may say it again.
     again_at_ms: AtomicU64,
     /// The memory budget of the coordinator.
-    pub(super) budget: Arc<Budget>,
+    pub(crate) budget: Arc<Budget>,
     over_budget: LogThrottle,
     evictions: LogThrottle,
 }
 
 impl Full {
-    pub(super) fn new(what: &'static str, clock: Arc<Clock>, budget: Arc<Budget>) -> Full {
+    pub(crate) fn new(what: &'static str, clock: Arc<Clock>, budget: Arc<Budget>) -> Full {
         let (over_budget, evictions) = (LogThrottle::new(), LogThrottle::new());
         Full { clock, what, again_at_ms: AtomicU64::new(0), budget, over_budget, evictions }
     }
 
     /// Logs that a request for the group or transactional id `name` did not fit into the budget.
-    pub(super) fn log_over_budget(&self, name: &str, error: &OverBudget) {
+    pub(crate) fn log_over_budget(&self, name: &str, error: &OverBudget) {
         if self.over_budget.is_due(self.now_ms()) {
             tracing::warn!(name = shortened(name), %error, "rejected a request: the coordinator's memory budget is full");
         }

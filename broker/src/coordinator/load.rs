@@ -55,7 +55,7 @@ pub(super) fn load<M: Machine>(log: &Log) -> Result<M, LoadError> {
 }
 
 /// What a batch holds.
-pub(super) enum Entry<'a> {
+pub(crate) enum Entry<'a> {
     /// A record with its offset.
     Record(i64, Record<'a>),
     /// The end of a transaction: whether it was committed.
@@ -63,7 +63,7 @@ pub(super) enum Entry<'a> {
 }
 
 /// Shows each record of a batch.
-pub(super) fn each(batch: &Batch, mut show: impl FnMut(Entry<'_>)) -> Result<(), String> {
+pub(crate) fn each(batch: &Batch, mut show: impl FnMut(Entry<'_>)) -> Result<(), String> {
     let header = batch.header();
     if header.record_count() == 0 {
         return Ok(());

@@ -31,7 +31,7 @@ impl Groups {
 impl<M: Machine> Shards<M> {
     /// Makes the topic if it is not there (any more), on the active controller. `open` takes over the partitions that this
     /// broker leads, and says whether the topic is there; `load` reads them.
-    pub(super) fn ensure_open(
+    pub(crate) fn ensure_open(
         &self,
         topics: &Topics,
         is_alone: bool,

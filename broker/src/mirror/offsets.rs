@@ -22,9 +22,9 @@ use uuid::Uuid;
 use super::source::{Source, SourceError, SourceGroup};
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
-use crate::cluster::mirror_status::{CopyRequest, MAX_SKIPPED};
 use crate::control_plane::auto_create;
 use crate::coordinator::partition_for;
+use crate::mirror::status::{CopyRequest, MAX_SKIPPED};
 use crate::replication::leader_offsets::{ByPartition, Leaders};
 
 const INTERVAL: Duration = Duration::from_secs(1);

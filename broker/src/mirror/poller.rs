@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::discovery::{Discovery, NO_SETTINGS};
 use super::source::{Source, SourceError, SourceMetadata};
 use crate::broker::Broker;
-use crate::cluster::mirror_status::{MAX_SKIPPED, MirrorStatus};
+use crate::mirror::status::{MAX_SKIPPED, MirrorStatus};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Each poll lists all partitions of the source, so the interval grows by a second for this many.

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 use super::led::{Key, Led};
 use crate::broker::Broker;
-use crate::control_plane::mirror_reports;
+use crate::mirror::report_request;
 
 /// An event that should end a leadership is sent again after this time, if it has not.
 pub(super) const REPEAT_AFTER: Duration = Duration::from_secs(2);
@@ -44,7 +44,7 @@ impl Reports {
                 continue;
             }
             let reports: Vec<Report> = unsent.values().map(|(led, event)| report(led, event)).collect();
-            match mirror_reports::send(&broker, &reports).await {
+            match report_request::send(&broker, &reports).await {
                 Ok(()) => unsent = Pending::new(),
                 Err(error) => {
                     tracing::debug!(%error, "reports of mirror partitions are waiting for the active controller");

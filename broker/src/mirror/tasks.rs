@@ -11,7 +11,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::source::Source;
 use super::{offsets, poller};
 use crate::broker::Broker;
-use crate::cluster::mirror_status::CopyRequest;
+use crate::mirror::status::CopyRequest;
 
 /// Runs until its task is dropped. It wakes only when a mirror is created, altered or deleted.
 pub(crate) async fn run(broker: Arc<Broker>) {

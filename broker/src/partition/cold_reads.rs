@@ -7,8 +7,8 @@ use jackdaw_broker_core::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{AbortHandle, JoinHandle};
 
-use super::tiered_reads::TieredReads;
 use super::{FetchWaiter, Flusher, Reader};
+use crate::tiering::reads::TieredReads;
 
 /// Of each directory's threads, consumers cannot take this many: they must not delay replication.
 const RESERVED_FOR_FOLLOWERS: usize = 2;

@@ -17,9 +17,9 @@ use super::cold_reads::{ColdReads, Load};
 use super::fetch_wait::Progress;
 use super::leader::SessionActivity;
 use super::read::{Cache, Limit, Offsets, PartitionRead, ReadFailure, ReadFor};
-use super::tiered_reads::download::{self, Download, Polled};
 use super::traffic::Flow;
 use super::{FetchWaiter, Partition, Reader, Watch};
+use crate::tiering::reads::download::{self, Download, Polled};
 
 /// Compares shared values by address. It keeps the address from being reused, but does not keep the value alive.
 #[derive(Clone, Debug)]

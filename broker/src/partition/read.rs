@@ -92,7 +92,7 @@ pub(crate) struct PartitionRead {
     pub(crate) compaction: Compaction,
     /// Records were left out because they are not in the page cache: see [`Partition::load_records`].
     pub(crate) is_cold: bool,
-    /// Records were left out because only the object store has them: see `tiered_reads`.
+    /// Records were left out because only the object store has them: see `tiering::reads`.
     pub(crate) is_remote: bool,
 }
 
@@ -227,7 +227,7 @@ impl Partition {
     }
 
     /// Gives a remote read the local records from `offset` on, after a gap that compaction once left at the tiered end.
-    pub(super) fn read_after_gap(&self, offset: i64, limit: Limit, read: &mut PartitionRead) -> Option<()> {
+    pub(crate) fn read_after_gap(&self, offset: i64, limit: Limit, read: &mut PartitionRead) -> Option<()> {
         let log = self.log();
         log.check_readable().ok()?;
         let records = log.read(offset, limit.max_bytes, limit.at_least_one, read.bound).ok()?.bytes;

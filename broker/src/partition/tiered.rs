@@ -1,7 +1,7 @@
 //! A replica of a tiered partition: its head, and the steps that bring its log in line with that head.
 //!
 //! The thread that publishes metadata only records the head. Steps wait for a disk or the object store, so a task runs them
-//! (`replication/tiered.rs`). A new leader whose log lacks tiered records has no role until its steps are done.
+//! (`tiering/tasks/steps.rs`). A new leader whose log lacks tiered records has no role until its steps are done.
 //!
 //! A log has a *log start offset* and a *local start offset*; the records between them are only in the store. While
 //! they differ, the file `local-start` (`storage/src/local_start.rs`) keeps recovery from raising the first to the
@@ -14,7 +14,7 @@
 //!   `local-start` is durable.
 //! - A follower that gets OFFSET_MOVED_TO_TIERED_STORAGE drops its log and continues at the tiered end, with the epochs
 //!   and producers of the last object.
-//! - A new leader whose log ends below the tiered end, or has another leader epoch there (`partition/head_check.rs`),
+//! - A new leader whose log ends below the tiered end, or has another leader epoch there (`tiering/head_check.rs`),
 //!   does the same before it serves. It also writes the lost markers of tiered transactions. Only these cases need the
 //!   store; a clean election does not.
 //! - A replica whose head is empty has no remote part: its log start offset rises to its local start offset.
@@ -26,9 +26,9 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, PausedLog, Tiering};
 
-use super::head_check::{HeadCheck, check_head, missed_disabling};
 use super::tier_state::TierState;
 use super::{Partition, View};
+use crate::tiering::head_check::{HeadCheck, check_head, missed_disabling};
 
 /// One step towards the head.
 #[derive(Clone, Debug, PartialEq, Eq)]

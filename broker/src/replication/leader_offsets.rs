@@ -16,8 +16,8 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::partition::Partition;
-use crate::partition::tiered_reads::TieredReads;
 use crate::peer::Peer;
+use crate::tiering::reads::TieredReads;
 
 /// The first version with tagged fields.
 const LIST_OFFSETS_VERSION: i16 = 6;

@@ -11,7 +11,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(500);
 ///
 /// Returns `None` after a panic, which the panic hook has logged, and when a directory begins to hang. The round may be stuck in
 /// that directory, and then finishes concurrently with later rounds.
-pub(super) async fn run<T: Send + 'static>(
+pub(crate) async fn run<T: Send + 'static>(
     dirs: &[Arc<Flusher>],
     round: impl FnOnce() -> T + Send + 'static,
 ) -> Option<T> {

@@ -7,15 +7,13 @@
 //! and after the deletion. All replicas delete the same records, so only the leader reports.
 //!
 //! - `round`: the warnings and metrics of one round.
-//! - `tiered`: retention over both tiers. Here, a tiered partition only loses local copies.
+//! - `tiering/tasks/retention.rs`: retention over both tiers. Here, a tiered partition only loses local copies.
 //! - `remote_offsets`: committed offsets from other coordinators.
-//! - `share_offsets`: the start offsets of share groups, which count as their committed offsets.
+//! - `share/retention.rs`: the start offsets of share groups, which count as their committed offsets.
 //! - `unread_loss`: the records that each group loses.
 
-mod remote_offsets;
-mod round;
-mod share_offsets;
-mod tiered;
+pub(crate) mod remote_offsets;
+pub(crate) mod round;
 mod unread_loss;
 
 use std::sync::Arc;
@@ -30,6 +28,7 @@ use super::disk_round;
 use crate::broker::Broker;
 use crate::coordinator::CommittedOffset;
 use crate::partition::Partition;
+use crate::tiering::tasks::retention as tiered;
 use round::{Gauges, Round, committed_offsets, hold};
 use unread_loss::Warned;
 

@@ -173,6 +173,8 @@ const RULES: &[Rule] = &[
             "broker/core/src/txn/",
             "broker/src/topics/",
             "broker/src/partition/",
+            "broker/src/tiering/head_check.rs",
+            "broker/src/tiering/reads/",
             "broker/core/src/config/",
         ],
         except: &[],

@@ -1,13 +1,15 @@
 //! The layers of the broker: a file imports from its own layer and from those before it.
 
+use std::iter::successors;
+
 use petgraph::visit::EdgeRef;
 
 use crate::circles::{imports, product_files};
 use crate::tree::sources;
 
-/// The top-level modules of `broker/src`, layer by layer. `broker/src/lib.rs` describes them.
+/// The modules of `broker/src`, layer by layer, as in ARCHITECTURE.md. A module that is not listed is in its parent's layer.
 const LAYERS: &[&[&str]] = &[
-    &["partition", "topics"],
+    &["partition", "tiering/head_check", "tiering/reads", "topics"],
     &[
         "authentication",
         "authorizer",
@@ -16,22 +18,36 @@ const LAYERS: &[&[&str]] = &[
         "cluster",
         "coordinator",
         "metrics",
+        "mirror/status",
         "net",
         "peer",
-        "share_leader",
+        "share/calls",
+        "share/coordinator",
+        "share/leader",
         "tiering",
     ],
     &["broker"],
-    &["control_plane", "errors", "http", "mirror", "replication", "share_state", "tasks", "transactions"],
+    &[
+        "control_plane",
+        "errors",
+        "http",
+        "mirror",
+        "replication",
+        "share",
+        "tasks",
+        "tiering/heads",
+        "tiering/tasks",
+        "transactions",
+    ],
     &["api"],
     &["server"],
     &["lib", "start"],
 ];
 
-/// The layer of a file, if its module is in the list.
+/// The layer of a file, if its module or an ancestor is in the list. The nearest one decides.
 fn layer(path: &str) -> Option<usize> {
-    let module = path.split(['/', '.']).next().unwrap();
-    LAYERS.iter().position(|modules| modules.contains(&module))
+    let mut ancestors = successors(path.strip_suffix(".rs"), |module| Some(module.rsplit_once('/')?.0));
+    ancestors.find_map(|module| LAYERS.iter().position(|modules| modules.contains(&module)))
 }
 
 fn findings(files: &[(&str, &str)]) -> Vec<String> {
@@ -52,7 +68,10 @@ fn the_broker_imports_one_way() {
     let files: Vec<_> = files.iter().map(|(path, text)| (*path, text.as_str())).collect();
     crate::assert_tidy(findings(&files));
     for name in LAYERS.iter().flat_map(|names| names.iter()) {
-        assert!(files.iter().any(|(path, _)| path.starts_with(name)), "{name} is in the list, but does not exist");
+        assert!(
+            files.iter().any(|(path, _)| *path == format!("{name}.rs")),
+            "{name} is in the list, but does not exist"
+        );
     }
     for (path, _) in files {
         assert!(layer(path).is_some(), "add the module of broker/src/{path} to a layer");
@@ -77,4 +96,20 @@ fn an_import_from_a_later_layer_is_found() {
     assert_eq!(findings(&files).len(), 1);
     assert!(findings(&files)[0].starts_with("broker/src/broker.rs imports start.rs"));
     assert!(layer("metrics.rs") < layer("broker.rs") && layer("http/metrics.rs") > layer("broker.rs"));
+}
+
+#[test]
+fn an_import_from_a_later_layer_of_the_same_feature_is_found() {
+    let files = [
+        ("tiering.rs", "use reads::download::Download;"),
+        ("tiering/reads.rs", ""),
+        ("tiering/reads/download.rs", "use crate::tiering::Tiering;"),
+        ("tiering/progress.rs", "use super::tasks::upload::run;"),
+        ("tiering/tasks/upload.rs", "use crate::tiering::progress::Progress;"),
+    ];
+    let found = findings(&files);
+    assert_eq!(found.len(), 2, "{found:?}");
+    assert!(found[0].starts_with("broker/src/tiering/reads/download.rs imports tiering.rs"));
+    assert!(found[1].starts_with("broker/src/tiering/progress.rs imports tiering/tasks/upload.rs"));
+    assert_eq!(layer("share/leader_task.rs"), layer("share.rs"), "only whole names match");
 }

@@ -21,8 +21,8 @@ use crate::api::shared::group::wire;
 use crate::api::shared::response_budget::Room;
 use crate::broker::Broker;
 use crate::control_plane::call::call_controller;
-use crate::control_plane::mirror_reports;
 use crate::mirror::promotion::{Checked, NotReady, Promotion};
+use crate::mirror::report_request;
 
 /// For the check before the promotion, and again for the one after it.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(12);
@@ -128,7 +128,7 @@ async fn recheck(broker: &Arc<Broker>, checked: &Checked, response: AlterMirrorR
         reasons.insert(topic.name.to_string(), reason.clone());
         reports.push(Report { topic: topic.id, partition: 0, leader_epoch: -1, event: Event::SourceMoved { reason } });
     }
-    if let Err(error) = mirror_reports::send(broker, &reports).await {
+    if let Err(error) = report_request::send(broker, &reports).await {
         tracing::warn!(error, topics = ?reasons, "cannot store that the source moved during a promotion");
     }
     with_errors(response, SOURCE_MOVED, "the topics are promoted, but check topic", reasons)

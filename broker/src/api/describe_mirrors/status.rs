@@ -12,8 +12,8 @@ use crate::api::Context;
 use crate::api::shared::group::wire;
 use crate::broker::Broker;
 use crate::cluster::channel::Active;
-use crate::cluster::mirror_status::MirrorStatus;
 use crate::mirror::discovery::NO_SETTINGS;
+use crate::mirror::status::MirrorStatus;
 
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -18,10 +18,11 @@ use crate::api::errors::{self, Failure};
 use crate::api::{ConnectionInfo, Context};
 use crate::broker::Broker;
 use crate::partition::Partition;
-use crate::share_leader::partition::{Settings, ShareError, Stored};
-use crate::share_leader::session::Session;
-use crate::share_leader::turns::PartitionId;
-use crate::share_leader::{self, MAX_SHARE_PARTITIONS};
+use crate::share;
+use crate::share::leader::MAX_SHARE_PARTITIONS;
+use crate::share::leader::partition::{Settings, ShareError, Stored};
+use crate::share::leader::session::Session;
+use crate::share::leader::turns::PartitionId;
 
 /// The length of a UUID as text.
 const MAX_MEMBER_ID_LEN: usize = 36;
@@ -68,7 +69,7 @@ impl Member {
         };
         drop(sessions);
         let session = session.map_err(session_failure)?;
-        let settings = share_leader::settings(&config, &broker.topics.glance().image, &key.group);
+        let settings = share::leader::settings(&config, &broker.topics.glance().image, &key.group);
         Ok(Member { key, session, settings })
     }
 

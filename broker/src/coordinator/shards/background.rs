@@ -69,7 +69,7 @@ impl Background {
 
 impl<M: Machine> Shards<M> {
     /// Runs [`Shards::housekeeping`] on every machine. On a slow disk, that may happen after this returns.
-    pub(in crate::coordinator) fn housekeep_all(
+    pub(crate) fn housekeep_all(
         self: &Arc<Self>,
         verb: impl Fn(&M::Outside, &mut M, &mut M::Step<'_>) + Send + Sync + 'static,
     ) {

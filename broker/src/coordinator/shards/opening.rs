@@ -21,7 +21,7 @@ impl<M: Machine> Shards<M> {
     /// Follows the metadata: takes over the partitions that this broker leads now, and gives up those that others lead,
     /// whose parked requests are sent to look for the coordinator again. It does not wait: until a partition is read, which
     /// happens elsewhere, what it coordinates is answered with [`Unserved::Loading`].
-    pub(in crate::coordinator) fn follow(self: &Arc<Self>, registry: &Registry, node: i32) {
+    pub(crate) fn follow(self: &Arc<Self>, registry: &Registry, node: i32) {
         match registry.topic(M::TOPIC) {
             Some(topic) => self.lead(topic.id(), &led(topic, node)),
             None => self.lead_nothing(),
@@ -78,7 +78,7 @@ impl<M: Machine> Shards<M> {
 
     /// Reads the partitions that [`Shards::follow`] found records in, and shows each to `loaded`. Waits for the disk; the
     /// groups or transactions of a partition are served as soon as it is read.
-    pub(in crate::coordinator) fn load(&self, mut loaded: impl FnMut(&Arc<Cell<M>>)) {
+    pub(crate) fn load(&self, mut loaded: impl FnMut(&Arc<Cell<M>>)) {
         for cell in self.all().iter().filter(|cell| cell.needs_load.load(Ordering::Acquire)) {
             cell.load(self);
             loaded(cell);
@@ -92,7 +92,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// Whether this broker can coordinate the key now.
-    pub(in crate::coordinator) fn coordinates(&self, key: &str) -> Result<(), Unserved> {
+    pub(crate) fn coordinates(&self, key: &str) -> Result<(), Unserved> {
         let serves = self.cell(key).is_ok_and(|cell| {
             // A machine that is locked for long is appending.
             let status = cell.inner.lock_unless_stalled().map_or(Status::Ready, |inner| inner.status);

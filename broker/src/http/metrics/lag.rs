@@ -26,7 +26,7 @@ use crate::metrics::scrape::{Labels, MAX_SERIES};
 use crate::replication::leader_offsets::{
     ByPartition, Leaders, MAX_RECORD_TIMES, NO_RECORD, led_here, record_time, remote_record_time,
 };
-use crate::share_state::lag::{lag as share_lag, summaries};
+use crate::share::state::lag::{lag as share_lag, summaries};
 
 /// How long each step waits for other brokers or for a disk. What is missing then is unknown.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);

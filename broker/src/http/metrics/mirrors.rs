@@ -7,8 +7,8 @@ use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 
 use super::controller::reports_for_cluster;
 use crate::broker::Broker;
-use crate::cluster::mirror_status::MirrorStatus;
 use crate::metrics::scrape::{Labels, Scrape};
+use crate::mirror::status::MirrorStatus;
 use crate::topics::Registry;
 
 /// A mirror partition that this broker leads.

@@ -36,7 +36,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 const EMPTY: &str = "Empty";
 
 /// Topics and partition indexes.
-pub(super) type Partitions = HashSet<(Arc<str>, i32)>;
+pub(crate) type Partitions = HashSet<(Arc<str>, i32)>;
 
 /// The offsets that the groups of all other unfenced brokers have committed in these partitions, as far as those brokers respond.
 pub(super) async fn committed(broker: &Broker, partitions: &Partitions) -> CommittedOffsets {

@@ -9,12 +9,12 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::{Hold, Outlook};
 
 use super::remote_offsets::{self, add};
-use super::share_offsets;
 use super::unread_loss::{Loss, Warned, losses};
 use crate::broker::Broker;
 use crate::coordinator::{CommittedOffset, CommittedOffsets};
 use crate::metrics::AtRisk;
 use crate::partition::Partition;
+use crate::share;
 
 /// The gauges that one round found.
 #[derive(Clone, Default)]
@@ -24,9 +24,9 @@ pub(super) struct Gauges {
 }
 
 /// One round over all partitions.
-pub(super) struct Round<'a> {
-    pub(super) broker: &'a Arc<Broker>,
-    pub(super) now_ms: i64,
+pub(crate) struct Round<'a> {
+    pub(crate) broker: &'a Arc<Broker>,
+    pub(crate) now_ms: i64,
     warned: &'a mut Warned,
     /// The lines that may still be logged.
     lines_left: usize,
@@ -51,14 +51,14 @@ impl<'a> Round<'a> {
         self.gauges
     }
 
-    pub(super) fn note_held(&mut self, partition: &Partition, bytes: u64) {
+    pub(crate) fn note_held(&mut self, partition: &Partition, bytes: u64) {
         if bytes > 0 {
             self.gauges.held.push((partition.topic().clone(), partition.index(), bytes));
         }
     }
 
     /// Reports the groups that have not consumed the records from `log_start` on which are nearly due.
-    pub(super) fn warn_ahead(
+    pub(crate) fn warn_ahead(
         &mut self,
         partition: &Partition,
         outlook: Outlook,
@@ -81,7 +81,7 @@ impl<'a> Round<'a> {
     }
 
     /// Reports the groups that had not consumed the deleted offsets.
-    pub(super) fn report_lost(&mut self, partition: &Partition, deleted: Range<i64>, committed: &[CommittedOffset]) {
+    pub(crate) fn report_lost(&mut self, partition: &Partition, deleted: Range<i64>, committed: &[CommittedOffset]) {
         for loss in losses(committed, deleted.start, deleted.end) {
             self.broker.metrics.records_lost(&loss.group, partition.topic(), partition.index(), loss.records);
             if self.may_log() {
@@ -108,14 +108,14 @@ impl<'a> Round<'a> {
 
 /// The offsets of all groups in these partitions. None while groups are loading, because those may hold something. A group
 /// whose coordinator does not respond is held as one that has read nothing.
-pub(super) async fn committed_offsets(broker: &Arc<Broker>, partitions: &[Arc<Partition>]) -> Option<CommittedOffsets> {
+pub(crate) async fn committed_offsets(broker: &Arc<Broker>, partitions: &[Arc<Partition>]) -> Option<CommittedOffsets> {
     if partitions.is_empty() {
         return Some(CommittedOffsets::default());
     }
     let topics: HashSet<Arc<str>> = partitions.iter().map(|partition| partition.topic().clone()).collect();
     let mut committed = broker.blocking(|| broker.groups.committed(&topics))?;
     let partitions = partitions.iter().map(|partition| (partition.topic().clone(), partition.index())).collect();
-    add(&mut committed, share_offsets::start_offsets(broker, &partitions).await?);
+    add(&mut committed, share::retention::start_offsets(broker, &partitions).await?);
     add(&mut committed, remote_offsets::committed(broker, &partitions).await);
     Some(committed)
 }
@@ -140,7 +140,7 @@ fn log_warning(partition: &Partition, loss: &Loss, outlook: Outlook, now_ms: i64
 }
 
 /// What the topic's groups hold of a partition that begins at `log_start`.
-pub(super) fn hold(config: &TopicConfig, committed: &[CommittedOffset], log_start: i64) -> Hold {
+pub(crate) fn hold(config: &TopicConfig, committed: &[CommittedOffset], log_start: i64) -> Hold {
     let offset_of = |group: &String| committed.iter().find(|own| *own.group == **group).map(|own| own.offset);
     // A group that never committed has read nothing.
     let keep_from = config.retention_hold_groups.iter().map(|group| offset_of(group).unwrap_or(log_start)).min();

@@ -10,13 +10,13 @@
 //! a request, on a connection of its own.
 //!
 //! A share group (`broker/core/src/group/share.rs`) changes its state in jobs, one at a time: it stores the intent in
-//! `__consumer_offsets`, calls the share coordinators (`share_state/jobs.rs`), and stores the outcome. The next job
+//! `__consumer_offsets`, calls the share coordinators (`share/state/jobs.rs`), and stores the outcome. The next job
 //! completes whatever a failure left undone.
 //!
 //! # Invariants
 //!
 //! - A partition is assigned only while it is recorded as initialized. A group is deleted only after its state.
-//! - Only AlterShareGroupOffsets, and a leader that lacks offsets which the state covers (`share_state/truncation.rs`),
+//! - Only AlterShareGroupOffsets, and a leader that lacks offsets which the state covers (`share/state/truncation.rs`),
 //!   replace existing state. Other jobs create it where it is missing, so repeating them is harmless.
 //! - Updates merge in any order: the start offset only rises, and for each offset the higher delivery count wins, then
 //!   the higher state.
@@ -45,7 +45,7 @@ use jackdaw_protocol::backoff::Backoff;
 use crate::broker::Broker;
 use crate::control_plane::auto_create;
 use crate::coordinator::partition_for;
-use crate::coordinator::share_states::coordinator_key;
+use crate::share::coordinator::coordinator_key;
 
 /// How long a command is retried.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -22,8 +22,8 @@ use jackdaw_storage::{Origin, ReadError, TxnCheck};
 use crate::broker::Broker;
 use crate::control_plane::call::call_controller;
 use crate::partition::{Partition, Records, validation};
-use crate::share_leader;
-use crate::share_leader::partition::LedPartition;
+use crate::share;
+use crate::share::leader::partition::LedPartition;
 use crate::topics::Topic;
 
 const GROUP_ENABLE: &str = "errors.deadletterqueue.group.enable";
@@ -68,7 +68,7 @@ async fn write(
     source: &Partition,
     due: &[Undeliverable],
 ) -> Result<Vec<Undeliverable>, String> {
-    let settings = share_leader::settings(&broker.config(), &broker.topics.image(), group);
+    let settings = share::leader::settings(&broker.config(), &broker.topics.image(), group);
     let Some(name) = settings.config.dead_letter_topic.filter(|_| settings.limits.has_dead_letters) else {
         let (topic, partition) = (source.topic(), source.index());
         tracing::warn!(?group, %topic, partition, "archiving records without dead letters: the group no longer has a dead-letter topic");

@@ -4,7 +4,7 @@
 //! - `session`: the partitions of one member.
 //! - `turns`: the order in which waiting members get records.
 //!
-//! `tasks::share_partition` loads and stores each share partition. Locks are taken in this order: a session, the table
+//! `share::partition_task` loads and stores each share partition. Locks are taken in this order: a session, the table
 //! of share partitions, a share partition, an inbox.
 //!
 //! # A ShareFetch request
@@ -12,13 +12,13 @@
 //! 1. `api/share_fetch.rs` finds the member's session (`broker/core/src/share/session.rs`) and applies its
 //!    acknowledgements to each *share partition*: the state of one partition for one group
 //!    (`broker/core/src/share/partition.rs`, pure), kept as ranges of offsets.
-//! 2. Each share partition has a task (`tasks/share_partition.rs`) that loads its state from the share coordinator,
+//! 2. Each share partition has a task (`share/partition_task.rs`) that loads its state from the share coordinator,
 //!    writes changes, expires locks and writes dead letters. One write is in flight, and the next carries all
 //!    acknowledgements since. The request waits for its write.
-//! 3. A round visits the session's pending partitions (`share_leader/session.rs`). A visit reads as Fetch does, plans
-//!    an acquisition, lets the quota admit it, and then acquires (`share_leader/partition.rs`). The response has slices
+//! 3. A round visits the session's pending partitions (`share/leader/session.rs`). A visit reads as Fetch does, plans
+//!    an acquisition, lets the quota admit it, and then acquires (`share/leader/partition.rs`). The response has slices
 //!    of the segments.
-//! 4. A member that finds nothing joins the partition's queue (`share_leader/turns.rs`). An append, a release or a
+//! 4. A member that finds nothing joins the partition's queue (`share/leader/turns.rs`). An append, a release or a
 //!    moving window wakes the first member that waits, which wakes the next if it leaves records.
 //!
 //! # Invariants
@@ -28,7 +28,7 @@
 //!   restores the acknowledged locks. The task does both, so they do not depend on the connection.
 //! - The first start offset is stored before any record is delivered.
 //! - A record is stored as archiving before its dead letter is written, and as archived after that is durable
-//!   (`tasks/share_partition/dead_letters.rs`).
+//!   (`share/partition_task/dead_letters.rs`).
 //! - A share partition is dropped with its leader epoch, when a write is fenced, and when it has no session, lock or
 //!   pending write. A new session waits until the loaded state is compared with the stored one, because the group's
 //!   offsets may have been altered.

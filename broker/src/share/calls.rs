@@ -1,4 +1,4 @@
-//! This broker's commands for other share coordinators, while they wait to be sent. `share_state` sends them.
+//! This broker's commands for other share coordinators, while they wait to be sent. `share::state` sends them.
 
 use std::collections::HashMap;
 use std::mem::Discriminant;

@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::{TIMEOUT, coordinator_of};
 use crate::broker::Broker;
-use crate::coordinator::share_calls::{Call, Destination};
+use crate::share::calls::{Call, Destination};
 use messages::{PartitionResult, StateRequest};
 
 /// The most commands in one request.

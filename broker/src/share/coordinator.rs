@@ -15,9 +15,9 @@ use jackdaw_broker_core::share::state::{ShareKey, StateError};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::limit_warning::Full;
-use super::outcome::Outcome;
-use super::shards::{Cell, Shards};
+use crate::coordinator::limit_warning::Full;
+use crate::coordinator::outcome::Outcome;
+use crate::coordinator::shards::{Cell, Shards};
 use crate::topics::{Registry, Topics};
 use machine::Outside;
 

@@ -7,9 +7,9 @@ use jackdaw_broker_core::controller::mirrors::Report;
 use jackdaw_protocol::messages::report_mirror_partitions_request::MirrorPartitionReport;
 use jackdaw_protocol::messages::{ReportMirrorPartitionsRequest, StrBytes};
 
-use super::call::call_controller;
-use super::lifecycle::reason;
 use crate::broker::Broker;
+use crate::control_plane::call::call_controller;
+use crate::control_plane::lifecycle::reason;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -6,7 +6,7 @@
 //!
 //! A leader uploads rolled segments below the last stable offset, then a manifest, and then proposes the new head with
 //! AdvanceTieredHeads. `broker/core/src/controller/tiered.rs` decides. The leader also applies `retention.ms`,
-//! `retention.bytes` and holds to both tiers (`tasks/retention/tiered.rs`), by the rules of a local log.
+//! `retention.bytes` and holds to both tiers (`tiering/tasks/retention.rs`), by the rules of a local log.
 //!
 //! # Invariants
 //!
@@ -31,11 +31,11 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
-use super::disk_round;
 use crate::broker::Broker;
-use crate::control_plane::tiered_heads::{self, MAX_PARTITIONS, NotCommitted};
 use crate::partition::throttle::Throttle;
+use crate::tasks::disk_round;
 use crate::tiering::Tiering;
+use crate::tiering::heads::{self, MAX_PARTITIONS, NotCommitted};
 use partition::{PartitionUploader, Shared};
 
 /// Runs until its task is dropped.
@@ -88,7 +88,7 @@ async fn commit_all(
     let mut queued = Vec::new();
     while proposed.recv_many(&mut queued, MAX_PARTITIONS).await > 0 {
         let (advances, waiters): (Vec<_>, Vec<_>) = queued.drain(..).unzip();
-        for (waiter, result) in waiters.into_iter().zip(tiered_heads::propose(&broker, &advances).await) {
+        for (waiter, result) in waiters.into_iter().zip(heads::propose(&broker, &advances).await) {
             // Only a task that was aborted has stopped waiting.
             let _ = waiter.send(result);
         }

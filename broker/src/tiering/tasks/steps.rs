@@ -29,7 +29,7 @@ struct Steps {
 }
 
 /// Runs until its task is dropped.
-pub(super) async fn run(broker: Arc<Broker>) {
+pub(crate) async fn run(broker: Arc<Broker>) {
     let threads = broker.flushers().iter().map(|_| Semaphore::new(THREADS_MAX)).collect();
     let steps = Arc::new(Steps { broker, footers: Semaphore::new(FOOTERS_MAX), threads });
     let mut tasks = JoinSet::new();

@@ -17,10 +17,10 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use uuid::Uuid;
 
 use crate::broker::Broker;
-use crate::control_plane::tiered_heads::NotCommitted;
 use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
 use crate::tiering::Tiering;
+use crate::tiering::heads::NotCommitted;
 
 /// A step takes no further segment at either limit, so that partitions take turns and a failure wastes little.
 const STEP_OBJECTS: usize = 32;

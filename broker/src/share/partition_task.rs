@@ -13,10 +13,10 @@ use jackdaw_broker_core::share::state::{StateError, StateWrite};
 use tokio::time::sleep;
 
 use crate::broker::Broker;
-use crate::partition::tiered_reads::Lookup;
 use crate::partition::{FetchWaiter, Partition, Reader};
-use crate::share_leader::partition::{Call, LedPartition, Settings, ShareError};
-use crate::{share_leader, share_state};
+use crate::share;
+use crate::share::leader::partition::{Call, LedPartition, Settings, ShareError};
+use crate::tiering::reads::Lookup;
 
 /// The pause after a failed call to the share coordinator.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -59,7 +59,7 @@ fn is_outdated(error: &StateError) -> bool {
 
 impl Task {
     fn settings(&self) -> Settings {
-        share_leader::settings(&self.broker.config(), &self.broker.topics.glance().image, &self.led.key.group)
+        share::leader::settings(&self.broker.config(), &self.broker.topics.glance().image, &self.led.key.group)
     }
 
     /// Returns the error for the waiting members, if the state cannot be loaded.
@@ -77,8 +77,8 @@ impl Task {
     /// Returns the state epoch.
     async fn load(&self) -> Result<i32, StateError> {
         let (key, leader_epoch) = (&self.led.key, self.led.leader_epoch);
-        share_state::truncation::discard_lost_offsets(&self.broker, key, &self.partition, leader_epoch).await?;
-        let mut stored = share_state::read(&self.broker, key, leader_epoch).await?;
+        share::state::truncation::discard_lost_offsets(&self.broker, key, &self.partition, leader_epoch).await?;
+        let mut stored = share::state::read(&self.broker, key, leader_epoch).await?;
         let settings = self.settings();
         if stored.start_offset < 0 {
             stored.start_offset = self.reset_offset(settings.config.auto_offset_reset).await?;
@@ -114,7 +114,7 @@ impl Task {
         let Update { start_offset, delivery_complete_count, batches } = update;
         let leader_epoch = self.led.leader_epoch;
         let write = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
-        share_state::write(&self.broker, &self.led.key, write).await
+        share::state::write(&self.broker, &self.led.key, write).await
     }
 
     /// Returns when the share partition is closed.
@@ -173,7 +173,7 @@ impl Task {
                 }
             }
             Call::Verify(start_offset) => {
-                let is_unchanged = match share_state::read(&self.broker, &self.led.key, self.led.leader_epoch).await {
+                let is_unchanged = match share::state::read(&self.broker, &self.led.key, self.led.leader_epoch).await {
                     Ok(stored) => (stored.state_epoch, stored.start_offset) == (state_epoch, start_offset),
                     // If the state has changed, the next write is fenced.
                     Err(error) => !is_outdated(&error),

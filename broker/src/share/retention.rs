@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::remote_offsets::Partitions;
 use crate::broker::Broker;
 use crate::coordinator::{CommittedOffset, CommittedOffsets};
-use crate::share_state::lag::summaries;
+use crate::share::state::lag::summaries;
+use crate::tasks::retention::remote_offsets::Partitions;
 
 /// The start offsets in `partitions`, as far as the share coordinators respond. `None` while some groups are not loaded.
-pub(super) async fn start_offsets(broker: &Arc<Broker>, partitions: &Partitions) -> Option<CommittedOffsets> {
+pub(crate) async fn start_offsets(broker: &Arc<Broker>, partitions: &Partitions) -> Option<CommittedOffsets> {
     let image = broker.topics.image();
     let topics: BTreeSet<_> = partitions.iter().filter_map(|(name, _)| Some(image.topic(name)?.id)).collect();
     let name_of = |id| image.topic_by_id(id).map(|topic| topic.name.clone()).unwrap_or_default();

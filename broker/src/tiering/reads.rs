@@ -3,7 +3,7 @@
 //! The functions here wait for the store. Fetches, which must not, use [`download`].
 //!
 //! A read below the local start offset is marked as remote (`partition/read.rs`). Fetch and ShareFetch then take its
-//! records from the block cache, or start a download that wakes them (`partition/tiered_reads/download.rs`). Lookups by
+//! records from the block cache, or start a download that wakes them (`tiering/reads/download.rs`). Lookups by
 //! time search the local segments and then the store.
 //!
 //! # Invariants
@@ -29,8 +29,8 @@ use jackdaw_tiered::{Error, PartitionId, Records, Remote, View};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
-use super::Partition;
-use super::throttle::Throttle;
+use crate::partition::Partition;
+use crate::partition::throttle::Throttle;
 
 /// The least time between two warnings about failed reads.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);

@@ -7,9 +7,9 @@ use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload
 use jackdaw_protocol::messages::advance_tiered_heads_request::TieredHeadAdvance;
 use jackdaw_protocol::messages::{AdvanceTieredHeadsRequest, ResponseError, StrBytes};
 
-use super::call::call_controller;
-use super::lifecycle::reason;
 use crate::broker::Broker;
+use crate::control_plane::call::call_controller;
+use crate::control_plane::lifecycle::reason;
 
 /// The most partitions in one request.
 pub(crate) const MAX_PARTITIONS: usize = 1000;

@@ -16,18 +16,18 @@ use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::{History, Hold, Outlook, Span, StorageError};
 use uuid::Uuid;
 
-use super::round::{Round, committed_offsets, hold};
 use crate::broker::Broker;
-use crate::control_plane::tiered_heads;
 use crate::coordinator::CommittedOffsets;
 use crate::partition::Partition;
+use crate::tasks::retention::round::{Round, committed_offsets, hold};
+use crate::tiering::heads;
 use crate::tiering::{self, Tiering};
 
 const CONCURRENT_LOOKUPS: usize = 8;
 
 /// The partitions in which nothing was nearly due, each with the time until which that holds if it does not change.
 #[derive(Default)]
-pub(super) struct Idle(HashMap<(Uuid, i32), (State, i64)>);
+pub(crate) struct Idle(HashMap<(Uuid, i32), (State, i64)>);
 
 /// What the retention of a partition depends on, besides the time.
 #[derive(Clone, PartialEq)]
@@ -69,7 +69,7 @@ impl Checked {
 }
 
 /// Runs one round. Returns false if the groups are not loaded yet.
-pub(super) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idle) -> bool {
+pub(crate) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idle) -> bool {
     static LOG: LogThrottle = LogThrottle::new();
     let (broker, now_ms) = (round.broker, round.now_ms);
     let (mut found, mut failures) = (Vec::new(), Vec::new());
@@ -202,7 +202,7 @@ async fn expire(
             expiring.push((partition, history.log_start, retained.dropped));
         }
     }
-    let results = tiered_heads::propose(round.broker, &advances).await;
+    let results = heads::propose(round.broker, &advances).await;
     let mut failures = Vec::new();
     for ((partition, start_before, dropped), result) in expiring.into_iter().zip(results) {
         if let Err(error) = result {

@@ -20,8 +20,8 @@ use tokio::sync::{Notify, oneshot};
 use super::turns::{Inbox, PartitionId, Turns};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::read::{Cache, ConsumerRead, Limit, PartitionRead, ReadFailure, ReadFor};
-use crate::partition::tiered_reads::download::{self, Download, Polled};
 use crate::partition::{Partition, Reader};
+use crate::tiering::reads::download::{self, Download, Polled};
 
 /// The least that a read covers. Above it, a read covers twice the expected size of the wanted records.
 const MIN_READ_BYTES: usize = 128 * 1024;

@@ -11,7 +11,7 @@ use jackdaw_protocol::messages::{
 };
 use uuid::Uuid;
 
-use crate::coordinator::share_calls::Call;
+use crate::share::calls::Call;
 
 /// The request for one kind of [`Command`].
 pub(super) trait StateRequest: Request {

@@ -1,0 +1,11 @@
+//! The background tasks of tiered storage.
+//!
+//! - `upload`: uploads rolled segments.
+//! - `retention`: applies retention to both tiers.
+//! - `steps`: restarts logs at the end of their tiered records, and raises their log start offsets.
+//! - `bucket`: uploads checkpoints, and deletes unused objects.
+
+pub(crate) mod bucket;
+pub(crate) mod retention;
+pub(crate) mod steps;
+pub(crate) mod upload;
