@@ -4,7 +4,9 @@ mod copy;
 mod flags;
 
 use std::collections::BTreeSet;
+use std::process::ExitCode;
 
+use crate::runtime;
 use clap::{Args, Subcommand};
 pub(crate) use copy::copy;
 use flags::{Entries, Resources};
@@ -142,7 +144,11 @@ impl Shown {
 const HEADINGS: [&str; 7] = ["RESOURCE", "NAME", "PATTERN", "PERMISSION", "OPERATION", "PRINCIPAL", "HOST"];
 
 /// Runs an `acl` command.
-pub(crate) async fn run(args: AclArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: AclArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: AclArgs) -> Result<(), CliError> {
     match &args.command {
         AclCommand::List { resources, principals } => {
             let client = args.connect.client().await?;

@@ -36,7 +36,9 @@ mod timeline;
 mod wire;
 
 use std::path::PathBuf;
+use std::process::ExitCode;
 
+use crate::output;
 pub(crate) use error::BenchError;
 
 /// Benchmark a broker: throughput, latency, and CPU and memory use.
@@ -72,7 +74,17 @@ enum BenchCommand {
 }
 
 /// Runs one benchmark to its end and prints its report.
-pub(crate) fn run(args: &BenchArgs) -> Result<(), BenchError> {
+pub(crate) fn run(args: &BenchArgs) -> ExitCode {
+    match execute(args) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            output::complain(&error);
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn execute(args: &BenchArgs) -> Result<(), BenchError> {
     let html = args.html.as_deref();
     match &args.command {
         BenchCommand::Produce(args) => produce::run(args, html),

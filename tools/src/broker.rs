@@ -1,6 +1,7 @@
 //! `jackdaw broker`: what each broker carries, and how one is emptied.
 
 use std::collections::BTreeSet;
+use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
@@ -13,6 +14,7 @@ use crate::client::{Client, ClientError};
 use crate::cluster::{MovingArgs, drain, plan, state};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
+use crate::runtime;
 
 /// List, drain and uncordon brokers
 #[derive(Debug, Args)]
@@ -46,7 +48,11 @@ enum BrokerCommand {
 }
 
 /// Runs a `broker` command.
-pub(crate) async fn run(args: BrokerArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: BrokerArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: BrokerArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
     match args.command {
         BrokerCommand::List => list(&client, args.output).await,

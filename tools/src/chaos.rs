@@ -10,6 +10,8 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 
+use crate::log::bucket::AuditBucket;
+
 /// Run fault-injection tests and check client histories for anomalies
 #[derive(Debug, Args)]
 pub(crate) struct ChaosArgs {
@@ -25,10 +27,10 @@ enum ChaosCommand {
     Relay(run::RelayArgs),
 }
 
-/// Runs a `chaos` command.
-pub(crate) fn run(args: ChaosArgs) -> ExitCode {
+/// Runs a `chaos` command. `audit` checks the bucket at the end of a tiered run.
+pub(crate) fn run(args: ChaosArgs, audit: AuditBucket) -> ExitCode {
     match args.command {
-        ChaosCommand::Run(args) => run::run(&args),
+        ChaosCommand::Run(args) => run::run(&args, audit),
         ChaosCommand::Check(args) => check::run(&args),
         ChaosCommand::Relay(args) => run::relay(&args),
     }

@@ -1,6 +1,7 @@
 //! `jackdaw client list`: the clients that are connected to the brokers, with their rates.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
 
 use clap::{Args, Subcommand, ValueEnum};
 use indicatif::HumanBytes;
@@ -8,6 +9,7 @@ use serde::Serialize;
 
 use crate::admin::clients::{self, Connected};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
+use crate::runtime;
 use crate::{cluster, human, pattern};
 
 /// Show the connected clients and their request and byte rates
@@ -89,7 +91,11 @@ struct Row {
 }
 
 /// Runs a `client` command.
-pub(crate) async fn run(args: ClientArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: ClientArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: ClientArgs) -> Result<(), CliError> {
     let ClientCommand::List(list) = &args.command;
     let found = clients::list(&args.connect.client().await?).await?;
     let mut tally = Tally::default();

@@ -1,5 +1,6 @@
-//! `jackdaw cluster`: who belongs to the cluster, who votes, and what should move.
+//! The `jackdaw cluster` commands that are clients of a cluster: its status, its voters, its brokers and their balance.
 
+pub(crate) mod command;
 mod cordon;
 pub(crate) mod drain;
 mod election;
@@ -14,6 +15,7 @@ mod status;
 pub(crate) mod topic;
 
 use std::collections::BTreeMap;
+use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
@@ -24,22 +26,12 @@ use crate::admin::members;
 use crate::client::{Client, ClientError};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 use crate::report::Report;
+use crate::runtime;
 use plan::{Load, Move};
 use state::Layout;
 
-/// Show cluster health, manage the metadata quorum, and rebalance partitions
-#[derive(Debug, Args)]
-pub(crate) struct ClusterArgs {
-    #[command(flatten)]
-    connect: ConnectArgs,
-    #[command(flatten)]
-    output: OutputArgs,
-    #[command(subcommand)]
-    command: ClusterCommand,
-}
-
 #[derive(Debug, Subcommand)]
-enum ClusterCommand {
+pub(crate) enum QuorumCommand {
     /// Show the metadata quorum, the nodes with their versions and disk use, and offline or under-replicated partitions
     Status,
     Health(health::HealthArgs),
@@ -47,8 +39,10 @@ enum ClusterCommand {
     AddVoter(quorum::AddVoterArgs),
     /// Remove a voter from the metadata quorum
     RemoveVoter(quorum::RemoveVoterArgs),
-    Recover(recover::RecoverArgs),
-    Restore(restore::RestoreArgs),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum BrokersCommand {
     /// Reassign partitions to balance the replicas across the brokers
     Rebalance(RebalanceArgs),
     /// Unregister a broker that has been removed permanently
@@ -56,7 +50,7 @@ enum ClusterCommand {
 }
 
 #[derive(Debug, Args)]
-struct RebalanceArgs {
+pub(crate) struct RebalanceArgs {
     #[command(flatten)]
     moving: MovingArgs,
     /// Cancel all partition reassignments in progress
@@ -79,7 +73,7 @@ pub(crate) struct MovingArgs {
 }
 
 #[derive(Debug, Args)]
-struct UnregisterArgs {
+pub(crate) struct UnregisterArgs {
     /// node.id of the broker
     #[arg(value_name = "NODE")]
     id: i32,
@@ -94,36 +88,32 @@ struct UnregisterArgs {
     dry_run: bool,
 }
 
-/// Runs a `cluster` command.
-pub(crate) async fn run(args: ClusterArgs) -> Result<(), CliError> {
-    if let ClusterCommand::Recover(recover) = &args.command {
-        let mut report = Report::new(args.output);
-        let result = recover::run(recover, &mut report).await;
-        return report.end(result);
-    }
-    if let ClusterCommand::Restore(restore) = &args.command {
-        return restore::run(restore, args.output).await;
-    }
-    if let ClusterCommand::Health(health) = &args.command {
-        return health::run(health, &args.connect, args.output).await;
-    }
-    let client = args.connect.client().await?;
-    if let ClusterCommand::Status = args.command {
-        return status::show(&client, args.output).await;
-    }
-    let mut report = Report::new(args.output);
-    let result = match &args.command {
-        ClusterCommand::Status
-        | ClusterCommand::Health(_)
-        | ClusterCommand::Recover(_)
-        | ClusterCommand::Restore(_) => Ok(()),
-        ClusterCommand::AddVoter(args) => quorum::add_voter(&client, args, &mut report).await,
-        ClusterCommand::RemoveVoter(args) => quorum::remove_voter(&client, args, &mut report).await,
-        ClusterCommand::Rebalance(args) if args.cancel => cancel(&client, &args.moving, None, &mut report).await,
-        ClusterCommand::Rebalance(args) => rebalance(&client, &args.moving, &mut report).await,
-        ClusterCommand::Unregister(args) => unregister(&client, args, &mut report).await,
-    };
-    report.end(result)
+/// Runs a command that shows the cluster's state or changes its voters.
+pub(crate) fn run_quorum(command: &QuorumCommand, connect: &ConnectArgs, output: OutputArgs) -> ExitCode {
+    runtime::run(async {
+        let mut report = Report::new(output);
+        let result = match command {
+            QuorumCommand::Status => return status::show(&connect.client().await?, output).await,
+            QuorumCommand::Health(args) => return health::run(args, connect, output).await,
+            QuorumCommand::AddVoter(args) => quorum::add_voter(&connect.client().await?, args, &mut report).await,
+            QuorumCommand::RemoveVoter(args) => quorum::remove_voter(&connect.client().await?, args, &mut report).await,
+        };
+        report.end(result)
+    })
+}
+
+/// Runs a command that rebalances or unregisters brokers.
+pub(crate) fn run_brokers(command: &BrokersCommand, connect: &ConnectArgs, output: OutputArgs) -> ExitCode {
+    runtime::run(async {
+        let client = connect.client().await?;
+        let mut report = Report::new(output);
+        let result = match command {
+            BrokersCommand::Rebalance(args) if args.cancel => cancel(&client, &args.moving, None, &mut report).await,
+            BrokersCommand::Rebalance(args) => rebalance(&client, &args.moving, &mut report).await,
+            BrokersCommand::Unregister(args) => unregister(&client, args, &mut report).await,
+        };
+        report.end(result)
+    })
 }
 
 pub(super) fn id_list(ids: &[i32]) -> String {

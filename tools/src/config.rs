@@ -2,12 +2,15 @@
 
 mod alter;
 
+use std::process::ExitCode;
+
 use clap::{Args, Subcommand};
 
 use crate::admin::settings::{self, Resource, Setting};
 use crate::client::{Client, ClientError};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
+use crate::runtime;
 use crate::{human, pattern};
 
 /// Show and change broker, topic and group configs
@@ -58,7 +61,11 @@ struct Of {
 }
 
 /// Runs a `config` command.
-pub(crate) async fn run(args: ConfigArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: ConfigArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: ConfigArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
     let mut report = Report::new(args.output);
     let result = match &args.command {

@@ -34,6 +34,7 @@ mod visit;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Args;
@@ -42,6 +43,7 @@ use self::access::Access;
 use self::gate::Gate;
 use self::origin::Hosts;
 use crate::output::{self, CliError, ConnectArgs};
+use crate::runtime;
 use crate::stop::Stop;
 
 /// Serve a web console for a cluster
@@ -140,7 +142,11 @@ impl Console {
 }
 
 /// Runs the console until SIGINT or SIGTERM.
-pub(crate) async fn run(args: ConsoleArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: ConsoleArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: ConsoleArgs) -> Result<(), CliError> {
     let ConsoleArgs { listen, read_only, token_file, kafka_auth, allow_host, connect } = args;
     let ConnectArgs { bootstrap_server, command_config } = connect;
     let options = Options { listen, read_only, token_file, kafka_auth, allow_host, command_config, flag_prefix: "--" };

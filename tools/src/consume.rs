@@ -17,6 +17,7 @@ pub(crate) mod start;
 pub(crate) mod subscription;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
@@ -25,6 +26,7 @@ use crate::client::share::AcknowledgeType;
 use crate::client::{Client, READ_COMMITTED, READ_UNCOMMITTED, Topic};
 use crate::output::{self, CliError, ConnectArgs};
 use crate::pattern;
+use crate::runtime;
 use crate::stop::Stop;
 use crate::timestamp::{self, TimeArgument};
 use format::{JsonStyle, Printer};
@@ -112,7 +114,11 @@ enum Isolation {
 }
 
 /// Runs `jackdaw consume`.
-pub(crate) async fn run(args: ConsumeArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: ConsumeArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: ConsumeArgs) -> Result<(), CliError> {
     check_share_group_options(&args)?;
     for (option, time) in [("--timestamp", &args.timestamp), ("--end-timestamp", &args.end_timestamp)] {
         if let Some(ambiguity) = time.as_ref().and_then(|time| time.ambiguity.as_ref()) {

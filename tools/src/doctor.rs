@@ -1,10 +1,13 @@
 //! `jackdaw doctor`: prints the findings of the checks.
 
+use std::process::ExitCode;
+
 use clap::Args;
 
 use crate::admin::doctor::{self, Diagnosis, Finding, Outcome};
 use crate::admin::survey::Cause;
 use crate::output::{self, CliError, ConnectArgs, OutputArgs};
+use crate::runtime;
 
 /// Check machines, configuration, cluster and clients, and show how to fix what is wrong
 ///
@@ -19,7 +22,11 @@ pub(crate) struct DoctorArgs {
 }
 
 /// Runs `doctor`.
-pub(crate) async fn run(args: DoctorArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: DoctorArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: DoctorArgs) -> Result<(), CliError> {
     let diagnosis = doctor::diagnose(&args.connect.client().await?).await?;
     if args.output.is_json() {
         output::json(&diagnosis)?;

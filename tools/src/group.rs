@@ -6,11 +6,14 @@ pub(crate) mod file;
 mod list;
 mod reset;
 
+use std::process::ExitCode;
+
 use clap::{Args, Subcommand};
 
 use crate::admin::groups::find::GroupType;
 use crate::output::{CliError, ConnectArgs, OutputArgs};
 use crate::report::Report;
+use crate::runtime;
 
 /// Manage consumer, share and Streams groups: show members, offsets and lag; reset offsets; delete groups
 #[derive(Debug, Args)]
@@ -49,7 +52,11 @@ enum GroupCommand {
 }
 
 /// Runs a `group` command.
-pub(crate) async fn run(args: GroupArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: GroupArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: GroupArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
     let mut report = Report::new(args.output);
     let result = match &args.command {

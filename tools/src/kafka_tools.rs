@@ -4,8 +4,7 @@
 //! [`Tool`] in a file of its own, with a table of flags and a function that calls the code of the other commands and
 //! prints in Kafka's format. `docs/reference/kafka-tools.md` lists the intended differences.
 //!
-//! `options` parses flags as Java's libraries do, which clap cannot. `kafka-storage format` only records its arguments,
-//! and `serve` adds them to the configuration (`serve/formatted.rs`).
+//! `options` parses flags as Java's libraries do, which clap cannot.
 
 mod broker_api_versions;
 mod client_properties;
@@ -15,6 +14,7 @@ mod console_producer;
 mod consumer_groups;
 mod consumer_perf_test;
 mod get_offsets;
+pub(crate) mod local;
 mod options;
 mod producer_perf_test;
 mod server_start;
@@ -30,12 +30,11 @@ use std::process::ExitCode;
 
 use crate::client::ClientError;
 use crate::output::{self, CliError};
+use crate::runtime;
 use options::{Flag, Options, Syntax};
 
-/// Every emulated tool. `packaging/kafka-tools` lists the same names for the links.
+/// The tools that are clients of a cluster. `packaging/kafka-tools` lists the names of all tools for the links.
 const TOOLS: &[&Tool] = &[
-    &server_start::TOOL,
-    &storage::TOOL,
     &topics::TOOL,
     &configs::TOOL,
     &consumer_groups::TOOL,
@@ -54,7 +53,7 @@ pub(crate) const HELP: &str = "Scripts can also call Kafka's tools, such as `jac
     kafka-consumer-perf-test.";
 
 /// An emulated tool.
-struct Tool {
+pub(crate) struct Tool {
     /// The name of Kafka's script, without `.sh`.
     name: &'static str,
     /// One sentence for `--help`.
@@ -65,9 +64,10 @@ struct Tool {
     run: fn(&Options) -> ExitCode,
 }
 
-/// Runs the tool that the process's arguments select, or returns `None` if they select none.
-pub(crate) fn dispatch(arguments: &[OsString]) -> Option<ExitCode> {
-    let (tool, arguments) = select(arguments)?;
+/// Runs the tool that the process's arguments select, or returns `None` if they select none. `local_tools` are the
+/// caller's own tools, which need the broker's code.
+pub(crate) fn dispatch(arguments: &[OsString], local_tools: &[&'static Tool]) -> Option<ExitCode> {
+    let (tool, arguments) = select(arguments, local_tools)?;
     let options = match Options::parse(tool, arguments) {
         Ok(options) => options,
         Err(error) => return Some(finish(Err(error))),
@@ -84,11 +84,11 @@ pub(crate) fn dispatch(arguments: &[OsString]) -> Option<ExitCode> {
 /// The release of Kafka whose tools are emulated.
 const KAFKA_VERSION: &str = "4.3.1";
 
-fn select(arguments: &[OsString]) -> Option<(&'static Tool, &[OsString])> {
+fn select<'a>(arguments: &'a [OsString], local_tools: &[&'static Tool]) -> Option<(&'static Tool, &'a [OsString])> {
     let find = |name: &OsStr| {
         // An image's entry point gets the path of a script as its first argument.
         let name = Path::new(name).file_name()?.to_str()?;
-        TOOLS.iter().copied().find(|tool| tool.name == name.strip_suffix(".sh").unwrap_or(name))
+        TOOLS.iter().chain(local_tools).copied().find(|tool| tool.name == name.strip_suffix(".sh").unwrap_or(name))
     };
     let (program, rest) = arguments.split_first()?;
     if let Some(tool) = find(program) {
@@ -100,7 +100,7 @@ fn select(arguments: &[OsString]) -> Option<(&'static Tool, &[OsString])> {
 
 /// Runs a tool that is a client of a cluster, and ends as [`finish`] does.
 fn talk(tool: impl Future<Output = Result<(), CliError>>) -> ExitCode {
-    finish(crate::block_on(tool))
+    finish(runtime::block_on(Box::pin(tool)))
 }
 
 /// Prints the error, if any. Kafka's tools exit with 1 after every kind of failure.

@@ -27,6 +27,7 @@ mod position;
 mod produce;
 mod quota;
 mod report;
+mod runtime;
 mod serve;
 mod shell;
 mod stop;
@@ -41,7 +42,6 @@ mod zookeeper_bridge;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use output::CliError;
 use serve::log_dedup;
 
 /// A Kafka-compatible broker and its command-line tools
@@ -67,12 +67,12 @@ enum Command {
     User(user::UserArgs),
     Txn(txn::TxnArgs),
     Broker(broker::BrokerArgs),
-    Cluster(cluster::ClusterArgs),
+    Cluster(cluster::command::ClusterArgs),
     Mirror(mirror::MirrorArgs),
     Client(client_list::ClientArgs),
     Doctor(doctor::DoctorArgs),
     Top(top::TopArgs),
-    Log(log::LogArgs),
+    Log(log::command::LogArgs),
     ZookeeperBridge(zookeeper_bridge::BridgeArgs),
     Bench(bench::BenchArgs),
     Chaos(chaos::ChaosArgs),
@@ -80,10 +80,16 @@ enum Command {
     Man(shell::ManArgs),
 }
 
+/// The definition of the command line, for tests of suggested commands.
+#[doc(hidden)]
+pub fn command() -> clap::Command {
+    Cli::command()
+}
+
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
-    if let Some(code) = kafka_tools::dispatch(&arguments) {
+    if let Some(code) = kafka_tools::dispatch(&arguments, kafka_tools::local::TOOLS) {
         return code;
     }
     match Cli::parse_from(produce::like_kcat(arguments.into_iter())).command {
@@ -94,56 +100,32 @@ pub fn run() -> ExitCode {
         Command::Dev(args) => dev::run(&args),
         Command::Console(args) => {
             init_log();
-            talk(console::run(args))
+            console::run(args)
         }
-        Command::Topic(args) => talk(topic::run(args)),
-        Command::Produce(args) => talk(produce::run(args)),
-        Command::Consume(args) => talk(consume::run(args)),
-        Command::Group(args) => talk(group::run(args)),
-        Command::Config(args) => talk(config::run(args)),
-        Command::Acl(args) => talk(acl::run(args)),
-        Command::Quota(args) => talk(quota::run(args)),
-        Command::User(args) => talk(user::run(args)),
-        Command::Txn(args) => talk(txn::run(args)),
-        Command::Broker(args) => talk(broker::run(args)),
-        Command::Cluster(args) => talk(cluster::run(args)),
-        Command::Mirror(args) => talk(mirror::run(args)),
-        Command::Client(args) => talk(client_list::run(args)),
-        Command::Doctor(args) => talk(doctor::run(args)),
-        Command::Top(args) => talk(top::run(args)),
-        Command::Log(args) => log::run(args),
+        Command::Topic(args) => topic::run(args),
+        Command::Produce(args) => produce::run(args),
+        Command::Consume(args) => consume::run(args),
+        Command::Group(args) => group::run(args),
+        Command::Config(args) => config::run(args),
+        Command::Acl(args) => acl::run(args),
+        Command::Quota(args) => quota::run(args),
+        Command::User(args) => user::run(args),
+        Command::Txn(args) => txn::run(args),
+        Command::Broker(args) => broker::run(args),
+        Command::Cluster(args) => cluster::command::run(args),
+        Command::Mirror(args) => mirror::run(args),
+        Command::Client(args) => client_list::run(args),
+        Command::Doctor(args) => doctor::run(args),
+        Command::Top(args) => top::run(args),
+        Command::Log(args) => log::command::run(args),
         Command::ZookeeperBridge(args) => {
             init_log();
-            talk(zookeeper_bridge::run(args))
+            zookeeper_bridge::run(args)
         }
-        Command::Chaos(args) => chaos::run(args),
-        Command::Completion(args) => output::finish(shell::completion(&args, Cli::command())),
-        Command::Man(args) => output::finish(shell::man(&args, Cli::command())),
-        Command::Bench(args) => match bench::run(&args) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                output::complain(&error);
-                ExitCode::FAILURE
-            }
-        },
-    }
-}
-
-/// Runs a command that talks to a cluster as a client.
-fn talk(command: impl Future<Output = Result<(), CliError>>) -> ExitCode {
-    output::finish(block_on(command))
-}
-
-fn block_on(command: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    match runtime {
-        Ok(runtime) => {
-            let result = runtime.block_on(command);
-            // A thread may still wait for a line of standard input; the process need not.
-            runtime.shutdown_background();
-            result
-        }
-        Err(error) => Err(CliError::io("cannot start the runtime")(error)),
+        Command::Chaos(args) => chaos::run(args, log::audit::bucket),
+        Command::Completion(args) => output::finish(shell::completion(&args, command())),
+        Command::Man(args) => output::finish(shell::man(&args, command())),
+        Command::Bench(args) => bench::run(&args),
     }
 }
 

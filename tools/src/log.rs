@@ -6,7 +6,9 @@
 //! - `files` reads, `copy` copies, `schema` decodes the records of internal topics; `source` is a log directory of Kafka,
 //!   `image` its metadata, `plan` what an import makes of both.
 
+pub(crate) mod audit;
 pub(crate) mod bucket;
+pub(crate) mod command;
 mod copy;
 mod discarded;
 mod dump;
@@ -21,38 +23,7 @@ pub(crate) mod secrets;
 mod source;
 mod verify;
 
-use std::process::ExitCode;
-
-use clap::{Args, Subcommand, ValueEnum};
-
-/// Dump and verify log files, and import from or export to Apache Kafka
-///
-/// These commands work on files, not on a cluster: run them on the machine that has the data directory.
-#[derive(Debug, Args)]
-pub(crate) struct LogArgs {
-    #[command(subcommand)]
-    command: LogCommand,
-}
-
-#[derive(Debug, Subcommand)]
-enum LogCommand {
-    Dump(dump::DumpArgs),
-    Verify(verify::VerifyArgs),
-    Discarded(discarded::DiscardedArgs),
-    Import(import::ImportArgs),
-    Export(export::ExportArgs),
-}
-
-/// Runs a `log` command.
-pub(crate) fn run(args: LogArgs) -> ExitCode {
-    match args.command {
-        LogCommand::Dump(args) => dump::run(&args),
-        LogCommand::Verify(args) => verify::run(&args),
-        LogCommand::Discarded(args) => discarded::run(&args),
-        LogCommand::Import(args) => import::run(&args),
-        LogCommand::Export(args) => export::run(&args),
-    }
-}
+use clap::ValueEnum;
 
 /// How results are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -20,6 +20,7 @@ mod properties;
 mod source;
 
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use clap::{ArgGroup, Args, Subcommand};
 
@@ -28,6 +29,7 @@ use crate::admin::mirrors::{self, Mirror, MirrorTopic};
 use crate::client::Client;
 use crate::output::{self, CliError, Confirmation, ConnectArgs, OutputArgs};
 use crate::report::Report;
+use crate::runtime;
 use crate::{acl, human, pattern, quota};
 use change::Order;
 use source::SourceArgs;
@@ -216,7 +218,11 @@ impl SettingsArgs {
 }
 
 /// Runs a `mirror` command.
-pub(crate) async fn run(args: MirrorArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: MirrorArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: MirrorArgs) -> Result<(), CliError> {
     let order = match &args.command {
         MirrorCommand::List => return describe::list(&args.connect.client().await?, args.output).await,
         MirrorCommand::Describe { selection, partitions } => {

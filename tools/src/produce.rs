@@ -16,6 +16,7 @@ use std::fs::File;
 use std::io::{self, BufReader, IsTerminal};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +28,7 @@ use tokio::sync::mpsc;
 
 use crate::client::{Client, ClientError, Topic};
 use crate::output::{self, CliError, ConnectArgs};
+use crate::runtime;
 use batches::Settings;
 use input::{Chunk, Layout};
 use text::Text;
@@ -129,7 +131,11 @@ pub(crate) fn acks(text: &str) -> Result<i16, String> {
 }
 
 /// Runs `jackdaw produce`.
-pub(crate) async fn run(args: ProduceArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: ProduceArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: ProduceArgs) -> Result<(), CliError> {
     let source = Source::open(args.file.as_ref())?;
     let client = Arc::new(args.connect.client().await?);
     let topic = topic(&client, &args.topic).await?;

@@ -3,7 +3,9 @@
 mod copy;
 
 use std::collections::BTreeMap;
+use std::process::ExitCode;
 
+use crate::runtime;
 use clap::{Args, Subcommand};
 pub(crate) use copy::copy;
 use jackdaw_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -131,7 +133,11 @@ pub(crate) struct Listed {
 }
 
 /// Runs a `quota` command.
-pub(crate) async fn run(args: QuotaArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: QuotaArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: QuotaArgs) -> Result<(), CliError> {
     if let QuotaCommand::Set { whose, .. } | QuotaCommand::Remove { whose, .. } = &args.command {
         whose.required()?;
     }

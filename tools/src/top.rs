@@ -12,6 +12,7 @@ mod source;
 mod state;
 
 use std::io::{self, IsTerminal};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use self::sheet::Subject;
@@ -19,6 +20,7 @@ use self::source::Source;
 use self::state::State;
 use crate::human;
 use crate::output::{self, CliError, ConnectArgs, OutputArgs};
+use crate::runtime;
 
 const MIN_INTERVAL_MS: i64 = 100;
 
@@ -43,7 +45,11 @@ fn interval(text: &str) -> Result<i64, String> {
 }
 
 /// Runs the live view, or prints one snapshot.
-pub(crate) async fn run(args: TopArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: TopArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: TopArgs) -> Result<(), CliError> {
     let mut source = Source::new(args.connect.client().await?);
     let interval = Duration::from_millis(args.interval.unsigned_abs());
     if has_terminal() && !args.once && !args.output.is_json() {

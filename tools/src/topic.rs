@@ -4,6 +4,8 @@ mod describe;
 mod tiers;
 mod trim;
 
+use std::process::ExitCode;
+
 use clap::{Args, Subcommand};
 use jackdaw_protocol::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ResponseError,
@@ -21,6 +23,7 @@ use crate::human;
 use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 use crate::pattern;
 use crate::report::Report;
+use crate::runtime;
 
 pub(crate) const TIMEOUT_MS: i32 = 30_000;
 /// Kafka's number for a value set on the topic itself.
@@ -125,7 +128,11 @@ struct DeleteArgs {
 }
 
 /// Runs a `topic` command.
-pub(crate) async fn run(args: TopicArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: TopicArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: TopicArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
     let mut report = Report::new(args.output);
     let result = match &args.command {

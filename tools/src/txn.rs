@@ -3,6 +3,7 @@
 mod open;
 
 use std::collections::BTreeMap;
+use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use jackdaw_protocol::messages::describe_transactions_response::TransactionState;
@@ -15,6 +16,7 @@ use serde::Serialize;
 use crate::client::{Client, ClientError, text};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use crate::report::Report;
+use crate::runtime;
 use crate::{human, pattern};
 
 /// Kafka's number for transactional ids, where groups are 0.
@@ -58,7 +60,11 @@ enum TxnCommand {
 }
 
 /// Runs a `txn` command.
-pub(crate) async fn run(args: TxnArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: TxnArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: TxnArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
     match &args.command {
         TxnCommand::List { ids, longer_than } => list(&client, ids, *longer_than, args.output).await,

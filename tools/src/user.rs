@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::process::{Command, Stdio};
 
 use clap::{Args, Subcommand, ValueEnum};
@@ -21,6 +22,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::client::{Client, ClientError, text};
 use crate::output::{self, CliError, ConnectArgs, OutputArgs};
 use crate::report::Report;
+use crate::runtime;
 
 const SALT_BYTES: usize = 32;
 
@@ -115,7 +117,11 @@ pub(crate) struct Listed {
 }
 
 /// Runs a `user` command.
-pub(crate) async fn run(args: UserArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: UserArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: UserArgs) -> Result<(), CliError> {
     match args.command {
         UserCommand::List => {
             let listed = credentials(&args.connect.client().await?, None).await?;

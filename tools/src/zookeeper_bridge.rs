@@ -25,6 +25,7 @@ mod znodes;
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
@@ -35,6 +36,7 @@ use zookeeper_client::{Error as ZkError, StateWatcher};
 use crate::client::ClientError;
 use crate::human;
 use crate::output::{CliError, ConnectArgs, visible};
+use crate::runtime;
 use crate::stop::Stop;
 use admin::{Admin, Permissions};
 use ownership::Owner;
@@ -92,7 +94,11 @@ enum Interruption {
 }
 
 /// Runs the bridge until SIGINT or SIGTERM.
-pub(crate) async fn run(args: BridgeArgs) -> Result<(), CliError> {
+pub(crate) fn run(args: BridgeArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: BridgeArgs) -> Result<(), CliError> {
     let mut stop = Stop::listen().map_err(CliError::io("cannot listen for signals"))?;
     let entrance = args.connect.entrance()?;
     let protocol = match (entrance.login.is_some(), entrance.tls.is_some()) {

@@ -124,7 +124,7 @@ pub(crate) async fn read(client: &Client, name: &str, scan: &Scan) -> Result<Pag
     }
     let mut page = merge(lanes, scan);
     page.partitions = topic.partitions.len();
-    page.errors = errors.iter().map(|error| output::visible(&error.to_string())).collect();
+    page.errors = errors.iter().map(|error| jackdaw_security::text::escape(&error.to_string())).collect();
     page.errors.dedup();
     Ok(page)
 }

@@ -10,7 +10,7 @@
 //! 6. `report`: the replica comparison, the availability timeline and the verdict.
 //!
 //! With `--tiered`, the store is a mock in the harness, which each node reaches on its own 127.0.0.1. The final check
-//! of the bucket is that of `log verify --remote` (`tools/src/log/bucket.rs`): it judges by the newest checkpoint, as a
+//! of the bucket is that of `log verify --remote` (`tools/src/log/audit.rs`): it judges by the newest checkpoint, as a
 //! restore does.
 
 mod admin;
@@ -28,6 +28,7 @@ use clap::Args;
 use thiserror::Error;
 
 use crate::client::ClientError;
+use crate::log::bucket::AuditBucket;
 use crate::output::{self, OutputArgs};
 pub(super) use environment::store::{RelayArgs, relay};
 use environment::{namespaces, setup};
@@ -140,7 +141,7 @@ const UNABLE: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
 /// Runs the command.
-pub(super) fn run(args: &RunArgs) -> ExitCode {
+pub(super) fn run(args: &RunArgs, audit: AuditBucket) -> ExitCode {
     let seed = args.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let args = &RunArgs { seed: Some(seed), drawn: args.fixed.draw(seed), ..args.clone() };
     let means = setup::Means::find(args);
@@ -153,7 +154,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
         });
         return ended.map_or_else(|error| finish(Err(error)), ExitCode::from);
     }
-    finish(block_on(interruptible(args, &means)))
+    finish(block_on(interruptible(args, &means, audit)))
 }
 
 fn block_on<T>(work: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
@@ -176,7 +177,7 @@ fn finish(result: Result<bool, RunError>) -> ExitCode {
 }
 
 /// The run, which ends at once on Ctrl-C or SIGTERM: dropping it kills the nodes, and the namespaces end with this process.
-async fn interruptible(args: &RunArgs, means: &setup::Means) -> Result<bool, RunError> {
+async fn interruptible(args: &RunArgs, means: &setup::Means, audit: AuditBucket) -> Result<bool, RunError> {
     tokio::select! {
         // Signals first: much is done before the run waits for anything.
         biased;
@@ -185,7 +186,7 @@ async fn interruptible(args: &RunArgs, means: &setup::Means) -> Result<bool, Run
             Err(RunError::Interrupted)
         }
         () = namespaces::outside_ends(), if namespaces::is_inside() => Err(RunError::Interrupted),
-        result = session::run(args, means) => result,
+        result = session::run(args, means, audit) => result,
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads a file of Kafka's client properties, and reports its mistakes with their keys, values and lines.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
 use std::path::Path;
 
 use jackdaw_security::client::Entrance;
@@ -10,8 +11,6 @@ use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::jaas::file::JaasFile;
 use jackdaw_security::sasl::oauth::redacted_url;
 use parking_lot::Mutex;
-
-use crate::output;
 
 const JAAS: &str = "sasl.jaas.config";
 
@@ -166,7 +165,8 @@ impl<'a> File<'a> {
     fn warn(&self) {
         static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
         for line in self.suspicious_lines().filter(|line| PRINTED.lock().insert(line.clone())) {
-            output::complain_in_lines(&[format!("warning: {line}")]);
+            // There is nowhere to report that standard error is closed.
+            let _ = writeln!(io::stderr(), "jackdaw: warning: {}", jackdaw_security::text::escape(&line));
         }
     }
 

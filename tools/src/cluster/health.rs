@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The exit code is 0 if the cluster is healthy, 1 if it is not or cannot be reached, and 3 if no problem was found but
 /// a check lacked a permission or a response.
 #[derive(Debug, Args)]
-pub(super) struct HealthArgs {
+pub(crate) struct HealthArgs {
     /// Wait until the cluster is reachable and healthy, at most this long [default: 5m]
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "5m", value_parser = human::length)]
     wait: Option<i64>,

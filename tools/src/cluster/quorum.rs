@@ -16,7 +16,7 @@ use crate::report::Report;
 const TIMEOUT_MS: i32 = 60_000;
 
 #[derive(Debug, Args)]
-pub(super) struct AddVoterArgs {
+pub(crate) struct AddVoterArgs {
     /// node.id of the controller to add
     #[arg(value_name = "NODE")]
     id: i32,
@@ -35,7 +35,7 @@ pub(super) struct AddVoterArgs {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct RemoveVoterArgs {
+pub(crate) struct RemoveVoterArgs {
     /// node.id of the voter
     #[arg(value_name = "NODE")]
     id: i32,

@@ -15,6 +15,7 @@ use super::start::Start;
 use super::subscription::{Subscription, TopicPartition, label};
 use crate::client::{Client, ClientError, Committed, Offsets};
 use crate::output::{self, CliError};
+use crate::runtime::BoxedWork;
 use crate::stop::Stop;
 
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
@@ -60,7 +61,11 @@ pub(crate) enum Ended {
 }
 
 /// Reads the records of `plan` into `sink`.
-pub(crate) async fn run(client: Arc<Client>, plan: Plan, sink: Sink<'_>, stop: &mut Stop) -> Result<Ended, CliError> {
+pub(crate) fn run<'a>(client: Arc<Client>, plan: Plan, sink: Sink<'a>, stop: &'a mut Stop) -> BoxedWork<'a, Ended> {
+    Box::pin(execute(client, plan, sink, stop))
+}
+
+async fn execute(client: Arc<Client>, plan: Plan, sink: Sink<'_>, stop: &mut Stop) -> Result<Ended, CliError> {
     let follows = matches!(plan.mode, Mode::Subscribed) && plan.end.is_none();
     let scope = Scope {
         client,

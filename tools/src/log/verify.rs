@@ -4,7 +4,7 @@ mod directory;
 mod indexes;
 mod partition;
 mod quorum;
-mod remote;
+pub(crate) mod remote;
 mod report;
 mod transactions;
 
@@ -60,7 +60,7 @@ fn has_failed(printed: std::io::Result<()>) -> bool {
 }
 
 /// Runs the command.
-pub(super) fn run(args: &VerifyArgs) -> ExitCode {
+pub(super) fn run(args: &VerifyArgs, audit: remote::AuditRemote) -> ExitCode {
     let threads = args.threads.or_else(|| std::thread::available_parallelism().ok()).map_or(1, usize::from);
     let (mut unread, mut damages) = (0, 0);
     let mut local = remote::LocalLogs::default();
@@ -79,7 +79,7 @@ pub(super) fn run(args: &VerifyArgs) -> ExitCode {
         }
     }
     if let Some(url) = &args.bucket.remote {
-        match remote::audit(url, &args.bucket, if args.no_records { Depth::Footers } else { Depth::Records }) {
+        match audit(url, &args.bucket, if args.no_records { Depth::Footers } else { Depth::Records }) {
             Ok(audit) if has_failed(remote::print(url, &audit, &local, args.format)) => return ExitCode::from(CANNOT),
             Ok(audit) => {
                 let found = remote::count(&audit.partitions);

@@ -17,6 +17,7 @@ use super::sender::{Observer, PartitionSender, Sealed, Shared};
 use super::transaction::Transactions;
 use crate::client::{Client, Topic};
 use crate::output::{self, CliError};
+use crate::runtime::BoxedWork;
 use crate::stop::Stop;
 
 /// Records in batches that are being filled, before all of them are sent.
@@ -67,7 +68,17 @@ impl Written {
 }
 
 /// Writes the records of `chunks` to a topic, until they end or a signal arrives, and waits for the acknowledgments.
-pub(crate) async fn write(
+pub(crate) fn write<'a>(
+    client: &'a Arc<Client>,
+    topic: Topic,
+    settings: Settings,
+    chunks: mpsc::Receiver<Result<Chunk, CliError>>,
+    progress: &'a ProgressBar,
+) -> BoxedWork<'a, Written> {
+    Box::pin(write_chunks(client, topic, settings, chunks, progress))
+}
+
+async fn write_chunks(
     client: &Arc<Client>,
     topic: Topic,
     settings: Settings,

@@ -1,6 +1,5 @@
 use std::collections::BTreeMap;
 
-use clap::Parser;
 use jackdaw_protocol::misuse::Misuse;
 
 use super::facts::sustained_rate;
@@ -179,7 +178,9 @@ fn each_fault_has_one_finding_whose_command_parses() {
         assert!(![&finding.evidence, &finding.consequence, &finding.fix].iter().any(|text| text.is_empty()), "{kind}");
         let command = finding.command.unwrap();
         if command.starts_with("jackdaw") {
-            crate::Cli::try_parse_from(command.split(' ')).unwrap_or_else(|error| panic!("{command}: {error}"));
+            crate::command()
+                .try_get_matches_from(command.split(' '))
+                .unwrap_or_else(|error| panic!("{command}: {error}"));
         }
     }
 }

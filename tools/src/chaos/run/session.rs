@@ -27,6 +27,7 @@ use super::workloads::transactional_producer::TRANSACTION;
 use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, replayer, share_group};
 use super::{RunArgs, RunError};
 use crate::client::READ_COMMITTED;
+use crate::log::bucket::AuditBucket;
 use crate::output;
 
 const TOPIC: &str = "chaos";
@@ -50,7 +51,7 @@ const CONSUMERS: u32 = 3;
 const NO_PYTHON: &str = "skipped librdkafka because no Python installation has confluent-kafka";
 
 /// Runs it; whether all is well.
-pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError> {
+pub(super) async fn run(args: &RunArgs, means: &Means, audit: AuditBucket) -> Result<bool, RunError> {
     let seed = setup::seed(args);
     let (kinds, left_out) = means.kinds(args);
     let python = rdkafka::python();
@@ -127,7 +128,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means) -> Result<bool, RunError>
         bar.set_message("checking the bucket");
         ended.left_out.extend(bucket::not_exercised(&mut nemesis.admin, &load.keys).await);
         let ends = tiered_ends(&load, &ended);
-        ended.bucket = Some(bucket::check(&config, &ends, &mut ended.complaints).await);
+        ended.bucket = Some(bucket::check(audit, &config, &ends, &mut ended.complaints).await);
     }
     bar.set_message("stopping nodes and comparing replicas");
     stop_nodes(&mut nemesis, &mut ended)?;

@@ -9,7 +9,6 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::report::Report;
-use crate::cluster::restore;
 use crate::human;
 use crate::log::Format;
 use crate::log::bucket::{self, Audit, Depth, RemotePartition};
@@ -18,19 +17,19 @@ use crate::output::{self, CliError};
 
 /// The bucket to check, and how to reach it.
 #[derive(Debug, Args)]
-pub(super) struct RemoteArgs {
+pub(crate) struct RemoteArgs {
     /// Check the tiered records at this remote.log.storage.url
     #[arg(long, value_name = "URL")]
     pub(super) remote: Option<String>,
     /// The cluster to check, if the bucket has several
     #[arg(long, value_name = "ID", requires = "remote", allow_hyphen_values = true)]
-    cluster_id: Option<String>,
+    pub(crate) cluster_id: Option<String>,
     /// A node's server.properties, for the endpoint, region and credentials of the object store
     #[arg(long, value_name = "FILE", requires = "remote")]
-    config: Option<PathBuf>,
+    pub(crate) config: Option<PathBuf>,
     /// Override one setting of that file; may be repeated
     #[arg(long = "override", value_name = "KEY=VALUE", requires = "remote", value_parser = human::setting)]
-    overrides: Vec<(String, String)>,
+    pub(crate) overrides: Vec<(String, String)>,
 }
 
 /// The size and the end offset of the longest local replica of each partition.
@@ -55,12 +54,8 @@ impl LocalLogs {
     }
 }
 
-pub(super) fn audit(url: &str, args: &RemoteArgs, depth: Depth) -> Result<Audit, CliError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(CliError::io("cannot start the runtime"))?;
-    let store = restore::open_store(&restore::load_config(url, args.config.clone(), args.overrides.clone())?)?;
-    runtime.block_on(bucket::audit(&store, args.cluster_id.as_deref(), depth))
-}
+/// Opens the bucket at a URL with a node's settings, and checks it.
+pub(crate) type AuditRemote = fn(&str, &RemoteArgs, Depth) -> Result<Audit, CliError>;
 
 /// The numbers of problems that are corruption, and of those that prevented a check.
 pub(super) fn count(partitions: &[RemotePartition]) -> (usize, usize) {

@@ -13,7 +13,7 @@ use crate::chaos::run::faults::cluster_changes::numbers;
 use crate::chaos::run::workloads::load::{Key, key_name};
 use crate::chaos::run::workloads::side_topics::PATIENCE;
 use crate::client::{ClientError, EARLIEST, READ_COMMITTED};
-use crate::log::bucket::{self, Audit, Depth};
+use crate::log::bucket::{self, Audit, AuditBucket, Depth};
 use crate::output::CliError;
 
 /// A tiered topic that is deleted at the end, so that the sweeper must remove all of its objects.
@@ -34,9 +34,9 @@ struct Objects {
 }
 
 impl Objects {
-    async fn read(store: &Store, depth: Depth) -> Result<Objects, CliError> {
+    async fn read(audit: AuditBucket, store: &Store, depth: Depth) -> Result<Objects, CliError> {
         let failed = |error: jackdaw_tiered::Error| CliError::Failed(error.to_string());
-        let audit = bucket::audit(store, None, depth).await?;
+        let audit = audit(store, None, depth).await?;
         let store = store.within(&audit.cluster_id);
         let checkpoints = CheckpointId::list(&store).await.map_err(failed)?.len();
         Ok(Objects { audit, checkpoints, offsets: OffsetsId::list(&store).await.map_err(failed)? })
@@ -91,9 +91,14 @@ pub(crate) async fn not_exercised(admin: &mut Admin, keys: &[Key]) -> Option<Str
 
 /// Waits until the bucket is in order, and adds a complaint for what is not. `ends` has the high watermarks of the
 /// tiered partitions.
-pub(crate) async fn check(config: &StoreConfig, ends: &[(String, i64)], complaints: &mut Vec<String>) -> Contents {
+pub(crate) async fn check(
+    audit: AuditBucket,
+    config: &StoreConfig,
+    ends: &[(String, i64)],
+    complaints: &mut Vec<String>,
+) -> Contents {
     let partitions = ends.iter().map(|(name, _)| name.clone()).collect();
-    let objects = match settled(config, ends).await {
+    let objects = match settled(audit, config, ends).await {
         Ok(objects) => objects,
         Err(error) => {
             complaints.push(format!("cannot check the bucket: {error}"));
@@ -113,14 +118,14 @@ pub(crate) async fn check(config: &StoreConfig, ends: &[(String, i64)], complain
     }
 }
 
-async fn settled(config: &StoreConfig, ends: &[(String, i64)]) -> Result<Objects, CliError> {
+async fn settled(audit: AuditBucket, config: &StoreConfig, ends: &[(String, i64)]) -> Result<Objects, CliError> {
     let store = Store::open(config).map_err(|error| CliError::Failed(error.to_string()))?;
     let deadline = Instant::now() + SETTLE;
     loop {
         let is_late = Instant::now() > deadline;
         let is_finished = |objects: &Objects| unfinished(objects, ends).is_empty();
-        if is_late || Objects::read(&store, Depth::Manifests).await.as_ref().is_ok_and(is_finished) {
-            let objects = Objects::read(&store, Depth::Records).await;
+        if is_late || Objects::read(audit, &store, Depth::Manifests).await.as_ref().is_ok_and(is_finished) {
+            let objects = Objects::read(audit, &store, Depth::Records).await;
             // Retention may have expired another object since the first pass.
             if is_late || objects.as_ref().is_ok_and(is_finished) {
                 return objects;
