@@ -3,7 +3,7 @@
 #
 # It matches names of test programs and these codes, never the wording of a message:
 #
-#   [DATA_LOSS]   in any output: the message reports a loss (tests/cargo/support/src/lib.rs, tools/src/chaos/run/report/loss.rs)
+#   [DATA_LOSS]   in any output: the message reports a loss (tests/cargo/support/src/lib.rs, tools/chaos/src/run/report/loss.rs)
 #   [INTEGRITY]   in the name of a client's check: the check compares what was acknowledged with what was read
 #   [READBACK]    the same, but its failure is no loss if a [TRANSFER] check failed too
 #   [TRANSFER]    the check produces or consumes the records that [READBACK] compares

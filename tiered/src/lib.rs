@@ -43,6 +43,8 @@ pub mod mock;
 pub mod owner;
 mod remote;
 mod store;
+#[doc(hidden)]
+pub mod store_settings;
 pub mod sweep;
 
 pub use cache::CacheStats;

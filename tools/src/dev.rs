@@ -17,17 +17,17 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use jackdaw_client::consumer::start::Bounds;
+use jackdaw_client::{Client, ClientError, READ_UNCOMMITTED, topic_name};
+use jackdaw_commands::topic;
+use jackdaw_console::{Console, Options};
 use jackdaw_protocol::messages::CreateTopicsRequest;
 use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
+use jackdaw_terminal::output::{self, CliError};
 
 use self::child::Signals;
 use self::nodes::Nodes;
 use self::scratch::Scratch;
-use crate::client::{Client, ClientError, READ_UNCOMMITTED, topic_name};
-use crate::console::{Console, Options};
-use crate::consume::start::Bounds;
-use crate::output::{self, CliError};
-use crate::topic;
 
 /// Not 8080, which the application under development may need.
 const CONSOLE_PORT: u16 = 9080;

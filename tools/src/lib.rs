@@ -1,52 +1,31 @@
-//! The command line of the `jackdaw` binary: `serve`, and the commands of a client.
+//! The command line of the `jackdaw` binary: the list of its commands, and those that need the broker's code.
+//!
+//! Reading order: this file, `serve`, `dev`; then `cluster`, `log` and `kafka_tools`, which add the commands that work on a
+//! node's metadata. All other commands are in the internal crates under `tools/`.
+
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
-mod acl;
-mod admin;
-mod bench;
-mod broker;
-mod chaos;
-mod client;
-mod client_list;
 mod cluster;
-mod config;
-mod console;
-mod consume;
 mod dev;
-mod doctor;
-mod escape;
-mod group;
-mod human;
 mod kafka_tools;
 mod log;
-mod log_facts;
-mod mirror;
-mod output;
-mod pattern;
-mod position;
-mod produce;
-mod quota;
-mod report;
-mod runtime;
 mod serve;
 mod shell;
-mod stop;
-mod store_settings;
-mod timestamp;
-mod top;
-mod topic;
-mod txn;
-mod user;
-mod zookeeper_bridge;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
+use jackdaw_commands::{
+    acl, broker, client_list, config, doctor, group, mirror, quota, topic, txn, user, zookeeper_bridge,
+};
+use jackdaw_console::top;
+use jackdaw_records::{consume, produce};
+use jackdaw_terminal::output;
 use serve::log_dedup;
 
 /// A Kafka-compatible broker and its command-line tools
 #[derive(Parser, Debug)]
-#[command(version, after_help = kafka_tools::HELP)]
+#[command(version, after_help = jackdaw_kafka_tools::HELP)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -56,7 +35,7 @@ struct Cli {
 enum Command {
     Serve(serve::ServeArgs),
     Dev(dev::DevArgs),
-    Console(console::ConsoleArgs),
+    Console(jackdaw_console::ConsoleArgs),
     Topic(topic::TopicArgs),
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
@@ -67,15 +46,15 @@ enum Command {
     User(user::UserArgs),
     Txn(txn::TxnArgs),
     Broker(broker::BrokerArgs),
-    Cluster(cluster::command::ClusterArgs),
+    Cluster(cluster::ClusterArgs),
     Mirror(mirror::MirrorArgs),
     Client(client_list::ClientArgs),
     Doctor(doctor::DoctorArgs),
     Top(top::TopArgs),
-    Log(log::command::LogArgs),
+    Log(log::LogArgs),
     ZookeeperBridge(zookeeper_bridge::BridgeArgs),
-    Bench(bench::BenchArgs),
-    Chaos(chaos::ChaosArgs),
+    Bench(jackdaw_bench::BenchArgs),
+    Chaos(jackdaw_chaos::ChaosArgs),
     Completion(shell::CompletionArgs),
     Man(shell::ManArgs),
 }
@@ -89,7 +68,7 @@ pub fn command() -> clap::Command {
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
-    if let Some(code) = kafka_tools::dispatch(&arguments, kafka_tools::local::TOOLS) {
+    if let Some(code) = jackdaw_kafka_tools::dispatch(&arguments, kafka_tools::TOOLS) {
         return code;
     }
     match Cli::parse_from(produce::like_kcat(arguments.into_iter())).command {
@@ -100,7 +79,7 @@ pub fn run() -> ExitCode {
         Command::Dev(args) => dev::run(&args),
         Command::Console(args) => {
             init_log();
-            console::run(args)
+            jackdaw_console::run(args)
         }
         Command::Topic(args) => topic::run(args),
         Command::Produce(args) => produce::run(args),
@@ -112,20 +91,20 @@ pub fn run() -> ExitCode {
         Command::User(args) => user::run(args),
         Command::Txn(args) => txn::run(args),
         Command::Broker(args) => broker::run(args),
-        Command::Cluster(args) => cluster::command::run(args),
+        Command::Cluster(args) => cluster::run(args),
         Command::Mirror(args) => mirror::run(args),
         Command::Client(args) => client_list::run(args),
         Command::Doctor(args) => doctor::run(args),
         Command::Top(args) => top::run(args),
-        Command::Log(args) => log::command::run(args),
+        Command::Log(args) => log::run(args),
         Command::ZookeeperBridge(args) => {
             init_log();
             zookeeper_bridge::run(args)
         }
-        Command::Chaos(args) => chaos::run(args, log::audit::bucket),
+        Command::Chaos(args) => jackdaw_chaos::run(args, log::audit::bucket),
         Command::Completion(args) => output::finish(shell::completion(&args, command())),
         Command::Man(args) => output::finish(shell::man(&args, command())),
-        Command::Bench(args) => bench::run(&args),
+        Command::Bench(args) => jackdaw_bench::run(&args),
     }
 }
 

@@ -14,13 +14,13 @@ use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
 use jackdaw_broker_core::config::{Config, ConfigSources, Listener, Loaded};
 use jackdaw_broker_core::limits;
+use jackdaw_client::human;
+use jackdaw_console::embedded::{self, Embedded, EmbeddedArgs};
+use jackdaw_terminal::stop::is_hangup_ignored;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::console::embedded::{self, Embedded, EmbeddedArgs};
-use crate::human;
-use crate::stop::is_hangup_ignored;
 use formatted::Formatted;
 
 /// Start a broker
@@ -149,7 +149,7 @@ fn request_runtime(config: &Config) -> std::io::Result<Runtime> {
 }
 
 fn fail(error: &dyn std::fmt::Display) -> ExitCode {
-    let lines: Vec<String> = error.to_string().split('\n').map(crate::output::visible).collect();
+    let lines: Vec<String> = error.to_string().split('\n').map(jackdaw_terminal::output::visible).collect();
     // The terminal may be gone; then there is nobody to tell.
     let _ = writeln!(std::io::stderr(), "jackdaw serve: {}", lines.join("\n"));
     ExitCode::FAILURE
@@ -258,7 +258,7 @@ fn announce(running: &Running, console_url: Option<String>) {
     if let Some((name, _)) = running.listening.first()
         && let Some((host, port)) = broker.advertised(name)
     {
-        let address = crate::escape::shell_word(&to_try(&host, port));
+        let address = jackdaw_client::escape::shell_word(&to_try(&host, port));
         lines.push(format!("try:   echo hello | jackdaw produce greetings -b {address}"));
         lines.push(format!("       jackdaw consume greetings --from-beginning --exit -b {address}"));
     }
@@ -277,7 +277,7 @@ fn announce(running: &Running, console_url: Option<String>) {
     // Standard output may be closed (a daemon): the broker serves all the same.
     let mut out = std::io::stdout().lock();
     for line in lines {
-        let _ = writeln!(out, "{}", crate::output::visible(&line));
+        let _ = writeln!(out, "{}", jackdaw_terminal::output::visible(&line));
     }
     let _ = out.flush();
 }

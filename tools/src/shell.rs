@@ -5,8 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Command};
 use clap_complete::Shell;
-
-use crate::output::CliError;
+use jackdaw_terminal::output::CliError;
 
 /// Print a completion script for a shell
 ///

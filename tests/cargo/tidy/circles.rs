@@ -19,7 +19,17 @@ const CRATES: &[(&str, usize)] = &[
     ("broker", 10),
     ("broker/core", 10),
     ("tools", 10),
+    ("tools/admin", 10),
+    ("tools/bench", 10),
+    ("tools/chaos", 10),
     ("tools/checker", 10),
+    ("tools/client", 10),
+    ("tools/commands", 10),
+    ("tools/console", 10),
+    ("tools/kafka", 10),
+    ("tools/log", 10),
+    ("tools/records", 10),
+    ("tools/terminal", 10),
 ];
 
 /// The place of a file in its crate: `a/b/mod.rs` and `a/b.rs` are both `[a, b]`.

@@ -1,6 +1,6 @@
 //! Crates depend on one another in one direction, and only on what their layer may have.
 
-use crate::tree::top;
+use crate::tree::{files, top};
 
 /// Folder, the crates of this workspace that its product may use, and crates of others that it may not.
 const CRATES: &[(&str, &[&str], &[&str])] = &[
@@ -27,18 +27,80 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     (
         "tools",
         &[
-            "jackdaw-protocol",
-            "jackdaw-storage",
+            "jackdaw-admin",
+            "jackdaw-bench",
             "jackdaw-broker",
             "jackdaw-broker-core",
-            "jackdaw-checker",
-            "jackdaw-oauth",
-            "jackdaw-tiered",
+            "jackdaw-chaos",
+            "jackdaw-client",
+            "jackdaw-commands",
+            "jackdaw-console",
+            "jackdaw-kafka-tools",
+            "jackdaw-log-tools",
+            "jackdaw-protocol",
             "jackdaw-quorum",
+            "jackdaw-records",
             "jackdaw-security",
+            "jackdaw-storage",
+            "jackdaw-terminal",
+            "jackdaw-tiered",
         ],
         &["kafka-protocol"],
     ),
+    ("tools/admin", &["jackdaw-client", "jackdaw-protocol", "jackdaw-security"], &["kafka-protocol"]),
+    ("tools/bench", &["jackdaw-client", "jackdaw-protocol", "jackdaw-terminal", "jackdaw-tiered"], &["kafka-protocol"]),
+    (
+        "tools/chaos",
+        &[
+            "jackdaw-checker",
+            "jackdaw-client",
+            "jackdaw-log-tools",
+            "jackdaw-protocol",
+            "jackdaw-storage",
+            "jackdaw-terminal",
+            "jackdaw-tiered",
+        ],
+        &["kafka-protocol"],
+    ),
+    ("tools/client", &["jackdaw-oauth", "jackdaw-protocol", "jackdaw-security"], &["clap", "kafka-protocol"]),
+    (
+        "tools/commands",
+        &["jackdaw-admin", "jackdaw-client", "jackdaw-protocol", "jackdaw-security", "jackdaw-terminal"],
+        &["kafka-protocol"],
+    ),
+    (
+        "tools/console",
+        &["jackdaw-admin", "jackdaw-client", "jackdaw-protocol", "jackdaw-security", "jackdaw-terminal"],
+        &["kafka-protocol"],
+    ),
+    (
+        "tools/kafka",
+        &[
+            "jackdaw-admin",
+            "jackdaw-client",
+            "jackdaw-commands",
+            "jackdaw-protocol",
+            "jackdaw-records",
+            "jackdaw-security",
+            "jackdaw-terminal",
+        ],
+        &["kafka-protocol"],
+    ),
+    (
+        "tools/log",
+        &[
+            "jackdaw-client",
+            "jackdaw-protocol",
+            "jackdaw-quorum",
+            "jackdaw-records",
+            "jackdaw-storage",
+            "jackdaw-terminal",
+            "jackdaw-tiered",
+        ],
+        &["kafka-protocol"],
+    ),
+    ("tools/records", &["jackdaw-client", "jackdaw-protocol", "jackdaw-terminal"], &["kafka-protocol"]),
+    ("tools/terminal", &["jackdaw-client", "jackdaw-security"], &["kafka-protocol"]),
     ("tiered", &["jackdaw-protocol", "jackdaw-storage"], &["clap", "memmap2", "kafka-protocol"]),
     ("quorum", &[], &["mio", "socket2", "clap", "kafka-protocol"]),
     ("security", &[], &["tokio", "mio", "socket2", "clap", "kafka-protocol"]),
@@ -73,6 +135,19 @@ fn dependencies_point_one_way() {
         all.extend(findings(folder, own, refused, &manifest));
     }
     crate::assert_tidy(all);
+}
+
+/// A change to the broker must not compile these crates again.
+#[test]
+fn no_crate_under_tools_depends_on_the_broker() {
+    let files = files();
+    let directories = files.iter().filter_map(|path| path.strip_suffix("/Cargo.toml"));
+    for directory in directories.filter(|directory| directory.starts_with("tools/")) {
+        let row = CRATES.iter().find(|row| row.0 == directory);
+        let (_, allowed, _) = row.unwrap_or_else(|| panic!("{directory} needs a row in CRATES"));
+        let broker = allowed.iter().find(|name| **name == "jackdaw" || name.starts_with("jackdaw-broker"));
+        assert_eq!(broker, None, "{directory} may not depend on the broker; pass that code in from tools/src");
+    }
 }
 
 #[test]

@@ -60,7 +60,7 @@ const RULES: &[Rule] = &[
     Rule {
         rule: "of the tools only serve starts a broker, and only import, recover and restore write its metadata; the others speak to one over the wire",
         words: &["jackdaw_broker", "jackdaw_broker_core"],
-        within: &["tools/src/"],
+        within: &["tools/"],
         // The import, the recovery and the restore change metadata where no broker runs that could be asked to.
         // `kafka-storage format` reads the configuration of the broker that it prepares for `serve`.
         except: &[
@@ -74,7 +74,7 @@ const RULES: &[Rule] = &[
             "tools/src/cluster/restore/",
         ],
         tests_too: false,
-        example: ("tools/src/topic.rs", "use jackdaw_broker::Broker;"),
+        example: ("tools/commands/src/topic.rs", "use jackdaw_broker::Broker;"),
     },
     Rule {
         rule: "files are reached through storage/src/disk (the broker reads its configuration, and nothing else)",
@@ -94,17 +94,17 @@ const RULES: &[Rule] = &[
     Rule {
         rule: "sockets belong to net, server, peer and http in the broker, and to the client, benchmarks and console of the tools",
         words: &["TcpStream", "TcpListener", "TcpSocket", "UdpSocket", "UnixStream", "UnixListener", "socket2"],
-        within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "tools/src/"],
+        within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "tools/"],
         except: &[
             "broker/src/net/",
             "broker/src/server/",
             "broker/src/peer/",
             "broker/src/http/",
-            "tools/src/client/",
-            "tools/src/bench/",
-            "tools/src/chaos/run/",
-            "tools/src/console.rs",
-            "tools/src/console/server.rs",
+            "tools/client/src/security.rs",
+            "tools/bench/src/",
+            "tools/chaos/src/run/",
+            "tools/console/src/lib.rs",
+            "tools/console/src/server.rs",
             "tools/src/dev/ports.rs", // binds, and never listens or connects
         ],
         tests_too: false,
@@ -192,7 +192,7 @@ const RULES: &[Rule] = &[
     Rule {
         rule: "unsafe stands in two files: the map, and the buffer trait that is unsafe to implement",
         words: &["unsafe"],
-        within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "tools/src/"],
+        within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "tools/"],
         except: &["storage/src/disk/map.rs", "protocol/src/splice.rs"],
         tests_too: false,
         example: ("broker/src/net/outgoing.rs", "unsafe { slice.get_unchecked(0) }"),

@@ -15,14 +15,13 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_commands::cluster::id_list;
 use jackdaw_quorum::{At, Command, Machine, Recovery, Survivor};
+use jackdaw_terminal::output::{self, CliError};
+use jackdaw_terminal::report::Report;
 use rustix::fs::FlockOperation;
 use serde::Serialize;
 use uuid::Uuid;
-
-use super::id_list;
-use crate::output::{self, CliError};
-use crate::report::Report;
 
 /// How long a former voter may take to accept a connection.
 const PROBE: Duration = Duration::from_secs(2);

@@ -15,12 +15,12 @@ use jackdaw_broker::tiering::store_config;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_client::{escape, human};
+use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::{Error, Store, owner};
 use uuid::Uuid;
 
-use crate::output::{self, CliError, Confirmation, OutputArgs};
-use crate::{escape, human};
 use source::{Checkpoint, GroupOffsets, failed};
 use summary::Summary;
 

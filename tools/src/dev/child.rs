@@ -6,12 +6,12 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitCode};
 
 use futures_util::future::select_all;
+use jackdaw_terminal::output::{self, CliError};
+use jackdaw_terminal::stop;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::signal::unix::{self, SignalKind};
 
 use super::nodes::Nodes;
-use crate::output::{self, CliError};
-use crate::stop;
 
 pub(super) const BOOTSTRAP_VARIABLE: &str = "KAFKA_BOOTSTRAP_SERVERS";
 

@@ -5,11 +5,11 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use jackdaw_client::human;
+use jackdaw_terminal::output::{self, CliError};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 
 use super::ports::{self, Port};
-use crate::human;
-use crate::output::{self, CliError};
 
 /// Settings for a short life and quick tests. The data is thrown away, so acknowledgements need not wait for the disk.
 const DEFAULTS: &[&str] = &[

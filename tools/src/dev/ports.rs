@@ -3,9 +3,8 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
+use jackdaw_terminal::output::CliError;
 use tokio::net::TcpSocket;
-
-use crate::output::CliError;
 
 /// A port of 127.0.0.1 that is bound but does not listen. The kernel gives it to no program that asks for a free port,
 /// but a node can bind it, because both sockets have SO_REUSEADDR.

@@ -5,9 +5,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
+use jackdaw_terminal::output::{self, CliError};
 use uuid::Uuid;
-
-use crate::output::{self, CliError};
 
 const PREFIX: &str = "jackdaw-dev-";
 /// This file is created once its directory is locked, so a directory that has it and is unlocked has lost its owner.

@@ -5,9 +5,10 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 
-use super::options::{Flag, Options, Syntax, usage};
-use super::{Tool, finish};
-use crate::output::CliError;
+use jackdaw_kafka_tools::options::{Flag, Options, Syntax, usage};
+use jackdaw_kafka_tools::{Tool, finish};
+use jackdaw_terminal::output::CliError;
+
 use crate::serve::{self, ServeArgs};
 
 pub(super) const TOOL: Tool = Tool {

@@ -5,15 +5,15 @@ use std::process::ExitCode;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use jackdaw_admin::topics::id_text;
 use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_kafka_tools::options::{Flag, Options, Syntax, usage};
+use jackdaw_kafka_tools::{Tool, finish, print, print_error};
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::scram::{random_bytes, users};
 use jackdaw_storage::cluster_id_of;
+use jackdaw_terminal::output::CliError;
 
-use super::options::{Flag, Options, Syntax, usage};
-use super::{Tool, finish, print, print_error};
-use crate::admin::topics::id_text;
-use crate::output::CliError;
 use crate::serve::formatted::Formatted;
 
 pub(super) const TOOL: Tool = Tool {

@@ -4,14 +4,14 @@
 use std::collections::HashSet;
 
 use futures_util::{StreamExt, stream};
+use jackdaw_log_tools::bucket::{Audit, Depth, RemotePartition};
+use jackdaw_log_tools::verify::remote::RemoteArgs;
+use jackdaw_terminal::output::CliError;
+use jackdaw_terminal::runtime::BoxedWork;
 use jackdaw_tiered::{Error, PartitionId, Remote, Store, TOPICS_DIR, parse_key};
 
-use super::bucket::{Audit, Depth, RemotePartition};
-use super::verify::remote::RemoteArgs;
 use crate::cluster::restore;
 use crate::cluster::restore::source::{self, Checkpoint};
-use crate::output::CliError;
-use crate::runtime::BoxedWork;
 
 /// The cache holds only manifests, because verification bypasses it.
 const CACHE_BYTES: usize = 32 << 20;

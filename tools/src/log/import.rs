@@ -16,17 +16,18 @@ use jackdaw_broker::topics::MetadataError;
 use jackdaw_broker::topics::seed::accepted_configs;
 use jackdaw_broker_core::config::group;
 use jackdaw_broker_core::metadata::features;
+use jackdaw_client::escape;
+use jackdaw_log_tools::files::{FileError, bytes};
+use jackdaw_log_tools::plan::{self, Plan, PlanError, PlannedTopic, Wishes};
+use jackdaw_log_tools::source::{self, SourceError};
+use jackdaw_log_tools::{CANNOT, DAMAGED, Format};
 use jackdaw_storage::inspect::id_to_text;
 use jackdaw_storage::{OpenError, StorageError};
+use jackdaw_terminal::output;
 use serde_json::json;
 use thiserror::Error;
 use uuid::Uuid;
 
-use super::files::{FileError, bytes};
-use super::plan::{self, Plan, PlanError, PlannedTopic, Wishes};
-use super::source::{self, SourceError};
-use super::{CANNOT, DAMAGED, Format};
-use crate::{escape, output};
 use target::Target;
 
 /// Import (migrate) topics from the log directories of a stopped Apache Kafka cluster

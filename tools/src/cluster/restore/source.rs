@@ -7,10 +7,9 @@ use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::{checkpoint, snapshot};
+use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId};
 use jackdaw_tiered::{Error, Store};
-
-use crate::output::CliError;
 
 /// How often a read starts over because the sweeper of a running cluster has deleted a listed object.
 const ATTEMPTS: usize = 5;

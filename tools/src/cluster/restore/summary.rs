@@ -6,11 +6,11 @@ use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::TopicImage;
 use jackdaw_broker_core::metadata::tiered;
+use jackdaw_commands::cluster::id_list;
+use jackdaw_terminal::output::{self, CliError};
 use serde::Serialize;
 
 use super::Contents;
-use crate::cluster::id_list;
-use crate::output::{self, CliError};
 
 /// The table lists this many topics; `--json` lists all.
 const LISTED: usize = 50;

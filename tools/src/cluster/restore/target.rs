@@ -12,9 +12,9 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_terminal::output::CliError;
 
 use super::source::GroupOffsets;
-use crate::output::CliError;
 
 /// A batch of offsets ends at this size, well below the default `message.max.bytes`.
 const BATCH_BYTES: usize = 256 << 10;

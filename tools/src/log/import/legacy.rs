@@ -5,12 +5,12 @@ use std::io::{self, BufReader, Read, Write};
 use std::path::Path;
 
 use jackdaw_broker_core::limits::UNPACKED_BATCH_BYTES;
+use jackdaw_log_tools::files::{self, FileError};
+use jackdaw_log_tools::source::{FileToCopy, FoundPartition};
 use jackdaw_protocol::records::legacy::LogConverter;
 use jackdaw_storage::inspect::{Check, FileKind, Item};
 
 use super::ImportError;
-use crate::log::files::{self, FileError};
-use crate::log::source::{FileToCopy, FoundPartition};
 
 /// Converted bytes are written in pieces of this size.
 const WRITE_BYTES: usize = 1 << 20;

@@ -12,6 +12,10 @@ use std::sync::Arc;
 
 use jackdaw_broker::topics::seed::{self, Seed, SeedTopic};
 use jackdaw_broker_core::metadata::catalog::PRODUCER_ID_BLOCK;
+use jackdaw_log_tools::copy;
+use jackdaw_log_tools::files::{self, FileError};
+use jackdaw_log_tools::plan::{Plan, PlannedTopic};
+use jackdaw_log_tools::source::FoundPartition;
 use jackdaw_storage::inspect::{
     checkpoint_entries, directory_meta, encode_checkpoint, encode_topic_id_file, id_to_text, partition_dir,
 };
@@ -20,10 +24,6 @@ use serde::{Deserialize, Serialize};
 
 use super::transactions::Decisions;
 use super::{ImportError, legacy};
-use crate::log::copy;
-use crate::log::files::{self, FileError};
-use crate::log::plan::{Plan, PlannedTopic};
-use crate::log::source::FoundPartition;
 
 /// Copies on their way.
 const STAGING: &str = "import-staging";
@@ -274,7 +274,7 @@ impl Target {
         drop(dir);
         let undone = undone.and_then(|()| if was_empty { empty(&path, existed) } else { Ok(()) });
         if let Err(error) = undone {
-            crate::output::complain(&format!("the import could not be rolled back completely: {error}"));
+            jackdaw_terminal::output::complain(&format!("the import could not be rolled back completely: {error}"));
         }
         why
     }

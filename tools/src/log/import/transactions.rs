@@ -3,14 +3,14 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use jackdaw_log_tools::files::{self, FileError};
+use jackdaw_log_tools::schema::{self, Topic};
+use jackdaw_log_tools::source::FoundPartition;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 use jackdaw_storage::inspect::{Check, FileKind, Item};
 use jackdaw_storage::{Append, Log, Origin, ProducerState, StorageError};
 
 use super::ImportError;
-use crate::log::files::{self, FileError};
-use crate::log::schema::{self, Topic};
-use crate::log::source::FoundPartition;
 
 /// What one batch of their state may unpack to.
 const UNPACKED_MAX: usize = 64 << 20;

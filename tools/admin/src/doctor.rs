@@ -1,0 +1,63 @@
+//! Checks of machines, configuration and cluster. `facts` gathers what they need, and each check is a pure function.
+
+mod consumers;
+mod discarded;
+mod facts;
+mod finding;
+mod machines;
+mod mirrors;
+mod misuse;
+mod replication;
+mod storage;
+mod tiering;
+
+use jackdaw_client::{Client, ClientError};
+
+use facts::{Facts, Source};
+pub use finding::{Diagnosis, Finding, Outcome};
+
+type Run = fn(&Facts) -> Vec<Finding>;
+
+/// The name of each check, and the facts without which it is unknown.
+const CHECKS: &[(&str, Run, &[Source])] = &[
+    ("nodes", replication::nodes, &[Source::Controller]),
+    ("in-sync replicas", replication::in_sync_replicas, &[]),
+    ("replication settings", replication::settings, &[Source::Configs]),
+    ("leader balance", replication::leader_balance, &[]),
+    ("disks", storage::disks, &[Source::Disks]),
+    ("retention against free space", storage::retention, &[Source::Disks, Source::Configs, Source::Growth]),
+    ("lag against retention", consumers::lag, &[Source::Groups, Source::Configs]),
+    ("descriptors and connections", machines::limits, &[Source::Stats]),
+    ("certificates", machines::certificates, &[Source::Stats]),
+    ("versions", machines::versions, &[Source::Stats]),
+    ("client misuse", misuse::findings, &[Source::Clients]),
+    ("mirrors", mirrors::findings, &[Source::Mirrors]),
+    ("discarded records", discarded::findings, &[Source::Stats]),
+    ("tiered storage", tiering::findings, &[Source::Tiering]),
+];
+
+/// Gathers the facts and runs all checks.
+pub async fn diagnose(client: &Client) -> Result<Diagnosis, ClientError> {
+    Ok(examine(&facts::gather(client).await?))
+}
+
+fn examine(facts: &Facts) -> Diagnosis {
+    let mut diagnosis = Diagnosis::default();
+    for &(name, run, sources) in CHECKS {
+        let findings = run(facts);
+        let lacking = facts.unknown.iter().filter(|(source, _)| sources.contains(source));
+        let unknown: Vec<_> = lacking.map(|(_, unknown)| unknown.clone()).collect();
+        let outcome = match (findings.is_empty(), unknown.is_empty()) {
+            (false, _) => Outcome::Failed,
+            (true, false) => Outcome::Unknown,
+            (true, true) => Outcome::Passed,
+        };
+        diagnosis.findings.extend(findings);
+        diagnosis.checks.push(finding::Check { name, outcome, unknown });
+    }
+    diagnosis.findings.sort_by_key(|finding| finding.severity);
+    diagnosis
+}
+
+#[cfg(test)]
+mod tests;

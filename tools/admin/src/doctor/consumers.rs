@@ -1,0 +1,76 @@
+//! The check for groups that retention is about to overtake, or has overtaken.
+
+use jackdaw_client::{escape, human};
+
+use super::facts::{Facts, RETENTION_BYTES, RETENTION_MS};
+use super::finding::{Finding, Severity};
+use crate::groups::lag::PartitionLag;
+
+/// The share of a retention limit from which a lag is reported.
+const NEAR_LIMIT: f64 = 0.8;
+/// A consumer that has read everything may still be this far behind: by the marker of the last transaction.
+const MARKER_LAG: i64 = 1;
+
+pub(super) fn lag(facts: &Facts) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for group in &facts.groups {
+        let name = &group.group.group;
+        let severity = if group.group.members.is_empty() { Severity::Warning } else { Severity::Critical };
+        for partitions in group.offsets.chunk_by(|one, other| one.topic == other.topic) {
+            findings.extend(overtaken(name, severity, partitions).or_else(|| near_limit(facts, name, partitions)));
+        }
+    }
+    findings
+}
+
+/// `partitions` are those of one topic.
+fn overtaken(group: &str, severity: Severity, partitions: &[PartitionLag]) -> Option<Finding> {
+    let lost = |it: &PartitionLag| Some((it.partition, it.log_start_offset?.saturating_sub(it.current_offset?)));
+    let lost: Vec<(i32, i64)> =
+        partitions.iter().filter_map(lost).filter(|(_, records)| *records > MARKER_LAG).collect();
+    let topic = &partitions.first().filter(|_| !lost.is_empty())?.topic;
+    let records = lost.iter().map(|(_, records)| *records).fold(0, i64::saturating_add);
+    let options: String = lost.iter().map(|(partition, _)| format!(" --partition {partition}")).collect();
+    let names = format!("{} {}", escape::shell_word(group), escape::shell_word(topic));
+    let summary = format!("records of {topic} were deleted before group {group} read them");
+    let finding = Finding::new(severity, "lag-beyond-retention", summary)
+        .with_evidence(format!("its offsets in {} partitions are {records} records below the log start", lost.len()))
+        .with_consequence("With auto.offset.reset=latest, its consumers also skip the records that are left.")
+        .with_fix("Stop its consumers and reset it to the log start. Delete the group if it is no longer used.")
+        .with_command(format!("jackdaw group reset --offset beginning{options} -- {names}"));
+    Some(finding)
+}
+
+fn near_limit(facts: &Facts, group: &str, partitions: &[PartitionLag]) -> Option<Finding> {
+    let topic = &partitions.first().filter(|first| facts.has_retention(&first.topic))?.topic;
+    let near = |key: &'static str, unread: &dyn Fn(&PartitionLag) -> Option<f64>| {
+        let limit = facts.config(topic, key).filter(|limit| *limit > 0)?;
+        let lagging = partitions.iter().filter(|it| it.lag > Some(MARKER_LAG));
+        let unread = lagging.filter_map(|it| Some((unread(it)?, it.partition)));
+        let (most, partition) = unread.max_by(|one, other| one.0.total_cmp(&other.0))?;
+        (most >= limit as f64 * NEAR_LIMIT).then_some((key, limit, most, partition))
+    };
+    let unread_bytes = |it: &PartitionLag| {
+        let records = it.log_end_offset?.checked_sub(it.log_start_offset?).filter(|records| *records > 0)?;
+        Some(facts.bytes(topic, it.partition)? as f64 * it.lag? as f64 / records as f64)
+    };
+    let by_time = near(RETENTION_MS, &|it| Some(it.lag_seconds? * 1000.0));
+    let (key, limit, most, partition) = by_time.or_else(|| near(RETENTION_BYTES, &unread_bytes))?;
+    let in_words = |number: i64| match key {
+        RETENTION_MS => human::duration(number),
+        _ => indicatif::HumanBytes(number as u64).to_string(),
+    };
+    let summary = format!("group {group} is near the retention limit of {topic}");
+    let raised = limit.max(most as i64).saturating_mul(2);
+    let command = format!("jackdaw topic alter --config {key}={raised} {}", escape::last_argument(topic));
+    let finding = Finding::new(Severity::Warning, "lag-near-retention", summary)
+        .with_evidence(format!(
+            "it is {} behind in partition {partition}, and {key} is {}",
+            in_words(most as i64),
+            in_words(limit)
+        ))
+        .with_consequence("Retention will delete records that the group has not read.")
+        .with_fix("Start or add consumers, and extend the retention until the group has caught up.")
+        .with_optional_command(Some(command).filter(|_| !facts.is_mirrored(topic)));
+    Some(finding)
+}

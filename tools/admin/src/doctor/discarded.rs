@@ -1,0 +1,50 @@
+//! The check for committed records that a broker has discarded.
+
+use jackdaw_client::{escape, human};
+
+use super::facts::Facts;
+use super::finding::{Finding, Severity};
+use crate::nodes::DiscardIncident;
+
+/// How many incidents the evidence names.
+const NAMED: usize = 3;
+
+pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
+    let nodes = facts.status.nodes.iter().filter_map(|node| Some((node.id, &node.stats.as_ref()?.discard_incidents)));
+    nodes
+        .flat_map(|(id, all)| {
+            all.chunk_by(|one, other| one.log_dir == other.log_dir).map(move |of_dir| finding(id, of_dir))
+        })
+        .collect()
+}
+
+fn finding(id: i32, incidents: &[DiscardIncident]) -> Finding {
+    let dir = &incidents[0].log_dir;
+    let mut evidence: Vec<String> = incidents.iter().take(NAMED).map(describe).collect();
+    evidence.extend((incidents.len() > NAMED).then(|| "and more".to_owned()));
+    let summary = format!("broker {id} has discarded committed records in {dir}");
+    Finding::new(Severity::Critical, "committed-records-discarded", summary)
+        .with_evidence(evidence.join("; "))
+        .with_consequence(
+            "The partition may lack acknowledged records. The broker erases its copy after log.discarded.retention.ms, or \
+             earlier if its disk fills or the partition deletes those offsets.",
+        )
+        .with_fix(
+            "On the broker's host, list the entries with this command, print their records with --records, and produce them \
+             again. Then delete the entries' directories.",
+        )
+        .with_command(format!("jackdaw log discarded {}", escape::last_argument(dir)))
+}
+
+fn describe(incident: &DiscardIncident) -> String {
+    let DiscardIncident { topic, partition, reason, first_offset, end_offset, kept_from, .. } = incident;
+    let name =
+        topic.as_ref().map_or_else(|| "a topic that you may not describe".to_owned(), |it| format!("{it}-{partition}"));
+    let kept = match kept_from {
+        from if from >= end_offset => "none are kept".to_owned(),
+        from if from > first_offset => format!("kept from {from}"),
+        _ => "all are kept".to_owned(),
+    };
+    let (last, time) = (end_offset.saturating_sub(1), human::time_text(incident.time_ms));
+    format!("offsets {first_offset} to {last} of {name} at {time} ({reason}, {kept})")
+}

@@ -1,0 +1,95 @@
+//! The results of the checks.
+
+use serde::Serialize;
+
+use crate::survey::Unknown;
+
+/// The result of all checks.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Diagnosis {
+    /// The critical ones first.
+    pub findings: Vec<Finding>,
+    pub checks: Vec<Check>,
+}
+
+/// Something that needs attention.
+#[derive(Debug, Clone, Serialize)]
+pub struct Finding {
+    /// A stable name, such as `disk-nearly-full`.
+    pub kind: String,
+    pub severity: Severity,
+    /// One line that names the broker, topic, group or client.
+    pub summary: String,
+    pub evidence: String,
+    pub consequence: String,
+    /// What to do, including any client setting.
+    pub fix: String,
+    /// The command that fixes it, quoted for a shell. It has no connection options.
+    pub command: Option<String>,
+}
+
+/// How urgent a finding is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Clients are affected, or soon will be.
+    Critical,
+    Warning,
+}
+
+impl Severity {
+    pub fn name(self) -> &'static str {
+        match self {
+            Severity::Critical => "critical",
+            Severity::Warning => "warning",
+        }
+    }
+}
+
+/// One check.
+#[derive(Debug, Clone, Serialize)]
+pub struct Check {
+    pub name: &'static str,
+    pub outcome: Outcome,
+    /// The facts that the check lacked.
+    pub unknown: Vec<Unknown>,
+}
+
+/// How a check ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Outcome {
+    Passed,
+    /// It has findings.
+    Failed,
+    /// It has no findings, but lacked facts.
+    Unknown,
+}
+
+impl Finding {
+    /// A finding whose other parts the methods below add.
+    pub(crate) fn new(severity: Severity, kind: &str, summary: impl Into<String>) -> Finding {
+        let (evidence, consequence, fix) = Default::default();
+        Finding { kind: kind.to_owned(), severity, summary: summary.into(), evidence, consequence, fix, command: None }
+    }
+
+    pub(super) fn with_evidence(self, text: impl Into<String>) -> Finding {
+        Finding { evidence: text.into(), ..self }
+    }
+
+    pub(super) fn with_consequence(self, text: impl Into<String>) -> Finding {
+        Finding { consequence: text.into(), ..self }
+    }
+
+    pub(super) fn with_fix(self, text: impl Into<String>) -> Finding {
+        Finding { fix: text.into(), ..self }
+    }
+
+    pub(super) fn with_optional_command(self, command: Option<String>) -> Finding {
+        Finding { command, ..self }
+    }
+
+    pub(super) fn with_command(self, command: impl Into<String>) -> Finding {
+        Finding { command: Some(command.into()), ..self }
+    }
+}

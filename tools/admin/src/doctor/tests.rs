@@ -1,0 +1,284 @@
+use std::collections::BTreeMap;
+
+use jackdaw_client::{Partition, Topic};
+use jackdaw_protocol::misuse::Misuse;
+
+use super::facts::sustained_rate;
+use super::*;
+use crate::clients::Misused;
+use crate::disks::Disk;
+use crate::groups::find::Group;
+use crate::groups::lag::{GroupLag, PartitionLag};
+use crate::mirrors::{Mirror, MirrorPartition, MirrorTopic};
+use crate::nodes::{Certificate, NodeStats};
+use crate::settings::Values;
+use crate::status::{Node, Status};
+use crate::survey::{Cause, Unknown};
+use crate::tiering::{TieredPartition, TieredTopic};
+
+const GIB: u64 = 1 << 30;
+const DAY: i64 = 86_400_000;
+/// A name that a command must not take for an option.
+const TOPIC: &str = "-orders";
+
+/// Three brokers, a topic of 30 partitions, and a group that is a minute behind.
+fn healthy() -> Facts {
+    let logs = BTreeMap::from([(TOPIC.to_owned(), (0..30).map(|index| (index, GIB)).collect())]);
+    let (total_bytes, usable_bytes, log_bytes) = (Some(100 * GIB), Some(60 * GIB), Some(30 * GIB));
+    let disk = Disk { total_bytes, usable_bytes, log_bytes, logs, ..Disk::default() };
+    let stats = NodeStats { open_descriptors: Some(100), max_descriptors: Some(1024), ..NodeStats::default() };
+    let node = |id| {
+        let (disks, stats) = (Some(vec![disk.clone()]), Some(stats.clone()));
+        Node { id, address: Some("[::1]:9092".to_owned()), broker: Some("active"), disks, stats, ..Node::default() }
+    };
+    let partition = |index: i32| {
+        let replicas: Vec<i32> = (index..index + 3).map(|id| id % 3).collect();
+        (index, Partition { leader: index % 3, leader_epoch: 0, in_sync: replicas.clone(), replicas, error_code: 0 })
+    };
+    let partitions = (0..30).map(partition).collect();
+    let topic = Topic { name: TOPIC.to_owned(), id: uuid::Uuid::nil(), internal: false, partitions };
+    let position = PartitionLag {
+        topic: TOPIC.to_owned(),
+        log_start_offset: Some(100),
+        current_offset: Some(110),
+        log_end_offset: Some(200),
+        lag: Some(90),
+        lag_seconds: Some(60.0),
+        ..PartitionLag::default()
+    };
+    let group = Group { group: "readers".to_owned(), ..Group::default() };
+    let mut facts = Facts {
+        status: Status { brokers: 3, nodes: (0..3).map(node).collect(), ..Status::default() },
+        topics: BTreeMap::from([(TOPIC.to_owned(), topic)]),
+        configs: BTreeMap::from([(TOPIC.to_owned(), Values::default())]),
+        growth: BTreeMap::from([((TOPIC.to_owned(), 0), 10_000.0)]),
+        groups: vec![GroupLag { group, offsets: vec![position], unknown: Vec::new() }],
+        ..Facts::default()
+    };
+    set(&mut facts, "cleanup.policy", "delete");
+    set(&mut facts, "retention.ms", 7 * DAY);
+    set(&mut facts, "min.insync.replicas", 2);
+    set(&mut facts, "segment.bytes", GIB / 8);
+    facts
+}
+
+fn set(facts: &mut Facts, key: &str, value: impl ToString) {
+    facts.configs.get_mut(TOPIC).unwrap().0.insert(key.to_owned(), value.to_string());
+}
+
+fn stats(facts: &mut Facts) -> &mut NodeStats {
+    facts.status.nodes[0].stats.as_mut().unwrap()
+}
+
+fn disk(facts: &mut Facts) -> &mut Disk {
+    &mut facts.status.nodes[0].disks.as_mut().unwrap()[0]
+}
+
+fn partitions(facts: &mut Facts) -> impl Iterator<Item = &mut Partition> {
+    facts.topics.values_mut().flat_map(|topic| topic.partitions.values_mut())
+}
+
+/// Adds a healthy mirror of one topic.
+fn mirror(facts: &mut Facts) -> &mut Mirror {
+    let (name, state, partitions) = ("copy".to_owned(), "mirroring".to_owned(), vec![MirrorPartition::default()]);
+    let topics = vec![MirrorTopic { name, state: state.clone(), partitions, ..MirrorTopic::default() }];
+    facts.mirrors = vec![Mirror { name: "-old".to_owned(), state, topics, ..Mirror::default() }];
+    &mut facts.mirrors[0]
+}
+
+/// Makes the topic a healthy tiered one, and returns its first partition.
+fn tiered(facts: &mut Facts) -> &mut TieredPartition {
+    set(facts, "remote.storage.enable", true);
+    let topic: &mut TieredTopic = facts.tiering.topics.entry(TOPIC.to_owned()).or_default();
+    topic.partitions.entry(0).or_default()
+}
+
+fn kinds(facts: &Facts) -> Vec<String> {
+    examine(facts).findings.into_iter().map(|finding| finding.kind).collect()
+}
+
+#[test]
+fn a_healthy_cluster_passes_every_check() {
+    let diagnosis = examine(&healthy());
+    assert!(diagnosis.checks.iter().all(|check| check.outcome == Outcome::Passed), "{diagnosis:?}");
+}
+
+#[test]
+fn each_fault_has_one_finding_whose_command_parses() {
+    type Fault = fn(&mut Facts);
+    let faults: &[(&str, Fault)] = &[
+        ("dead-node", |facts| facts.status.nodes[0].broker = Some("fenced")),
+        ("no-controller", |facts| facts.status.controller = -1),
+        ("descriptors", |facts| stats(facts).open_descriptors = Some(1000)),
+        ("connections", |facts| (stats(facts).connections, stats(facts).max_connections) = (90, Some(100))),
+        ("mixed-versions", |facts| stats(facts).version = "9".to_owned()),
+        ("certificate-expiry", |facts| {
+            let (listener, subject) = ("SSL".to_owned(), "CN=a".to_owned());
+            stats(facts).certificates.push(Certificate { listener, subject, expires_ms: 3 * DAY });
+        }),
+        ("disk-nearly-full", |facts| disk(facts).usable_bytes = Some(8 * GIB)),
+        ("offline-log-directory", |facts| (disk(facts).offline, disk(facts).error) = (true, Some("error".to_owned()))),
+        ("retention-exceeds-disk", |facts| {
+            facts.status.nodes.truncate(1);
+            facts.growth.values_mut().for_each(|rate| *rate = 1e6);
+        }),
+        ("single-replica", |facts| partitions(facts).for_each(|partition| partition.replicas.truncate(1))),
+        ("internal-topic-replicas", |facts| {
+            partitions(facts).for_each(|partition| partition.replicas.truncate(1));
+            facts.topics.values_mut().for_each(|topic| topic.internal = true);
+        }),
+        ("min-isr-too-high", |facts| set(facts, "min.insync.replicas", 3)),
+        ("leader-imbalance", |facts| partitions(facts).for_each(|partition| partition.leader = 0)),
+        ("assignment-imbalance", |facts| {
+            partitions(facts).for_each(|it| (it.leader, it.replicas) = (0, vec![0, 1, 2]))
+        }),
+        ("lag-near-retention", |facts| facts.groups[0].offsets[0].lag_seconds = Some(6.0 * 86_400.0)),
+        ("lag-near-retention", |facts| set(facts, "retention.bytes", GIB)),
+        ("lag-beyond-retention", |facts| facts.groups[0].offsets[0].current_offset = Some(5)),
+        ("mirror-failed", |facts| mirror(facts).topics[0].state = "failed".to_owned()),
+        ("mirror-paused", |facts| mirror(facts).topics[0].state = "paused".to_owned()),
+        ("mirror-lagging", |facts| mirror(facts).topics[0].progress.lag_seconds = Some(600.0)),
+        ("mirror-lost-records", |facts| mirror(facts).topics[0].partitions[0].lost_offsets = 5),
+        ("mirror-offsets-stale", |facts| mirror(facts).offsets_error = Some("denied".to_owned())),
+        ("mirror-skipped-topics", |facts| {
+            mirror(facts).skipped_topics = [("a".to_owned(), "exists".to_owned())].into()
+        }),
+        ("mirror-source-unreachable", |facts| mirror(facts).poll_error = Some("timeout".to_owned())),
+        ("mirror-source-unreachable", |facts| {
+            let topic = &mut mirror(facts).topics[0];
+            topic.progress.lag_seconds = Some(600.0);
+            topic.partitions[0].progress.last_contact_seconds = Some(600.0);
+        }),
+        ("mirror-source-moved", |facts| {
+            let topic = &mut mirror(facts).topics[0];
+            (topic.state, topic.cause) = ("stopped".to_owned(), Some("source_moved".to_owned()));
+        }),
+        ("tiering-fenced", |facts| {
+            tiered(facts).upload_lag_seconds = Some(1000.0);
+            facts.tiering.fenced = true;
+        }),
+        ("tiering-without-store", |facts| {
+            tiered(facts);
+            facts.tiering.without_store = vec![1];
+        }),
+        ("tiering-uploads-lagging", |facts| tiered(facts).upload_lag_seconds = Some(1000.0)),
+        ("tiering-uploads-failing", |facts| {
+            let partition = tiered(facts);
+            (partition.upload_lag_seconds, partition.upload_error) = (Some(1000.0), Some("denied".to_owned()));
+            facts.tiering.checkpoint_error = Some("denied".to_owned());
+        }),
+        ("tiering-checkpoint-failing", |facts| facts.tiering.checkpoint_error = Some("denied".to_owned())),
+        ("tiering-store-failing", |facts| facts.tiering.store_errors = [(1, "denied".to_owned())].into()),
+    ];
+    for (kind, fault) in faults {
+        let mut facts = healthy();
+        fault(&mut facts);
+        assert_eq!(kinds(&facts), [*kind]);
+        let finding = examine(&facts).findings.remove(0);
+        assert!(![&finding.evidence, &finding.consequence, &finding.fix].iter().any(|text| text.is_empty()), "{kind}");
+        let command = finding.command.unwrap();
+        if command.starts_with("jackdaw") {
+            jackdaw::command()
+                .try_get_matches_from(command.split(' '))
+                .unwrap_or_else(|error| panic!("{command}: {error}"));
+        }
+    }
+}
+
+#[test]
+fn a_large_disk_that_other_files_fill_has_enough_space() {
+    let mut facts = healthy();
+    (disk(&mut facts).total_bytes, disk(&mut facts).usable_bytes) = (Some(1000 * GIB), Some(50 * GIB));
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn a_size_limit_keeps_a_fast_topic_within_its_disk() {
+    let mut facts = healthy();
+    facts.growth.values_mut().for_each(|rate| *rate = 1e6);
+    set(&mut facts, "retention.bytes", 10 * GIB);
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn the_disk_of_a_tiered_topic_is_judged_and_limited_by_its_local_retention() {
+    let mut facts = healthy();
+    facts.status.nodes.truncate(1);
+    facts.growth.values_mut().for_each(|rate| *rate = 1e6);
+    tiered(&mut facts);
+    set(&mut facts, "local.retention.ms", -2);
+    let command = examine(&facts).findings.remove(0).command.unwrap();
+    assert!(command.contains(" local.retention.bytes="), "{command}");
+    set(&mut facts, "local.retention.ms", DAY / 24);
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn checkpoints_that_no_broker_reports_are_unknown() {
+    let mut tiering = healthy().tiering;
+    assert!(tiering.unknown_checkpoint().is_none());
+    tiering.has_store = true;
+    assert!(tiering.unknown_checkpoint().is_some());
+    tiering.checkpoint_age_seconds = Some(1.0);
+    assert!(tiering.unknown_checkpoint().is_none());
+}
+
+#[test]
+fn a_restart_names_its_host() {
+    let mut facts = healthy();
+    (disk(&mut facts).offline, disk(&mut facts).error) = (true, Some("error".to_owned()));
+    facts.status.nodes[1].broker = Some("fenced");
+    let commands: Vec<String> = examine(&facts).findings.into_iter().filter_map(|finding| finding.command).collect();
+    assert_eq!(commands, ["sudo systemctl start jackdaw", "ssh -t ::1 sudo systemctl restart jackdaw"]);
+}
+
+#[test]
+fn a_size_limit_is_suggested_only_if_it_deletes_a_segment() {
+    let command = |segment_bytes: u64| {
+        let mut facts = healthy();
+        disk(&mut facts).usable_bytes = Some(8 * GIB);
+        set(&mut facts, "segment.bytes", segment_bytes);
+        examine(&facts).findings.remove(0).command.unwrap()
+    };
+    assert!(command(GIB / 4 * 3).contains(&format!("retention.bytes={} ", GIB / 4)));
+    assert!(command(2 * GIB).starts_with("sudo du "));
+}
+
+#[test]
+fn a_transaction_marker_is_not_an_unread_record() {
+    let mut facts = healthy();
+    let position = &mut facts.groups[0].offsets[0];
+    (position.current_offset, position.lag, position.lag_seconds) = (Some(99), Some(1), Some(1e9));
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn a_burst_is_not_a_sustained_rate() {
+    assert_eq!(sustained_rate(360_000, [0, 0, 3000, 3600]), 100.0);
+    assert_eq!([sustained_rate(GIB, [0, 0, 0, 3600]), sustained_rate(GIB, [0, 0, -1, 3600])], [0.0; 2]);
+}
+
+#[test]
+fn a_group_name_is_quoted_for_the_shell() {
+    let mut facts = healthy();
+    facts.groups[0].group.group = "a'; $(b)".to_owned();
+    facts.groups[0].offsets[0].current_offset = Some(5);
+    let command = examine(&facts).findings.remove(0).command.unwrap();
+    assert_eq!(command, r"jackdaw group reset --offset beginning --partition 0 -- 'a'\''; $(b)' -orders");
+}
+
+#[test]
+fn misuse_on_several_brokers_is_one_finding() {
+    for kind in Misuse::ALL.map(Misuse::name).into_iter().chain(["of-a-later-release"]) {
+        let report = |broker| Misused { broker, kind: kind.to_owned(), ..Misused::default() };
+        assert_eq!(kinds(&Facts { misuse: vec![report(1), report(2)], ..healthy() }), [kind]);
+    }
+}
+
+#[test]
+fn a_check_without_its_facts_is_unknown() {
+    let unknown = vec![(Source::Stats, Unknown::because("statistics", Cause::Denied, "denied"))];
+    let checks = examine(&Facts { unknown, ..healthy() }).checks;
+    let names: Vec<&str> = checks.iter().filter(|it| it.outcome == Outcome::Unknown).map(|it| it.name).collect();
+    assert_eq!(names, ["descriptors and connections", "certificates", "versions", "discarded records"]);
+}

@@ -1,0 +1,113 @@
+//! The check for an object store that is fenced, unreachable, or behind the logs.
+
+use jackdaw_client::{escape, human, pattern};
+
+use super::facts::Facts;
+use super::finding::{Finding, Severity};
+use crate::tiering::{TieredTopic, Tiering};
+
+/// The lag from which uploads are reported, as in the alert `JackdawTieredUploadsLagging`.
+const MAX_LAG_SECONDS: f64 = 900.0;
+/// An upload that has failed for a shorter time may succeed when it is retried.
+const MAX_FAILING_SECONDS: f64 = 60.0;
+const DISK_FILLS: &str = "Segments that are not uploaded are never deleted, so the disks fill up. A restore from the \
+                          bucket would lack their records.";
+const CHECK_STORE: &str = "Check the object store, the network, and the credentials and permissions of the nodes.";
+const SHOW_LOG: &str = "sudo journalctl -u jackdaw -p warning -n 50";
+
+pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
+    let tiering = &facts.tiering;
+    // Each of these explains the later ones.
+    let found = fenced(tiering).or_else(|| without_store(tiering)).or_else(|| failing(tiering));
+    match found {
+        Some(finding) => vec![finding],
+        None => [lagging(tiering), checkpoint(tiering).or_else(|| store(tiering))].into_iter().flatten().collect(),
+    }
+}
+
+/// The first of the topics that fulfil a condition, and the names of all.
+fn topics(tiering: &Tiering, condition: impl Fn(&TieredTopic) -> bool) -> Option<(&str, &TieredTopic, String)> {
+    let found: Vec<_> = tiering.topics.iter().filter(|(_, topic)| condition(topic)).collect();
+    let names: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).collect();
+    found.first().map(|&(name, topic)| (name.as_str(), topic, pattern::some(&names)))
+}
+
+fn lags(topic: &TieredTopic, limit_seconds: f64) -> bool {
+    topic.most_lagging().is_some_and(|(_, lag)| lag > limit_seconds)
+}
+
+fn describe(topic: &str) -> String {
+    format!("jackdaw topic describe {}", escape::last_argument(topic))
+}
+
+fn fenced(tiering: &Tiering) -> Option<Finding> {
+    let finding = Finding::new(Severity::Critical, "tiering-fenced", "this cluster is fenced from the object store")
+        .with_evidence(tiering.checkpoint_error.as_deref().unwrap_or("the active controller's log has the reason"))
+        .with_consequence(format!("This cluster uploads nothing. {DISK_FILLS}"))
+        .with_fix(
+            "The cause is a restored cluster, a wrong URL, a lost mount or a recovered quorum. See \
+             docs/restore.md#fencing for the fix of each.",
+        )
+        .with_command(SHOW_LOG);
+    tiering.fenced.then_some(finding)
+}
+
+fn without_store(tiering: &Tiering) -> Option<Finding> {
+    let (broker, topic) = tiering.without_store.first().zip(tiering.topics.keys().next())?;
+    let finding =
+        Finding::new(Severity::Critical, "tiering-without-store", format!("broker {broker} has no object store"))
+            .with_evidence(format!("it lacks remote.log.storage.url, and {topic} is tiered"))
+            .with_consequence("It can neither upload nor read the tiered records of the partitions that it leads.")
+            .with_fix("Give it the same remote.log.storage settings as the other nodes, and restart it.")
+            .with_command(describe(topic));
+    Some(finding)
+}
+
+fn failing(tiering: &Tiering) -> Option<Finding> {
+    let (name, topic, names) = topics(tiering, |it| it.first_error().is_some() && lags(it, MAX_FAILING_SECONDS))?;
+    let (partition, error) = topic.first_error()?;
+    let finding = Finding::new(Severity::Critical, "tiering-uploads-failing", format!("uploads of {names} fail"))
+        .with_evidence(format!("{name}-{partition}: {error}"))
+        .with_consequence(DISK_FILLS)
+        .with_fix(CHECK_STORE)
+        .with_command(describe(name));
+    Some(finding)
+}
+
+fn lagging(tiering: &Tiering) -> Option<Finding> {
+    let (name, topic, names) = topics(tiering, |topic| lags(topic, MAX_LAG_SECONDS))?;
+    let (partition, lag) = topic.most_lagging()?;
+    let waited = human::duration((lag * 1000.0) as i64);
+    let finding = Finding::new(Severity::Warning, "tiering-uploads-lagging", format!("uploads of {names} lag"))
+        .with_evidence(format!("a segment of {name}-{partition} has waited {waited} for its upload"))
+        .with_consequence(DISK_FILLS)
+        .with_fix(
+            "Unless the topic is still uploading its existing records, raise \
+             remote.log.manager.copy.max.bytes.per.second, or check the network to the object store.",
+        )
+        .with_command(describe(name));
+    Some(finding)
+}
+
+fn checkpoint(tiering: &Tiering) -> Option<Finding> {
+    let summary = "a checkpoint, an upload of group offsets or a sweep of the object store fails";
+    let finding = Finding::new(Severity::Warning, "tiering-checkpoint-failing", summary)
+        .with_evidence(tiering.checkpoint_error.as_ref()?)
+        .with_consequence(
+            "After a failed upload, a restore has outdated data. After a failed sweep, unused objects remain.",
+        )
+        .with_fix(CHECK_STORE)
+        .with_command(SHOW_LOG);
+    Some(finding)
+}
+
+fn store(tiering: &Tiering) -> Option<Finding> {
+    let (broker, error) = tiering.store_errors.first_key_value()?;
+    let summary = format!("the last request of broker {broker} to the object store failed");
+    let finding = Finding::new(Severity::Warning, "tiering-store-failing", summary)
+        .with_evidence(error)
+        .with_consequence("While requests fail, consumers of tiered records wait, and uploads are delayed.")
+        .with_fix(CHECK_STORE)
+        .with_command(SHOW_LOG);
+    Some(finding)
+}

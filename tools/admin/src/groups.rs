@@ -1,0 +1,169 @@
+//! Classic, consumer, share and Streams groups: their members and their lag.
+
+mod age;
+pub mod find;
+pub mod lag;
+pub mod reset;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jackdaw_client::{Client, ClientError, retry_while_loading};
+use jackdaw_protocol::messages::ListGroupsRequest;
+use serde::Serialize;
+
+use crate::survey::{Cause, Survey, Unknown};
+use find::{Found, GroupType};
+use lag::GroupLag;
+
+/// The topic that stores the groups.
+const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+
+/// The groups that the principal may describe, by name.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct GroupList {
+    pub groups: Vec<ListedGroup>,
+    pub unknown: Vec<Unknown>,
+}
+
+/// A group as ListGroups reports it.
+#[derive(Debug, Clone, Serialize)]
+pub struct ListedGroup {
+    pub group: String,
+    pub protocol_type: String,
+    pub state: String,
+    /// Empty if the broker reports no types.
+    #[serde(rename = "type")]
+    pub kind: String,
+    pub coordinator: i32,
+}
+
+impl ListedGroup {
+    pub fn has_type(&self, wanted: GroupType) -> bool {
+        // Brokers that report no type have only classic groups.
+        let kind = if self.kind.is_empty() { GroupType::Classic.name() } else { self.kind.as_str() };
+        kind.eq_ignore_ascii_case(wanted.name())
+    }
+}
+
+/// Groups with their members and lag, by name.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Groups {
+    pub groups: Vec<GroupLag>,
+    pub unknown: Vec<Unknown>,
+}
+
+/// The names, types and states of all groups. Waits for slow brokers.
+pub async fn list(client: &Client) -> Result<GroupList, ClientError> {
+    let survey = Survey::patient(client);
+    Ok(GroupList { groups: listed(&survey, true).await?, unknown: survey.take_unknown() })
+}
+
+/// If `waits`, a coordinator that is loading its groups is retried.
+async fn listed(survey: &Survey<'_>, waits: bool) -> Result<Vec<ListedGroup>, ClientError> {
+    let (nodes, lost) = survey.client.coordinators(CONSUMER_OFFSETS).await?;
+    if lost > 0 {
+        let reason = format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed");
+        survey.note(Unknown::because("all groups", Cause::Unavailable, reason));
+    }
+    let mut listed = BTreeMap::new();
+    // A broker lists the groups that it coordinates.
+    let list = |node: i32| async move {
+        let response = survey.send(node, &ListGroupsRequest::default()).await?;
+        ClientError::check(format!("groups of broker {node}"), response.error_code, None).map(|()| response.groups)
+    };
+    let responses = nodes.iter().map(|&node| async move {
+        (node, if waits { retry_while_loading(|| list(node)).await } else { list(node).await })
+    });
+    for (node, response) in join_all(responses).await {
+        let what = format!("groups of broker {node}");
+        let groups = match response {
+            Ok(groups) => groups,
+            Err(error) => {
+                let reason = format!("the {what} are not listed: {error}");
+                survey.note(Unknown { reason, ..Unknown::new("all groups", &error) });
+                continue;
+            }
+        };
+        for group in groups {
+            let group = ListedGroup {
+                group: group.group_id.to_string(),
+                protocol_type: group.protocol_type.to_string(),
+                state: group.group_state.to_string(),
+                kind: group.group_type.to_string(),
+                coordinator: node,
+            };
+            listed.insert(group.group.clone(), group);
+        }
+    }
+    Ok(listed.into_values().collect())
+}
+
+/// All groups, with their lag in records and seconds.
+pub async fn describe_all(client: &Client) -> Result<Groups, ClientError> {
+    gather(&Survey::new(client)).await
+}
+
+pub(crate) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
+    let groups = describe_listed(survey, &listed(survey, false).await?, true).await;
+    Ok(Groups { groups, unknown: survey.take_unknown() })
+}
+
+/// Those of the listed groups that can be described, by name, with their lag in records.
+pub async fn with_lag(client: &Client, listed: &[ListedGroup]) -> BTreeMap<String, GroupLag> {
+    let groups = describe_listed(&Survey::new(client), listed, false).await;
+    groups.into_iter().map(|group| (group.group.group.clone(), group)).collect()
+}
+
+async fn describe_listed(survey: &Survey<'_>, listed: &[ListedGroup], with_seconds: bool) -> Vec<GroupLag> {
+    let mut by_coordinator: BTreeMap<i32, Vec<String>> = BTreeMap::new();
+    for group in listed {
+        by_coordinator.entry(group.coordinator).or_default().push(group.group.clone());
+    }
+    let described = join_all(by_coordinator.iter().map(|(node, names)| find::find_at(survey, *node, names))).await;
+    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    for result in described.into_iter().flatten() {
+        match result {
+            Ok(group) => found.push(group),
+            // It was deleted after it was listed.
+            Err(error) if find::is_missing(&error) => {}
+            Err(error) => errors.push(error),
+        }
+    }
+    survey.failed_many("the state of some groups", &errors);
+    found.sort_by(|one: &Found, other: &Found| one.group.group.cmp(&other.group.group));
+    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, with_seconds).await;
+    survey.failed_many("the lag in some partitions", &errors);
+    groups
+}
+
+/// One group, with its lag in records and seconds. Fails with GROUP_ID_NOT_FOUND if it does not exist.
+pub async fn describe(client: &Client, name: &str) -> Result<GroupLag, ClientError> {
+    let survey = Survey::new(client);
+    let coordinator = client.find_coordinator(name).await?;
+    let found = find::find_one_at(&survey, coordinator, name).await?;
+    let (mut groups, errors) = lag::of_groups(&survey, vec![found], Duration::ZERO, true).await;
+    survey.failed_many("the lag in some partitions", &errors);
+    Ok(GroupLag { unknown: survey.take_unknown(), ..groups.pop().unwrap_or_default() })
+}
+
+/// The groups with these names, and the errors that left a group or a part of its lag unknown. Waits for coordinators,
+/// and up to `patience` for partition leaders.
+pub async fn describe_named(
+    client: &Client,
+    names: &[String],
+    patience: Duration,
+    with_seconds: bool,
+) -> (Vec<GroupLag>, Vec<ClientError>) {
+    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    for result in join_all(names.iter().map(|name| find::find(client, name))).await {
+        match result {
+            Ok(group) => found.push(group),
+            Err(error) => errors.push(error),
+        }
+    }
+    let (groups, more) = lag::of_groups(&Survey::patient(client), found, patience, with_seconds).await;
+    errors.extend(more);
+    (groups, errors)
+}

@@ -1,0 +1,249 @@
+//! The state of a cluster: its quorum, its nodes, and the partitions that lack a leader or replicas.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jackdaw_client::{Client, ClientError};
+use serde::Serialize;
+
+use crate::disks::{self, Disk};
+use crate::members::{self, Members};
+use crate::nodes::{self, NodeStats};
+use crate::offsets::Topics;
+use crate::quorum::{self, Quorum};
+use crate::survey::{Cause, Survey, TIMEOUT, Unknown};
+use crate::{elections, liveness, settings};
+
+pub(crate) const MIN_ISR: &str = "min.insync.replicas";
+
+/// The state of a cluster.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Status {
+    pub cluster_id: String,
+    /// -1 if there is none.
+    pub controller: i32,
+    /// `None` without an active controller, without the permission to describe it, or with ZooKeeper.
+    pub quorum: Option<Quorum>,
+    pub brokers: usize,
+    pub fenced_brokers: Vec<i32>,
+    pub nodes: Vec<Node>,
+    pub topics: usize,
+    pub partitions: usize,
+    pub without_leader: usize,
+    pub under_replicated: usize,
+    pub not_led_by_preferred: usize,
+    /// The number of partitions that are being reassigned, which only the controller knows.
+    pub moving: Option<usize>,
+    /// The partitions that have no leader or are under-replicated.
+    pub troubled: Vec<Troubled>,
+    /// Which brokers leader elections wait for, if they do.
+    #[serde(skip)]
+    pub election_wait: Option<String>,
+    pub unknown: Vec<Unknown>,
+    /// Why the controller did not respond. A retriable error means that there is none.
+    #[serde(skip)]
+    pub controller_error: Option<ClientError>,
+}
+
+impl Status {
+    /// Why the quorum and the reassignments are unknown, if they are.
+    pub(crate) fn controller_unknown(&self) -> Option<Unknown> {
+        self.controller_error.as_ref().map(|error| Unknown::new("the state of the controller", error))
+    }
+}
+
+/// A broker, a controller, or both.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Node {
+    pub id: i32,
+    pub address: Option<String>,
+    pub rack: Option<String>,
+    /// `active` or `fenced`, if the node is a broker.
+    pub broker: Option<&'static str>,
+    /// The error, if an active broker does not respond.
+    pub silent: Option<String>,
+    /// `leader`, `follower` or `observer`.
+    pub quorum: Option<&'static str>,
+    /// The number of metadata records that the node lacks.
+    pub lag: Option<i64>,
+    pub heard_ms_ago: Option<i64>,
+    pub leading: usize,
+    pub replicas: usize,
+    /// The number of its replicas that are not in the ISR.
+    pub out_of_sync: usize,
+    pub directory_id: Option<String>,
+    /// Only a Jackdaw broker reports its version.
+    pub version: Option<String>,
+    pub disks: Option<Vec<Disk>>,
+    #[serde(skip)]
+    pub stats: Option<NodeStats>,
+}
+
+impl Node {
+    /// Whether the node is a broker that is not fenced and responds.
+    pub fn is_serving(&self) -> bool {
+        self.broker == Some("active") && self.silent.is_none()
+    }
+
+    /// The size of all its logs.
+    pub fn log_bytes(&self) -> Option<u64> {
+        self.disks.as_ref()?.iter().try_fold(0_u64, |sum, disk| Some(sum.saturating_add(disk.log_bytes?)))
+    }
+
+    /// The used share of its fullest disk, from 0 to 1.
+    pub fn disk_used_share(&self) -> Option<f64> {
+        self.disks.as_ref()?.iter().filter_map(Disk::used_share).reduce(f64::max)
+    }
+}
+
+/// A partition that has no leader or is under-replicated.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Troubled {
+    pub topic: String,
+    pub partition: i32,
+    /// -1 if there is none.
+    pub leader: i32,
+    pub replicas: Vec<i32>,
+    pub in_sync: Vec<i32>,
+    /// The topic's `min.insync.replicas`.
+    pub(crate) min_in_sync: Option<usize>,
+    /// The replicas that a reassignment is adding, which are expected to be out of sync.
+    pub adding: Vec<i32>,
+}
+
+/// The state of the cluster.
+pub async fn status(client: &Client) -> Result<Status, ClientError> {
+    Ok(gather(&Survey::new(client), TIMEOUT).await?.0)
+}
+
+/// The same, but while all brokers respond it waits for the end of a controller election.
+pub async fn status_after_election(client: &Client) -> Result<Status, ClientError> {
+    Ok(gather(&Survey::new(client), liveness::ELECTION).await?.0)
+}
+
+/// The status, and the topics that it was computed from. `patience` applies to the controller if all brokers respond.
+pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(Status, Topics), ClientError> {
+    let client = survey.client;
+    let members = members::members(client).await?;
+    let topics = client.topics().await?;
+    let active = members.active();
+    let silent = liveness::silent(client, &active).await;
+    silent.iter().for_each(|(id, error)| survey.skip(*id, error.clone()));
+    let mut status = count(&members, &topics);
+    let troubled: BTreeSet<&str> = status.troubled.iter().map(|it| it.topic.as_str()).collect();
+    let troubled = Vec::from_iter(troubled);
+    let side = client.for_controller().await;
+    let (controller, mut disks, mut stats, configs) = tokio::join!(
+        liveness::of_controller_within(if silent.is_empty() { patience } else { TIMEOUT }, || of_controller(&side)),
+        disks::describe(survey, &active, None),
+        nodes::describe(survey, &active, false),
+        settings::of_topics(survey, &troubled, &[MIN_ISR]),
+    );
+    let mut adding = Adding::new();
+    match controller {
+        Ok((quorum, found, election_wait)) => {
+            (status.quorum, status.moving, adding) = (quorum, Some(found.len()), found);
+            status.election_wait = election_wait;
+        }
+        Err(error) => {
+            if error.is_retriable() {
+                status.controller = -1;
+            }
+            status.controller_error = Some(error);
+        }
+    }
+    for it in &mut status.troubled {
+        it.min_in_sync = configs.get(&it.topic).and_then(|values| usize::try_from(values.number(MIN_ISR)?).ok());
+        it.adding = adding.remove(&(it.topic.clone(), it.partition)).unwrap_or_default();
+    }
+    status.nodes = nodes(&members, status.quorum.as_ref(), &topics);
+    for node in &mut status.nodes {
+        node.silent = silent.get(&node.id).map(ToString::to_string);
+        node.disks = disks.remove(&node.id);
+        node.stats = stats.remove(&node.id);
+        node.version = node.stats.as_ref().map(|stats| stats.version.clone());
+    }
+    for id in &status.fenced_brokers {
+        survey.note(Unknown::because(disks::subject(*id), Cause::Unavailable, "it is fenced"));
+        survey.note(Unknown::because(nodes::subject(*id), Cause::Unavailable, "it is fenced"));
+    }
+    for node in status.nodes.iter().filter(|node| node.broker.is_none()) {
+        survey.note(Unknown::because(nodes::subject(node.id), Cause::Unsupported, "it has no listener for clients"));
+    }
+    status.unknown = status.controller_unknown().into_iter().chain(survey.take_unknown()).collect();
+    Ok((status, topics))
+}
+
+/// The partitions that are being reassigned, and the replicas that they gain.
+type Adding = BTreeMap<(String, i32), Vec<i32>>;
+
+async fn of_controller(client: &Client) -> Result<(Option<Quorum>, Adding, Option<String>), ClientError> {
+    let quorum = quorum::describe_if_any(client).await?;
+    let mut adding = Adding::new();
+    let (reassignments, overview) = elections::with_reassignments(client, None).await?;
+    for topic in reassignments.topics {
+        for partition in &topic.partitions {
+            let replicas = partition.adding_replicas.iter().map(|id| id.0).collect();
+            adding.insert((topic.name.to_string(), partition.partition_index), replicas);
+        }
+    }
+    Ok((quorum, adding, overview.as_ref().and_then(elections::describe_wait)))
+}
+
+/// The part of the status that follows from the metadata.
+fn count(members: &Members, topics: &Topics) -> Status {
+    let mut status = Status {
+        cluster_id: members.cluster_id.clone(),
+        controller: members.controller,
+        brokers: members.brokers.len(),
+        fenced_brokers: members.brokers.iter().filter(|broker| broker.fenced).map(|broker| broker.id).collect(),
+        topics: topics.len(),
+        ..Status::default()
+    };
+    for topic in topics.values() {
+        for (&index, partition) in &topic.partitions {
+            let is_under_replicated = partition.in_sync.len() < partition.replicas.len();
+            status.partitions += 1;
+            status.without_leader += usize::from(partition.leader < 0);
+            status.under_replicated += usize::from(is_under_replicated);
+            status.not_led_by_preferred += usize::from(partition.replicas.first() != Some(&partition.leader));
+            if partition.leader < 0 || is_under_replicated {
+                status.troubled.push(Troubled {
+                    topic: topic.name.clone(),
+                    partition: index,
+                    leader: partition.leader,
+                    replicas: partition.replicas.clone(),
+                    in_sync: partition.in_sync.clone(),
+                    ..Troubled::default()
+                });
+            }
+        }
+    }
+    status
+}
+
+fn nodes(members: &Members, quorum: Option<&Quorum>, topics: &Topics) -> Vec<Node> {
+    let mut nodes: BTreeMap<i32, Node> = BTreeMap::new();
+    for broker in &members.brokers {
+        let node = nodes.entry(broker.id).or_default();
+        node.address = Some(broker.address.clone());
+        node.rack.clone_from(&broker.rack);
+        node.broker = Some(if broker.fenced { "fenced" } else { "active" });
+    }
+    for member in quorum.iter().flat_map(|quorum| &quorum.members) {
+        let node = nodes.entry(member.node).or_default();
+        node.quorum = Some(member.role);
+        node.lag = Some(member.lag).filter(|lag| *lag >= 0);
+        node.heard_ms_ago = member.heard_ms_ago;
+        node.directory_id = Some(member.directory_id.clone());
+    }
+    for partition in topics.values().flat_map(|topic| topic.partitions.values()) {
+        for id in &partition.replicas {
+            let Some(node) = nodes.get_mut(id) else { continue };
+            node.replicas += 1;
+            node.leading += usize::from(partition.leader == *id);
+            node.out_of_sync += usize::from(!partition.in_sync.contains(id));
+        }
+    }
+    nodes.into_iter().map(|(id, node)| Node { id, ..node }).collect()
+}

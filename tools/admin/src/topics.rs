@@ -1,0 +1,146 @@
+//! Topics with their partitions, record counts and sizes.
+
+use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Offsets, Partition, Topic};
+use serde::Serialize;
+
+use crate::disks::{self, Disks};
+use crate::offsets::{self, Topics};
+use crate::survey::{Survey, Unknown};
+use crate::tiering::{self, TieredPartition, TieredSummary, Tiering};
+
+/// All topics that the principal may describe, by name.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct TopicList {
+    pub topics: Vec<TopicSummary>,
+    pub unknown: Vec<Unknown>,
+}
+
+/// The totals of a topic's partitions.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct TopicSummary {
+    pub name: String,
+    pub id: String,
+    pub internal: bool,
+    pub partitions: usize,
+    pub replication_factor: usize,
+    pub without_leader: usize,
+    pub under_replicated: usize,
+    /// The offsets between log start and log end. A compacted or transactional topic has fewer records.
+    pub records: Option<i64>,
+    /// The local size of one replica of each partition.
+    pub bytes: Option<u64>,
+    /// Only for a tiered topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tiered: Option<TieredSummary>,
+}
+
+/// A topic and its partitions.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct TopicDetail {
+    pub summary: TopicSummary,
+    pub partitions: Vec<PartitionState>,
+    pub unknown: Vec<Unknown>,
+}
+
+/// A partition's replicas, offsets and size.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct PartitionState {
+    pub partition: i32,
+    /// -1 if there is none.
+    pub leader: i32,
+    pub replicas: Vec<i32>,
+    pub in_sync: Vec<i32>,
+    pub start_offset: Option<i64>,
+    pub end_offset: Option<i64>,
+    /// The size of the largest replica that was reported.
+    pub bytes: Option<u64>,
+    /// Only for a partition of a tiered topic whose leader responded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tiered: Option<TieredPartition>,
+}
+
+/// All topics, including the internal ones.
+pub async fn list(client: &Client) -> Result<TopicList, ClientError> {
+    let (survey, topics, brokers) = (Survey::new(client), client.topics().await?, client.nodes().await?);
+    let logs = Logs::describe(&survey, &topics, &brokers, None).await;
+    let topics = topics.values().map(|topic| logs.summary(topic, &logs.partitions(topic))).collect();
+    Ok(TopicList { topics, unknown: survey.take_unknown() })
+}
+
+/// One topic. Fails with UNKNOWN_TOPIC_OR_PARTITION if it does not exist.
+pub async fn describe(client: &Client, name: &str) -> Result<TopicDetail, ClientError> {
+    let (survey, topic, mut brokers) = (Survey::new(client), client.topic(name).await?, client.nodes().await?);
+    brokers.retain(|node| topic.partitions.values().any(|partition| partition.replicas.contains(node)));
+    let topics = Topics::from([(topic.name.clone(), topic.clone())]);
+    let logs = Logs::describe(&survey, &topics, &brokers, Some(&topic)).await;
+    let partitions = logs.partitions(&topic);
+    Ok(TopicDetail { summary: logs.summary(&topic, &partitions), partitions, unknown: survey.take_unknown() })
+}
+
+/// The offsets and sizes of logs.
+struct Logs {
+    starts: Offsets,
+    ends: Offsets,
+    disks: Disks,
+    tiering: Tiering,
+}
+
+impl Logs {
+    async fn describe(survey: &Survey<'_>, topics: &Topics, brokers: &[i32], only: Option<&Topic>) -> Logs {
+        let lookups = offsets::everywhere(topics, &[EARLIEST, LATEST]);
+        let (listed, disks, tiering) = tokio::join!(
+            offsets::list(survey, topics, &lookups),
+            disks::describe(survey, brokers, only),
+            tiering::gather(survey, brokers, only.map(|topic| topic.name.as_str()))
+        );
+        // Without a tiered topic, nothing is missing.
+        tiering.unknown.iter().filter(|_| !tiering.topics.is_empty()).for_each(|unknown| survey.note(unknown.clone()));
+        survey.failed_many("the offsets of some partitions", &listed.errors);
+        Logs { starts: listed.offsets(EARLIEST), ends: listed.offsets(LATEST), disks, tiering }
+    }
+
+    fn summary(&self, topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
+        let tiered = self.tiering.topics.get(&topic.name).map(|tiered| tiered.summary(partitions.len()));
+        TopicSummary { tiered, ..summary(topic, partitions) }
+    }
+
+    fn partitions(&self, topic: &Topic) -> Vec<PartitionState> {
+        let state = |(&index, partition): (&i32, &Partition)| {
+            let key = (topic.name.clone(), index);
+            let size = |node: &i32| disks::replica_bytes(&self.disks, *node, &topic.name, index);
+            PartitionState {
+                partition: index,
+                leader: partition.leader,
+                replicas: partition.replicas.clone(),
+                in_sync: partition.in_sync.clone(),
+                start_offset: self.starts.get(&key).copied(),
+                end_offset: self.ends.get(&key).copied(),
+                bytes: partition.replicas.iter().filter_map(size).max(),
+                tiered: self.tiering.topics.get(&topic.name).and_then(|it| it.partitions.get(&index).cloned()),
+            }
+        };
+        topic.partitions.iter().map(state).collect()
+    }
+}
+
+fn summary(topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
+    let records = |it: &PartitionState| Some(it.end_offset?.saturating_sub(it.start_offset?).max(0));
+    TopicSummary {
+        name: topic.name.clone(),
+        id: id_text(topic.id),
+        internal: topic.internal,
+        partitions: partitions.len(),
+        replication_factor: topic.replication_factor(),
+        without_leader: partitions.iter().filter(|it| it.leader < 0).count(),
+        under_replicated: partitions.iter().filter(|it| it.in_sync.len() < it.replicas.len()).count(),
+        records: partitions.iter().try_fold(0_i64, |sum, it| Some(sum.saturating_add(records(it)?))),
+        bytes: partitions.iter().try_fold(0_u64, |sum, it| Some(sum.saturating_add(it.bytes?))),
+        tiered: None,
+    }
+}
+
+/// Kafka shows ids as unpadded base64url of their 16 bytes.
+pub fn id_text(id: uuid::Uuid) -> String {
+    use base64::Engine;
+    base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(id.as_bytes())
+}

@@ -1,0 +1,141 @@
+//! Times, durations and sizes as people type and read them.
+
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use jiff::{Span, SpanRelativeTo, Timestamp};
+
+const SECOND: i64 = 1000;
+const MINUTE: i64 = 60 * SECOND;
+const HOUR: i64 = 60 * MINUTE;
+const DAY: i64 = 24 * HOUR;
+
+/// Endings of the names of settings that are durations, and the milliseconds that their numbers count.
+const DURATIONS: &[(&str, i64)] = &[(".ms", 1), (".seconds", SECOND), (".minutes", MINUTE), (".hours", HOUR)];
+const SIZES: &str = ".bytes";
+
+/// Reads ms since 1970, a time such as `2026-01-31T12:00:00Z`, a day, or how long ago it was: `-5m`. UTC, where no zone is named.
+pub fn time(text: &str) -> Result<i64, String> {
+    time_at(text.trim(), Timestamp::now())
+}
+
+fn time_at(text: &str, now: Timestamp) -> Result<i64, String> {
+    if let Ok(ms) = text.parse::<i64>() {
+        let hint = format!("a time before 1970; for a time relative to now, add a unit: {text}m, {text}h or {text}d");
+        return if ms >= 0 { Ok(ms) } else { Err(hint) };
+    }
+    if text == "now" {
+        return Ok(now.as_millisecond());
+    }
+    let civil = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|zoned| zoned.timestamp());
+    if let Some(time) = text.parse::<Timestamp>().ok().or_else(civil) {
+        return Ok(time.as_millisecond());
+    }
+    match duration_ms(text) {
+        Some(ago) if ago < 0 => Ok(now.as_millisecond().saturating_add(ago).max(0)),
+        Some(_) => Err(format!("{text} is a duration; write -{text} for that long ago")),
+        None => {
+            Err("neither a time such as 2026-01-31T12:00:00Z, 2026-01-31 or -5m (five minutes ago), nor milliseconds \
+                     since 1970"
+                .to_owned())
+        }
+    }
+}
+
+/// Reads how long something is, such as `5m`, in milliseconds.
+pub fn length(text: &str) -> Result<i64, String> {
+    let ms = duration_ms(text.trim()).filter(|ms| *ms >= 0);
+    ms.ok_or_else(|| format!("{text:?} is not a duration such as 30s, 15m, 1h30m or 7d"))
+}
+
+/// Ms since 1970.
+pub fn now_ms() -> i64 {
+    Timestamp::now().as_millisecond()
+}
+
+/// `500ms`, `5m`, `1h30m`, `7d`, `-5m`: milliseconds.
+fn duration_ms(text: &str) -> Option<i64> {
+    let span: Span = text.parse().ok()?;
+    i64::try_from(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.as_millis()).ok()
+}
+
+/// `4096`, `64KiB`, `800KB`, `2GiB`; K, M, G and T alone are binary.
+pub fn bytes(text: &str) -> Result<u64, String> {
+    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let (number, unit) = text.split_at(digits);
+    let number: u64 = number.parse().map_err(|_| format!("'{text}' is not a size, e.g. 100, 16KiB, 800KB, 1GiB"))?;
+    let factor: u64 = match unit.trim() {
+        "" | "B" => 1,
+        "KB" | "kB" => 1_000,
+        "MB" => 1_000_000,
+        "GB" => 1_000_000_000,
+        "TB" => 1_000_000_000_000,
+        "K" | "k" | "KiB" => 1 << 10,
+        "M" | "m" | "MiB" => 1 << 20,
+        "G" | "g" | "GiB" => 1 << 30,
+        "T" | "t" | "TiB" => 1 << 40,
+        other => {
+            return Err(format!("unknown unit '{other}' in '{text}'; known: B, KB, MB, GB, TB, KiB, MiB, GiB, TiB"));
+        }
+    };
+    number.checked_mul(factor).ok_or_else(|| format!("'{text}' is too large"))
+}
+
+/// Reads `KEY=VALUE`; a duration or size with a unit becomes the number that Kafka has there: `retention.ms=7d`.
+pub fn setting(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or_else(|| format!("{text:?} is not KEY=VALUE"))?;
+    let (key, value) = (key.trim(), value.trim());
+    Ok((key.to_owned(), number(key, value).unwrap_or_else(|| value.to_owned())))
+}
+
+/// What a value with a unit is in numbers; the broker judges everything else.
+fn number(key: &str, value: &str) -> Option<String> {
+    if value.parse::<i64>().is_ok() {
+        return None;
+    }
+    if key.ends_with(SIZES) {
+        return bytes(value).ok().map(|bytes| bytes.to_string());
+    }
+    let (_, unit) = DURATIONS.iter().find(|(ending, _)| key.ends_with(ending))?;
+    duration_ms(value).filter(|ms| ms % unit == 0).map(|ms| (ms / unit).to_string())
+}
+
+/// A setting's number in words, where it has a unit and words say more: `7d`, `1GiB`.
+pub fn in_words(key: &str, value: &str) -> Option<String> {
+    let number: i64 = value.parse().ok().filter(|number| *number > 0 && *number < i64::MAX)?;
+    if key.ends_with(SIZES) {
+        let units = [(1_i64 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+        let (size, unit) = units.into_iter().find(|(size, _)| number >= *size)?;
+        let about = if number % size == 0 { "" } else { "about " };
+        return Some(format!("{about}{}{unit}", number / size));
+    }
+    let (_, unit) = DURATIONS.iter().find(|(ending, _)| key.ends_with(ending))?;
+    let words = duration(number.checked_mul(*unit)?);
+    (*unit == 1 && number >= SECOND || words.ends_with('d')).then_some(words)
+}
+
+/// A duration in its two largest units: `7d`, `1h 30m`, `2.5s`, `30ms`.
+pub fn duration(ms: i64) -> String {
+    match ms {
+        ..SECOND => format!("{ms}ms"),
+        SECOND..MINUTE if ms % SECOND >= 100 => format!("{}.{}s", ms / SECOND, ms % SECOND / 100),
+        _ => {
+            let units = [(DAY, "d"), (HOUR, "h"), (MINUTE, "m"), (SECOND, "s")];
+            let first = units.iter().position(|(size, _)| ms >= *size).unwrap_or(units.len() - 1);
+            let (size, unit) = units[first];
+            let rest = units.get(first + 1).map(|(size, unit)| (ms % units[first].0 / size, unit));
+            match rest {
+                Some((count, small)) if count > 0 => format!("{}{unit} {count}{small}", ms / size),
+                _ => format!("{}{unit}", ms / size),
+            }
+        }
+    }
+}
+
+/// A time as [`time`] reads it.
+pub fn time_text(ms: i64) -> String {
+    Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |time| time.to_string())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+mod tests;

@@ -1,0 +1,60 @@
+//! `jackdaw broker drain` and `jackdaw broker uncordon`.
+
+use jackdaw_client::Client;
+use jackdaw_terminal::output::{self, CliError};
+use jackdaw_terminal::report::Report;
+use serde_json::json;
+
+use super::plan::{self, Move};
+use super::state::{self, Layout};
+use super::{MovingArgs, approve, cordon, moves};
+
+/// Cordons a broker, and moves its replicas to brokers that are not cordoned.
+pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &mut Report) -> Result<(), CliError> {
+    let mut layout = state::to_plan(client).await?;
+    check_exists(&layout, id)?;
+    cordon::close(client, &mut layout).await;
+    let (planned, stuck) = plan::drain(&layout.nodes, &layout.parts, id);
+    if !stuck.is_empty() {
+        let some: Vec<String> = stuck.iter().take(5).map(|(topic, index)| format!("{topic}[{index}]")).collect();
+        return Err(CliError::Failed(format!(
+            "cannot move the replicas of broker {id}: {} partitions already have a replica on every other \
+             available, undrained broker ({}{}). Add a broker, run `jackdaw broker uncordon` for a drained one, \
+             or lower their replication factor with `jackdaw topic reassign`",
+            stuck.len(),
+            some.join(", "),
+            if stuck.len() > some.len() { ", …" } else { "" }
+        )));
+    }
+    let leaves = |m: &Move| m.from.contains(&id) && !m.to.contains(&id);
+    let in_flight = approve(&layout, &planned, &leaves, &format!("broker {id} has no replicas"), args, report)?;
+    if !args.dry_run {
+        match cordon::set(client, &layout, id, true).await {
+            Ok(()) => report
+                .say(format!("cordoned broker {id}: it gets no new replicas until `jackdaw broker uncordon {id}`"))?,
+            Err(error) => {
+                output::complain(&format!("cannot cordon broker {id}, so it may get replicas again: {error}"))
+            }
+        }
+    }
+    match in_flight {
+        Some(in_flight) => moves::carry_out(client, &planned, &in_flight, usize::from(args.at_once), report).await,
+        None => Ok(()),
+    }
+}
+
+/// Lets a drained broker take replicas again.
+pub(crate) async fn uncordon(client: &Client, id: i32, report: &mut Report) -> Result<(), CliError> {
+    let layout = state::layout(client).await?;
+    check_exists(&layout, id)?;
+    cordon::set(client, &layout, id, false).await?;
+    report.done(format!("uncordoned broker {id}"), json!({"broker": id, "result": "uncordoned"}))
+}
+
+fn check_exists(layout: &Layout, id: i32) -> Result<(), CliError> {
+    if layout.nodes.iter().any(|node| node.id == id) {
+        return Ok(());
+    }
+    let known = layout.nodes.iter().map(|node| node.id.to_string()).collect::<Vec<_>>().join(", ");
+    Err(CliError::Failed(format!("broker {id} does not exist; the brokers are {known}")))
+}

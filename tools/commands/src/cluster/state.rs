@@ -1,0 +1,111 @@
+//! What a cluster looks like: its brokers, its partitions with their sizes, and what is moving.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use jackdaw_admin::liveness;
+use jackdaw_admin::members::{Broker, Members, members, reassignments};
+use jackdaw_client::{Client, ClientError, Topic};
+use jackdaw_protocol::messages::{BrokerId, DescribeLogDirsRequest, ListPartitionReassignmentsResponse};
+use jackdaw_terminal::output;
+
+use super::plan::{Move, Node, Part};
+
+/// Brokers and partitions, as plans need them.
+pub(crate) struct Layout {
+    pub(crate) members: Members,
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) parts: Vec<Part>,
+    pub(crate) topics: BTreeMap<String, Topic>,
+    /// Brokers that are not fenced and do not answer all the same, and why.
+    pub(crate) silent: BTreeMap<i32, ClientError>,
+    /// What is under way already; in `parts` it has arrived. Filled by [`to_plan`].
+    pub(crate) moving: Vec<Move>,
+}
+
+/// Asks who holds what. Of a broker that does not say what it holds, the sizes come from the other replicas.
+pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
+    let members = members(client).await?;
+    let topics = client.topics().await?;
+    let silent = liveness::silent(client, &members.active()).await;
+    let sizes = sizes(client, &members, &silent).await?;
+    let is_open = |broker: &Broker| !broker.fenced && !silent.contains_key(&broker.id);
+    let node = |broker: &Broker| Node { id: broker.id, rack: broker.rack.clone(), open: is_open(broker) };
+    let nodes = members.brokers.iter().map(node).collect();
+    let mut parts = Vec::new();
+    for topic in topics.values() {
+        let name: Arc<str> = topic.name.as_str().into();
+        for (&index, partition) in &topic.partitions {
+            let of = |replica: &i32| sizes.get(&(*replica, topic.name.clone(), index)).copied();
+            let bytes = partition.replicas.iter().filter_map(of).max();
+            parts.push(Part { topic: name.clone(), index, replicas: partition.replicas.clone(), bytes });
+        }
+    }
+    Ok(Layout { members, nodes, parts, topics, silent, moving: Vec::new() })
+}
+
+/// The same to make a plan with: a moving replica counts as arrived, and a broker that does not answer gets nothing.
+pub(crate) async fn to_plan(client: &Client) -> Result<Layout, ClientError> {
+    let mut layout = layout(client).await?;
+    for (id, error) in &layout.silent {
+        output::complain(&format!("broker {id} is not responding and gets no new replicas: {error}"));
+    }
+    let ongoing = liveness::of_controller(layout.silent.is_empty(), || reassignments(client)).await?;
+    layout.moving = arrive(&mut layout.parts, &ongoing);
+    Ok(layout)
+}
+
+/// Gives the partitions that are moving the replicas that they will have: until then they have the old ones too, and a plan
+/// that began with all of them would keep all of them. Returns the moves.
+fn arrive(parts: &mut [Part], ongoing: &ListPartitionReassignmentsResponse) -> Vec<Move> {
+    let mut places: HashMap<(&str, i32), _> = HashMap::new();
+    for topic in &ongoing.topics {
+        places
+            .extend(topic.partitions.iter().map(|partition| ((&*topic.name.0, partition.partition_index), partition)));
+    }
+    let arrived = parts.iter_mut().filter_map(|part| {
+        let partition = places.get(&(&*part.topic, part.index))?;
+        let without = |leaving: &[BrokerId]| -> Vec<i32> {
+            partition.replicas.iter().filter(|id| !leaving.contains(id)).map(|id| id.0).collect()
+        };
+        let (from, to) = (without(&partition.adding_replicas), without(&partition.removing_replicas));
+        part.replicas.clone_from(&to);
+        let bytes = part.bytes_to_copy(partition.adding_replicas.len() as u64);
+        Some(Move { topic: part.topic.clone(), index: part.index, from, to, bytes })
+    });
+    arrived.collect()
+}
+
+/// Bytes of a partition on a broker.
+pub(crate) type Sizes = HashMap<(i32, String, i32), u64>;
+
+/// What each broker holds that is there and not silent.
+pub(crate) async fn sizes(
+    client: &Client,
+    members: &Members,
+    silent: &BTreeMap<i32, ClientError>,
+) -> Result<Sizes, ClientError> {
+    let mut sizes = Sizes::new();
+    for broker in members.brokers.iter().filter(|broker| !broker.fenced && !silent.contains_key(&broker.id)) {
+        let request = DescribeLogDirsRequest::default().with_topics(None);
+        let answer = match client.broker(broker.id).await {
+            Ok(connection) => connection.send(&request).await,
+            Err(error) => Err(error),
+        };
+        let answer = match answer {
+            // It died just now.
+            Err(error) if error.is_retriable() => continue,
+            answer => answer?,
+        };
+        for topic in answer.results.iter().flat_map(|result| &result.topics) {
+            for partition in topic.partitions.iter().filter(|partition| !partition.is_future_key) {
+                let Ok(bytes) = u64::try_from(partition.partition_size) else { continue };
+                sizes.insert((broker.id, topic.name.to_string(), partition.partition_index), bytes);
+            }
+        }
+    }
+    Ok(sizes)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,195 @@
+//! `jackdaw topic reassign` and `jackdaw topic elect`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clap::{ArgGroup, Args};
+use jackdaw_admin::elections::{self, Overview, Status};
+use jackdaw_client::{Client, Topic, pattern};
+use jackdaw_terminal::output::{self, CliError};
+use jackdaw_terminal::report::Report;
+use serde_json::json;
+
+use super::moves::Election;
+use super::plan::{self, Move, Part};
+use super::{MovingArgs, cordon, follow, moves, state};
+
+/// The table of logs lists this many partitions.
+const LISTED: usize = 20;
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("what").required(true).args(["replicas", "replication_factor", "cancel"])))]
+pub(crate) struct ReassignArgs {
+    /// A topic name or pattern; patterns never match internal topics
+    #[arg(value_name = "TOPIC")]
+    name: String,
+    /// Only these partitions; may be repeated
+    #[arg(short, long = "partition", value_name = "N")]
+    partitions: Vec<i32>,
+    /// The replica assignment for each partition, with the preferred leader first
+    #[arg(long, value_name = "NODE,NODE", value_delimiter = ',')]
+    replicas: Vec<i32>,
+    /// New replication factor; brokers are chosen by their load
+    #[arg(short, long, value_parser = clap::value_parser!(u16).range(1..))]
+    replication_factor: Option<u16>,
+    /// Cancel the reassignments in progress
+    #[arg(long)]
+    cancel: bool,
+    #[command(flatten)]
+    moving: MovingArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ElectArgs {
+    /// Topic names or patterns [default: all]
+    #[arg(value_name = "TOPIC")]
+    names: Vec<String>,
+    /// Only these partitions; may be repeated
+    #[arg(short, long = "partition", value_name = "N", requires = "names")]
+    partitions: Vec<i32>,
+    /// Unclean leader election: for partitions without a leader, elect the live replica with the best log, even if it is
+    /// not in the ISR, without waiting for absent replicas. Records that it lacks are lost
+    #[arg(long)]
+    unclean: bool,
+    /// Elect this broker's replica instead of the one with the best log
+    #[arg(long, value_name = "NODE", requires_all = ["unclean", "names"])]
+    replica: Option<i32>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// Only show what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// The topics that these names and patterns select. Each must select one at least.
+fn choose<'a>(names: &'a [String], known: &'a BTreeMap<String, Topic>) -> Result<BTreeSet<&'a str>, CliError> {
+    let (chosen, missing) = pattern::choose(names, known);
+    let Some(name) = missing.first() else { return Ok(chosen.into_iter().collect()) };
+    let reason = if pattern::is_pattern(name) { "no topic matches" } else { "it does not exist" };
+    Err(CliError::Failed(format!("topic {name}: {reason}; `jackdaw topic list` shows the existing topics")))
+}
+
+pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut Report) -> Result<(), CliError> {
+    let mut layout = state::to_plan(client).await?;
+    if args.replication_factor.is_some() {
+        cordon::close(client, &mut layout).await;
+    }
+    let chosen = choose(std::slice::from_ref(&args.name), &layout.topics)?;
+    for topic in layout.topics.values().filter(|topic| chosen.contains(&*topic.name)) {
+        topic.select(&args.partitions).map_err(CliError::Failed)?;
+    }
+    let wanted = |topic: &str, index: i32| {
+        chosen.contains(topic) && (args.partitions.is_empty() || args.partitions.contains(&index))
+    };
+    if args.cancel {
+        return super::cancel(client, &args.moving, Some((&args.name, &wanted)), report).await;
+    }
+    let moves = match args.replication_factor {
+        Some(factor) => {
+            let moves =
+                plan::resize(&layout.nodes, &layout.parts, &|topic| chosen.contains(topic), usize::from(factor));
+            let mut moves = moves.ok_or_else(|| {
+                let open = layout.nodes.iter().filter(|node| node.open).count();
+                CliError::Failed(format!(
+                    "replication factor {factor} exceeds the number of active, undrained brokers ({open})"
+                ))
+            })?;
+            moves.retain(|m| wanted(&m.topic, m.index));
+            moves
+        }
+        None => {
+            let own = layout.parts.iter().filter(|part| wanted(&part.topic, part.index));
+            own.filter_map(|part| to_replicas(part, &args.replicas)).collect()
+        }
+    };
+    let concerns = |m: &Move| wanted(&m.topic, m.index);
+    follow(client, &layout, &moves, &concerns, "the assignment is unchanged: nothing to reassign", &args.moving, report)
+        .await
+}
+
+fn to_replicas(part: &Part, replicas: &[i32]) -> Option<Move> {
+    let new = replicas.iter().filter(|id| !part.replicas.contains(id)).count() as u64;
+    (part.replicas != replicas).then(|| Move {
+        topic: part.topic.clone(),
+        index: part.index,
+        from: part.replicas.clone(),
+        to: replicas.to_vec(),
+        bytes: part.bytes_to_copy(new),
+    })
+}
+
+pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report) -> Result<(), CliError> {
+    let topics = client.topics().await?;
+    let chosen = choose(&args.names, &topics)?;
+    let named = topics.values().filter(|topic| args.names.is_empty() || chosen.contains(&*topic.name));
+    let due: Vec<(String, i32)> = named
+        .flat_map(|topic| topic.partitions.iter().map(move |(index, partition)| (topic, *index, partition)))
+        .filter(|(_, index, _)| args.partitions.is_empty() || args.partitions.contains(index))
+        .filter(|(_, _, partition)| match args.unclean {
+            true => partition.leader < 0,
+            false => partition.replicas.first() != Some(&partition.leader),
+        })
+        .map(|(topic, index, _)| (topic.name.clone(), index))
+        .collect();
+    if due.is_empty() {
+        let why = if args.unclean {
+            "every partition has a leader"
+        } else {
+            "every partition is led by its preferred leader"
+        };
+        return report.say(format!("{why}: there is nothing to elect"));
+    }
+    let entry = |(topic, index): &(String, i32), result| json!({"topic": topic, "partition": index, "result": result});
+    // Listing the logs needs another permission than electing, so the election does not depend on it.
+    let overview = match args.unclean {
+        true => elections::with_reassignments(client, Some(&due)).await.ok().and_then(|(_, overview)| overview),
+        false => None,
+    };
+    if let Some(overview) = &overview {
+        show_logs(overview, due.len(), args.replica, report)?;
+    }
+    if args.dry_run {
+        let listed = overview.iter().flat_map(|overview| &overview.listed);
+        let listed: BTreeMap<_, _> = listed.map(|it| ((it.topic.clone(), it.partition), it)).collect();
+        for partition in &due {
+            let mut entry = entry(partition, "would elect");
+            if let Some(status) = listed.get(partition) {
+                entry["replicas"] = json!(status.replicas);
+                entry["best"] = json!(status.best);
+            }
+            report.entry(entry)?;
+        }
+        return report.say(format!("would elect leaders of {} partitions", due.len()));
+    }
+    let question = format!(
+        "Run an unclean leader election for {} partitions? Records that the new leaders lack are lost [y/N] ",
+        due.len()
+    );
+    if args.unclean && !args.yes && !output::confirmed(&question)? {
+        return Err(CliError::Failed("nothing was changed".to_owned()));
+    }
+    let election =
+        if args.unclean { args.replica.map_or(Election::Unclean, Election::Replica) } else { Election::Preferred };
+    let changed = moves::elect(client, election, Some(&due), report.tally()).await?;
+    changed.iter().try_for_each(|partition| report.entry(entry(partition, "elected")))?;
+    report.say(format!("elected leaders of {} of {} partitions", changed.len(), due.len()))
+}
+
+/// Shows the log of each replica, and which of them an unclean election of `count` partitions would choose.
+fn show_logs(overview: &Overview, count: usize, named: Option<i32>, report: &Report) -> Result<(), CliError> {
+    let mut rows = Vec::new();
+    for Status { topic, partition, replicas, best, .. } in overview.listed.iter().take(LISTED) {
+        for replica in replicas {
+            let leader = if named.or(*best) == Some(replica.broker) { "yes" } else { "no" };
+            let row = [topic, &partition.to_string(), &replica.broker.to_string(), leader, &replica.description];
+            rows.push(row.map(str::to_owned).to_vec());
+        }
+    }
+    report.table(&["TOPIC", "PARTITION", "REPLICA", "ELECT", "LOG"], &rows)?;
+    if count > LISTED {
+        report.say(format!("and {} more partitions", count - LISTED))?;
+    }
+    elections::describe_wait(overview).map_or(Ok(()), |wait| {
+        report.say(format!("warning: {wait}. Electing now loses the records that only those brokers have."))
+    })
+}

@@ -1,0 +1,83 @@
+//! `jackdaw config set` and `jackdaw config unset`.
+
+use clap::Args;
+use jackdaw_client::{Client, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, human, resource_name};
+use jackdaw_terminal::output::CliError;
+use jackdaw_terminal::report::Report;
+use jackdaw_terminal::secrets;
+use serde_json::json;
+
+#[derive(Debug, Args)]
+pub(super) struct SetArgs {
+    /// Configs and their values, such as share.record.lock.duration.ms=45s
+    #[arg(required = true, value_name = "KEY=VALUE", value_parser = human::setting)]
+    configs: Vec<(String, String)>,
+    #[command(flatten)]
+    resource: Resource,
+    /// Only validate the request
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct UnsetArgs {
+    /// Config names
+    #[arg(required = true, value_name = "KEY")]
+    keys: Vec<String>,
+    #[command(flatten)]
+    resource: Resource,
+    /// Only validate the request
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// The resource whose configs are changed.
+#[derive(Debug, Args)]
+#[group(required = true, multiple = false)]
+struct Resource {
+    /// Change the configs of this topic
+    #[arg(short, long)]
+    topic: Option<String>,
+    /// Change the configs of this group, which need not exist yet
+    #[arg(short, long)]
+    group: Option<String>,
+    /// Change the dynamic configs of the broker with this node.id
+    #[arg(long, value_name = "NODE")]
+    broker: Option<i32>,
+    /// Change the dynamic configs of all brokers
+    #[arg(long)]
+    all_brokers: bool,
+}
+
+impl Resource {
+    fn kind_and_name(&self) -> (i8, String) {
+        match (&self.topic, &self.group) {
+            (Some(topic), _) => (RESOURCE_TOPIC, topic.clone()),
+            (_, Some(group)) => (RESOURCE_GROUP, group.clone()),
+            _ => (RESOURCE_BROKER, self.broker.map(|node| node.to_string()).unwrap_or_default()),
+        }
+    }
+}
+
+pub(super) async fn set(client: &Client, args: &SetArgs, report: &mut Report) -> Result<(), CliError> {
+    let (kind, name) = args.resource.kind_and_name();
+    client.alter_configs((kind, &name), &args.configs, &[], args.dry_run).await?;
+    let (of, result) = (resource_name(kind, &name), if args.dry_run { "would set" } else { "set" });
+    for (key, value) in &args.configs {
+        let value = if secrets::is_secret(key) { "(hidden)" } else { value.as_str() };
+        let entry = json!({"of": of, "key": key, "value": value, "result": result});
+        report.done(format!("{result} {key}={value} on {of}"), entry)?;
+    }
+    Ok(())
+}
+
+pub(super) async fn unset(client: &Client, args: &UnsetArgs, report: &mut Report) -> Result<(), CliError> {
+    let (kind, name) = args.resource.kind_and_name();
+    client.alter_configs((kind, &name), &[], &args.keys, args.dry_run).await?;
+    let (of, result) = (resource_name(kind, &name), if args.dry_run { "would unset" } else { "unset" });
+    for key in &args.keys {
+        report
+            .done(format!("{result} {key} on {of}"), json!({"of": of, "key": key, "value": null, "result": result}))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,59 @@
+//! `jackdaw group list`: the groups with their states and lag.
+
+use jackdaw_admin::groups::find::GroupType;
+use jackdaw_admin::groups::lag::{GroupLag, PartitionLag};
+use jackdaw_admin::groups::{self, GroupList, ListedGroup};
+use jackdaw_client::Client;
+use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
+use serde::Serialize;
+
+#[derive(Serialize)]
+struct Entry<'a> {
+    #[serde(flatten)]
+    group: &'a ListedGroup,
+    /// The total, if the lag of every partition is known.
+    lag: Option<i64>,
+    /// The total if partitions without a committed offset are read from the beginning.
+    max_lag: Option<i64>,
+}
+
+impl<'a> Entry<'a> {
+    fn new(group: &'a ListedGroup, lag: Option<&GroupLag>) -> Entry<'a> {
+        Entry { group, lag: total(lag, |it| it.lag), max_lag: total(lag, |it| it.max_lag) }
+    }
+
+    fn row(&self) -> Vec<String> {
+        let ListedGroup { group, state, kind, protocol_type, coordinator } = self.group;
+        let lag = self.lag.map(|lag| lag.to_string()).or(self.max_lag.map(|bound| format!("<={bound}")));
+        vec![
+            group.clone(),
+            state.clone(),
+            kind.clone(),
+            protocol_type.clone(),
+            coordinator.to_string(),
+            lag.unwrap_or_default(),
+        ]
+    }
+}
+
+fn total(group: Option<&GroupLag>, value: fn(&PartitionLag) -> Option<i64>) -> Option<i64> {
+    let partitions = &group.filter(|group| !group.offsets.is_empty())?.offsets;
+    partitions.iter().try_fold(0, |sum: i64, partition| Some(sum.saturating_add(value(partition)?)))
+}
+
+pub(super) async fn list(client: &Client, types: &[GroupType], output: OutputArgs) -> Result<(), CliError> {
+    let GroupList { groups: mut listed, unknown } = groups::list(client).await?;
+    listed.retain(|group| types.is_empty() || types.iter().any(|&wanted| group.has_type(wanted)));
+    let mut tally = Tally::default();
+    unknown.iter().for_each(|unknown| tally.failed(&unknown.reason));
+    // An unknown lag does not fail the command: the list is complete without it.
+    let lags = groups::with_lag(client, &listed).await;
+    let entries: Vec<Entry<'_>> = listed.iter().map(|group| Entry::new(group, lags.get(&group.group))).collect();
+    if output.is_json() {
+        output::json(&entries)?;
+    } else {
+        let rows: Vec<Vec<String>> = entries.iter().map(Entry::row).collect();
+        output::table(&["GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "COORDINATOR", "LAG"], &rows)?;
+    }
+    tally.finish()
+}

@@ -1,0 +1,338 @@
+//! The commands that change a mirror. Each shows its effect, asks for confirmation, applies it, and waits for the result.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jackdaw_admin::mirrors::change::{self, Action, Change, Effect, Settings, TopicEffect};
+use jackdaw_admin::mirrors::{Mirror, MirrorTopic};
+use jackdaw_client::{Client, escape, human, pattern};
+use jackdaw_protocol::mirror_state::{Cause, MirrorState};
+use jackdaw_terminal::output::{self, CliError, Confirmation};
+use jackdaw_terminal::report::Report;
+use serde::Serialize;
+use tokio::time::Instant;
+
+use super::{TopicsArgs, cell, counted, find, seconds_cell, select};
+
+/// For how long the source must have received nothing before a promotion. A mirror that keeps up has no lag between two
+/// records of a running producer, so the lag alone does not show that the producers have stopped.
+const QUIET_TIME: Duration = Duration::from_millis(400);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How many topics with an error are printed.
+const MAX_ERRORS: usize = 20;
+
+/// A change as the command line gives it.
+pub(super) struct Order<'a> {
+    /// Its topics may still be patterns.
+    change: Change<'a>,
+    confirmation: Confirmation,
+    /// The limit of each wait.
+    timeout: Duration,
+}
+
+impl<'a> Order<'a> {
+    pub(super) fn new(action: Action, mirror: &'a str, settings: Settings, confirmation: Confirmation) -> Order<'a> {
+        Order { change: Change { mirror, action, topics: Vec::new(), settings }, confirmation, timeout: Duration::ZERO }
+    }
+
+    pub(super) fn for_topics(action: Action, target: &'a TopicsArgs, timeout_ms: i64) -> Order<'a> {
+        let (mirror, topics) = (target.selection.name.as_str(), target.selection.topics.clone());
+        let change = Change { mirror, action, topics, settings: Settings::default() };
+        Order { change, confirmation: target.confirmation, timeout: Duration::from_millis(timeout_ms.unsigned_abs()) }
+    }
+
+    /// Whether to ask first. Only a change that can be undone needs no `--yes` in a script.
+    fn needs_confirmation(&self) -> bool {
+        let is_reversible = match self.change.action {
+            Action::Create | Action::Alter | Action::Pause | Action::Resume => !self.change.settings.failback,
+            Action::Delete | Action::Promote | Action::Failover | Action::Rewind => false,
+        };
+        !self.confirmation.yes && (!is_reversible || output::is_interactive())
+    }
+
+    /// The mirror's topics that the change is for.
+    fn topics<'m>(&self, mirror: &'m Mirror) -> Vec<&'m MirrorTopic> {
+        match self.change.topics.is_empty() {
+            true => mirror.topics.iter().collect(),
+            false => self.change.topics.iter().filter_map(|name| mirror.topic(name)).collect(),
+        }
+    }
+}
+
+/// The JSON entry of a change.
+#[derive(Serialize)]
+struct Entry<'a> {
+    mirror: &'a str,
+    result: &'a str,
+    source_cluster_id: &'a str,
+    topics: Vec<TopicEntry<'a>>,
+}
+
+#[derive(Serialize)]
+struct TopicEntry<'a> {
+    #[serde(flatten)]
+    effect: &'a TopicEffect,
+    /// Before the change, as of the last contact with the source.
+    lag: Option<i64>,
+}
+
+pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Report) -> Result<(), CliError> {
+    let (name, action) = (order.change.mirror, order.change.action);
+    let mut mirror = if action == Action::Create { Mirror::default() } else { find(client, name).await? };
+    if !order.change.topics.is_empty() {
+        order.change.topics = select(&mirror, &order.change.topics)?.iter().map(|topic| topic.name.clone()).collect();
+    }
+    if action == Action::Rewind {
+        // A new leader finds a divergence with its first fetch, as after `create --failback`.
+        mirror = wait(client, &order, |topic| !topic.is(MirrorState::Mirroring) || is_following(topic)).await?;
+    }
+
+    let is_previewed = order.confirmation.dry_run || order.needs_confirmation();
+    if is_previewed {
+        let effect = send(client, &order, &mut mirror, true).await?;
+        show(action, &effect, &mirror, report)?;
+        if order.confirmation.dry_run || is_idle_rewind(action, &effect) {
+            topic_errors(&effect).into_iter().for_each(|error| report.failed(&error));
+            return conclude(&order, &effect, &mirror, report);
+        }
+        topic_errors(&effect).iter().for_each(|error| output::complain(&output::visible(error)));
+        order.confirmation.require(&question(&order.change, &effect))?;
+        if action == Action::Rewind {
+            // Another topic may have failed meanwhile, and its records were not in the question.
+            order.change.topics = effect.changed().map(|topic| topic.name.clone()).collect();
+        }
+    }
+
+    let mut effect = send(client, &order, &mut mirror, false).await?;
+    topic_errors(&effect).into_iter().for_each(|error| report.failed(&error));
+    let completed = complete(client, &order, &mut effect, report).await;
+    if !is_previewed {
+        show(action, &effect, &mirror, report)?;
+    }
+    completed?;
+    conclude(&order, &effect, &mirror, report)
+}
+
+fn is_idle_rewind(action: Action, effect: &Effect) -> bool {
+    action == Action::Rewind && effect.topics.is_empty()
+}
+
+/// Whether every partition has fetched from the source without a problem.
+fn is_following(topic: &MirrorTopic) -> bool {
+    topic.progress.lag.is_some() && topic.partitions.iter().all(|it| it.error.is_none())
+}
+
+/// Polls the mirror until the order's topics fulfil a condition, or the time is up.
+async fn wait(client: &Client, order: &Order<'_>, is_done: fn(&MirrorTopic) -> bool) -> Result<Mirror, CliError> {
+    let deadline = Instant::now() + order.timeout;
+    loop {
+        let mirror = find(client, order.change.mirror).await?;
+        if order.topics(&mirror).into_iter().all(is_done) || Instant::now() >= deadline {
+            return Ok(mirror);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Sends the change, and fails if it is rejected.
+async fn send(
+    client: &Client,
+    order: &Order<'_>,
+    mirror: &mut Mirror,
+    validate_only: bool,
+) -> Result<Effect, CliError> {
+    let effect = match order.change.action {
+        Action::Promote => promote(client, order, mirror, validate_only).await?,
+        _ => change::send(client, &order.change, validate_only).await?,
+    };
+    let Some(rejection) = effect.rejection.clone() else { return Ok(effect) };
+    topic_errors(&effect).iter().for_each(|error| output::complain(&output::visible(error)));
+    Err(rejection.into())
+}
+
+/// Sends a promotion once the source is quiet, and retries while something is left to copy. Keeps `mirror` up to date.
+async fn promote(
+    client: &Client,
+    order: &Order<'_>,
+    mirror: &mut Mirror,
+    validate_only: bool,
+) -> Result<Effect, CliError> {
+    let (deadline, mut is_announced) = (Instant::now() + order.timeout, false);
+    *mirror = find(client, order.change.mirror).await?;
+    loop {
+        tokio::time::sleep(QUIET_TIME).await;
+        let earlier = std::mem::replace(mirror, find(client, order.change.mirror).await?);
+        let growing = growing(&earlier, &order.topics(mirror));
+        let is_late = Instant::now() >= deadline;
+        let obstacle = if growing.is_empty() {
+            let effect = change::send(client, &order.change, validate_only).await?;
+            if !effect.is_retriable() || is_late {
+                return Ok(effect);
+            }
+            topic_errors(&effect).into_iter().next().unwrap_or_else(|| "the mirror has not caught up".to_owned())
+        } else {
+            let obstacle = format!("the source still receives records in {}", pattern::some(&growing));
+            if is_late {
+                return Err(CliError::Failed(format!("{obstacle}: stop its producers first; nothing was promoted")));
+            }
+            obstacle
+        };
+        if !std::mem::replace(&mut is_announced, true) {
+            let limit = human::duration(order.timeout.as_millis() as i64);
+            output::complain(&output::visible(&format!("waiting for up to {limit}: {obstacle}")));
+        }
+    }
+}
+
+/// The topics whose end at the source has advanced since `earlier`.
+fn growing<'a>(earlier: &Mirror, topics: &[&'a MirrorTopic]) -> Vec<&'a str> {
+    let has_grown = |topic: &MirrorTopic| {
+        let before = earlier.topic(&topic.name).into_iter().flat_map(|topic| &topic.partitions);
+        let before: BTreeMap<i32, i64> = before.filter_map(|it| Some((it.partition, it.source_end_offset?))).collect();
+        topic.partitions.iter().any(|it| before.get(&it.partition).is_some_and(|end| it.source_end_offset > Some(*end)))
+    };
+    topics.iter().copied().filter(|topic| has_grown(topic)).map(|topic| topic.name.as_str()).collect()
+}
+
+/// Waits until the leaders have stopped or rewound the topics, and puts the resulting states into `effect`.
+async fn complete(
+    client: &Client,
+    order: &Order<'_>,
+    effect: &mut Effect,
+    report: &mut Report,
+) -> Result<(), CliError> {
+    let is_done: fn(&MirrorTopic) -> bool = match order.change.action {
+        Action::Promote | Action::Failover => |topic| topic.is(MirrorState::Stopped),
+        Action::Rewind => |topic| !topic.is(MirrorState::Rewinding),
+        _ => return Ok(()),
+    };
+    let mirror = wait(client, order, is_done).await?;
+    let mut pending = Vec::new();
+    for changed in effect.topics.iter_mut().filter(|topic| topic.error.is_none()) {
+        let Some(topic) = mirror.topic(&changed.name) else { continue };
+        changed.state = Some(topic.state.clone());
+        if !is_done(topic) {
+            pending.push(topic.name.as_str());
+        } else if let Some(reason) = topic.reason.as_ref().filter(|_| topic.cause.is_some()) {
+            report.failed(&format!("topic {}: {reason}", topic.name));
+        }
+    }
+    if pending.is_empty() {
+        return Ok(());
+    }
+    Err(CliError::Failed(format!(
+        "the {} is not complete for {}; it continues in the cluster once each partition has a leader and enough in-sync \
+         replicas: see `jackdaw mirror describe {}`",
+        order.change.action.name(),
+        pattern::some(&pending),
+        escape::last_argument(&mirror.name)
+    )))
+}
+
+/// A line for each of the first topics that the change leaves out.
+fn topic_errors(effect: &Effect) -> Vec<String> {
+    let line = |topic: &TopicEffect| Some(format!("topic {}: {}", topic.name, topic.error.as_ref()?));
+    let mut lines: Vec<String> = effect.topics.iter().filter_map(line).collect();
+    if let Some(more) = lines.len().checked_sub(MAX_ERRORS).filter(|more| *more > 0) {
+        lines.truncate(MAX_ERRORS);
+        lines.push(format!("and {}", counted(more, "more topic")));
+    }
+    lines
+}
+
+/// Prints the warnings and the affected topics, with what a failover or a rewind loses. `mirror` is the state before.
+fn show(action: Action, effect: &Effect, mirror: &Mirror, report: &Report) -> Result<(), CliError> {
+    let mut headings = vec!["TOPIC", "PARTITIONS", "STATE", "NEW-STATE"];
+    match action {
+        Action::Failover => headings.extend(["OFFSETS-NOT-COPIED", "LAST-CONTACT-SECONDS"]),
+        Action::Rewind => headings.push("OFFSETS-DELETED"),
+        _ => {}
+    }
+    let row = |it: &TopicEffect| {
+        let state = |state: &Option<String>| state.clone().unwrap_or_default();
+        let mut row = vec![it.name.clone(), it.partitions.to_string(), state(&it.previous_state), state(&it.state)];
+        match (action, mirror.topic(&it.name)) {
+            (Action::Failover, Some(topic)) => {
+                row.extend([cell(topic.progress.lag), seconds_cell(topic.progress.last_contact_seconds)]);
+            }
+            (Action::Rewind, Some(topic)) => row.push(deleted_by_rewind(topic)),
+            _ => {}
+        }
+        row
+    };
+    let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (warning, topic) in effect.topics.iter().filter_map(|it| Some((it.warning.as_deref()?, it.name.as_str()))) {
+        warned.entry(warning).or_default().push(topic);
+    }
+    for (warning, topics) in warned {
+        output::complain(&output::visible(&format!("{}: {warning}", pattern::some(&topics))));
+    }
+    if matches!(action, Action::Promote | Action::Failover) && !mirror.skipped_groups.is_empty() {
+        let groups: Vec<&str> = mirror.skipped_groups.keys().map(String::as_str).collect();
+        let (groups, name) = (pattern::some(&groups), &mirror.name);
+        let warning =
+            format!("the offsets of these groups are not copied: {groups}; see `jackdaw mirror describe {name}`");
+        output::complain(&output::visible(&warning));
+    }
+    let rows: Vec<Vec<String>> = effect.changed().map(row).collect();
+    if rows.is_empty() { Ok(()) } else { report.table(&headings, &rows) }
+}
+
+/// A topic fails with the first partition that diverges, so the others may diverge without having reported it.
+fn deleted_by_rewind(topic: &MirrorTopic) -> String {
+    match topic.cause.as_deref() {
+        None => return String::new(),
+        Some(cause) if cause != Cause::Diverged.name() => return "all".to_owned(),
+        Some(_) => {}
+    }
+    let known = topic.partitions.iter().filter_map(|it| Some((it.end_offset? - it.diverged_at?).max(0)));
+    let known: Vec<i64> = known.collect();
+    let sum = known.iter().copied().fold(0, i64::saturating_add);
+    if known.len() < topic.partition_count { format!("{sum}+") } else { sum.to_string() }
+}
+
+fn question(change: &Change<'_>, effect: &Effect) -> String {
+    let (name, topics) = (change.mirror, counted(effect.changed().count(), "topic"));
+    match change.action {
+        Action::Create if change.settings.failback => format!("Create mirror {name}, and make {topics} read-only?"),
+        Action::Create => format!("Create mirror {name} with {topics}?"),
+        Action::Alter => format!("Alter mirror {name}?"),
+        Action::Delete => format!("Delete mirror {name} and its credentials?"),
+        Action::Pause => format!("Pause {topics} of mirror {name}?"),
+        Action::Resume => format!("Resume {topics} of mirror {name}?"),
+        Action::Promote => format!("Stop copying {topics} of mirror {name}, and accept writes here?"),
+        Action::Failover => format!("Accept writes to {topics} of mirror {name}, without what is not copied yet?"),
+        Action::Rewind => format!("Delete the records of {topics} that the source of mirror {name} does not have?"),
+    }
+}
+
+/// Prints the last line, or the JSON entry.
+fn conclude(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &mut Report) -> Result<(), CliError> {
+    let (name, action) = (order.change.mirror, order.change.action);
+    if is_idle_rewind(action, effect) {
+        return report.say(format!("mirror {name} has nothing to rewind"));
+    }
+    let (verb, past) = match action {
+        Action::Create => ("create", "created"),
+        Action::Alter => ("alter", "altered"),
+        Action::Delete => ("delete", "deleted"),
+        Action::Pause => ("pause", "paused"),
+        Action::Resume => ("resume", "resumed"),
+        Action::Promote => ("promote", "promoted"),
+        Action::Failover => ("fail over", "failed over"),
+        Action::Rewind => ("rewind", "rewound"),
+    };
+    let result = if order.confirmation.dry_run { format!("would {verb}") } else { past.to_owned() };
+    let count = effect.changed().count();
+    let line = match action {
+        Action::Create if effect.topics.is_empty() => format!("{result} mirror {name}; no source topic matches yet"),
+        Action::Create => format!("{result} mirror {name} with {}", counted(count, "topic")),
+        Action::Alter | Action::Delete => format!("{result} mirror {name}"),
+        _ => format!("{result} {} of mirror {name}", counted(count, "topic")),
+    };
+    let lag = |topic: &str| mirror.topic(topic)?.progress.lag;
+    let topics = effect.topics.iter().map(|effect| TopicEntry { effect, lag: lag(&effect.name) }).collect();
+    let source_cluster_id =
+        if action == Action::Create { &effect.source_cluster_id } else { &mirror.source_cluster_id };
+    report.done(line, Entry { mirror: name, result: &result, source_cluster_id, topics })
+}

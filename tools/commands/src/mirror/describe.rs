@@ -1,0 +1,131 @@
+//! `jackdaw mirror list` and `jackdaw mirror describe`.
+
+use indicatif::HumanBytes;
+use jackdaw_admin::mirrors::{self, Mirror, MirrorTopic, Progress};
+use jackdaw_admin::survey::Unknown;
+use jackdaw_client::Client;
+use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
+
+use super::{Selection, cell, missing, seconds_cell, select};
+
+/// How many skipped topics or groups are printed without `--json`.
+const MAX_SKIPPED: usize = 20;
+const PROGRESS: [&str; 3] = ["LAG", "LAG-SECONDS", "LAST-CONTACT-SECONDS"];
+
+pub(super) async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
+    let found = mirrors::describe(client, &[]).await?;
+    if output.is_json() {
+        output::json(&found.mirrors)?;
+    } else {
+        let row = |it: &Mirror| {
+            let cells = vec![it.name.clone(), it.state.clone(), it.bootstrap_servers.join(",")];
+            [with_progress(cells, it.progress), vec![it.topic_states()]].concat()
+        };
+        let headings = [&["MIRROR", "STATE", "SOURCE"][..], &PROGRESS, &["TOPICS"]].concat();
+        output::table(&headings, &found.mirrors.iter().map(row).collect::<Vec<_>>())?;
+    }
+    report_unknown(&found.unknown)
+}
+
+pub(super) async fn describe(
+    client: &Client,
+    selection: &Selection,
+    by_partition: bool,
+    output: OutputArgs,
+) -> Result<(), CliError> {
+    let mut found = mirrors::describe(client, &[&selection.name]).await?;
+    let mut mirror = found.mirrors.pop().ok_or_else(|| missing(&selection.name))?;
+    mirror.topics = select(&mirror, &selection.topics)?.into_iter().cloned().collect();
+    if output.is_json() {
+        output::json(&mirror)?;
+    } else {
+        print_settings(&mirror)?;
+        print_problems(&mirror)?;
+        if by_partition { print_partitions(&mirror.topics) } else { print_topics(&mirror.topics) }?;
+    }
+    report_unknown(&found.unknown)
+}
+
+fn report_unknown(unknown: &[Unknown]) -> Result<(), CliError> {
+    let mut tally = Tally::default();
+    unknown.iter().for_each(|unknown| tally.failed(unknown));
+    tally.finish()
+}
+
+fn print_settings(mirror: &Mirror) -> Result<(), CliError> {
+    output::field("mirror    ", &mirror.name)?;
+    output::field("state     ", &mirror.state)?;
+    let servers = mirror.bootstrap_servers.join(",");
+    output::field("source    ", format!("{servers} ({}), cluster {}", mirror.security(), mirror.source_cluster_id))?;
+    output::field("topics    ", mirror.topic_patterns.join(","))?;
+    let groups = match mirror.offsets_age_seconds {
+        _ if mirror.group_patterns.is_empty() => "none".to_owned(),
+        Some(age) => format!("{} (offsets copied {age:.1} s ago)", mirror.group_patterns.join(",")),
+        None => mirror.group_patterns.join(","),
+    };
+    output::field("groups    ", groups)?;
+    match mirror.throttle_bytes_per_second {
+        Some(rate) => output::field("throttle  ", format!("{}/s for each broker", HumanBytes(rate.unsigned_abs()))),
+        None => Ok(()),
+    }
+}
+
+fn print_problems(mirror: &Mirror) -> Result<(), CliError> {
+    if let Some(error) = &mirror.poll_error {
+        output::field("problem   ", error)?;
+    }
+    if let Some(error) = &mirror.offsets_error {
+        output::field("problem   ", format!("cannot copy group offsets: {error}"))?;
+    }
+    for topic in &mirror.topics {
+        if let Some(problem) = topic.problem() {
+            output::field("problem   ", format!("topic {}: {problem}", topic.name))?;
+        }
+        let lost = topic.lost_offsets();
+        if lost > 0 {
+            let what = format!("topic {}: the source deleted {lost} offsets before they were copied", topic.name);
+            output::field("problem   ", what)?;
+        }
+    }
+    for (kind, skipped) in [("topic", &mirror.skipped_topics), ("group", &mirror.skipped_groups)] {
+        for (name, reason) in skipped.iter().take(MAX_SKIPPED) {
+            output::field("skipped   ", format!("{kind} {name}: {reason}"))?;
+        }
+        if skipped.len() > MAX_SKIPPED {
+            output::field("skipped   ", format!("{} more {kind}s; see --json", skipped.len() - MAX_SKIPPED))?;
+        }
+    }
+    Ok(())
+}
+
+fn print_topics(topics: &[MirrorTopic]) -> Result<(), CliError> {
+    let row = |it: &MirrorTopic| {
+        with_progress(vec![it.name.clone(), it.state.clone(), it.partition_count.to_string()], it.progress)
+    };
+    let headings = [&["TOPIC", "STATE", "PARTITIONS"][..], &PROGRESS].concat();
+    output::table(&headings, &topics.iter().map(row).collect::<Vec<_>>())
+}
+
+fn print_partitions(topics: &[MirrorTopic]) -> Result<(), CliError> {
+    let mut rows = Vec::new();
+    for topic in topics {
+        let mut reported = topic.partitions.iter().peekable();
+        for index in (0..).take(topic.partition_count) {
+            let cells = vec![topic.name.clone(), index.to_string(), topic.state.clone()];
+            rows.push(match reported.next_if(|it| it.partition == index) {
+                Some(it) => {
+                    let offsets = vec![it.leader.to_string(), cell(it.end_offset), cell(it.source_end_offset)];
+                    with_progress([cells, offsets].concat(), it.progress)
+                }
+                None => cells,
+            });
+        }
+    }
+    let headings = ["TOPIC", "PARTITION", "STATE", "LEADER", "END-OFFSET", "SOURCE-END-OFFSET"];
+    output::table(&[&headings[..], &PROGRESS].concat(), &rows)
+}
+
+fn with_progress(mut cells: Vec<String>, progress: Progress) -> Vec<String> {
+    cells.extend([cell(progress.lag), seconds_cell(progress.lag_seconds), seconds_cell(progress.last_contact_seconds)]);
+    cells
+}

@@ -1,0 +1,127 @@
+//! The command's own connection to the source, and `jackdaw mirror verify`.
+//!
+//! No response contains the mirror's credentials, so the command needs `--from-config` for this connection.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use indicatif::HumanBytes;
+use jackdaw_admin::mirrors::Mirror;
+use jackdaw_admin::mirrors::verify::{self, Request, Verified};
+use jackdaw_client::{Client, ClientError};
+use jackdaw_protocol::messages::MetadataRequest;
+use jackdaw_protocol::mirror_state::MirrorState;
+use jackdaw_terminal::output::{self, CliError, OutputArgs};
+
+use super::{Selection, counted, find, select};
+
+#[derive(Debug, Args)]
+pub(super) struct SourceArgs {
+    /// Brokers of the source, if this machine reaches them at other addresses than the mirror does
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = output::address)]
+    from: Vec<String>,
+    /// Kafka client properties with which this command connects to the source
+    #[arg(long, value_name = "FILE")]
+    from_config: Option<PathBuf>,
+}
+
+impl SourceArgs {
+    /// Connects to the mirror's source, and checks its cluster id.
+    pub(super) async fn connect(&self, mirror: &Mirror) -> Result<Client, CliError> {
+        let entrance =
+            self.from_config.as_deref().map(jackdaw_client::read_entrance).transpose().map_err(CliError::Usage)?;
+        if entrance.is_none() && self.from.is_empty() && mirror.security_protocol != "PLAINTEXT" {
+            let security = mirror.security();
+            return Err(CliError::Usage(format!(
+                "the source uses {security}: pass its client properties with --from-config"
+            )));
+        }
+        let failed = |mut error: ClientError| {
+            if let ClientError::Connect { hint, .. } = &mut error {
+                *hint = "; if this machine reaches it at another address, pass that with --from".to_owned();
+            }
+            CliError::Failed(format!("the source: {error}"))
+        };
+        let servers = if self.from.is_empty() { &mirror.bootstrap_servers } else { &self.from };
+        let source = Client::connect_by(servers, entrance.unwrap_or_default()).await.map_err(failed)?;
+        let metadata = source.ask(&MetadataRequest::default().with_topics(Some(Vec::new()))).await.map_err(failed)?;
+        let (found, expected) = (metadata.cluster_id.unwrap_or_default(), &mirror.source_cluster_id);
+        if found.as_str() != expected {
+            let (servers, name) = (servers.join(","), &mirror.name);
+            return Err(CliError::Failed(format!(
+                "{servers} is cluster {found}, but the source of mirror {name} is cluster {expected}"
+            )));
+        }
+        Ok(source)
+    }
+}
+
+pub(super) async fn verify(
+    client: &Client,
+    selection: &Selection,
+    source: &SourceArgs,
+    last: Option<i64>,
+    output: OutputArgs,
+) -> Result<(), CliError> {
+    let mirror = find(client, &selection.name).await?;
+    let topics = select(&mirror, &selection.topics)?;
+    if topics.is_empty() {
+        return Err(CliError::Failed(format!("mirror {} has no topic to verify", mirror.name)));
+    }
+    let source = source.connect(&mirror).await?;
+    let (mut all, mut rows, mut is_complete) = (Vec::new(), Vec::new(), true);
+    for topic in topics {
+        let is_following = !topic.is(MirrorState::Stopping) && !topic.is(MirrorState::Stopped);
+        match verify::topic(&source, client, &Request { topic: &topic.name, is_following, last }).await {
+            Ok(partitions) => {
+                for it in &partitions {
+                    if let Some(problem) = it.difference.as_ref().or(it.error.as_ref()) {
+                        output::complain(&output::visible(&format!("{}[{}]: {problem}", it.topic, it.partition)));
+                    }
+                }
+                rows.push(row(&topic.name, &partitions));
+                all.extend(partitions);
+            }
+            Err(error) => {
+                output::complain(&output::visible(&format!("cannot verify topic {}: {error}", topic.name)));
+                is_complete = false;
+            }
+        }
+    }
+    if output.is_json() {
+        output::json(&all)?;
+    } else {
+        output::table(&["TOPIC", "RESULT", "PARTITIONS", "EQUAL-BATCHES", "BYTES", "COMPACTED-BATCHES", "LAG"], &rows)?;
+    }
+    if all.iter().any(|it| it.difference.is_some()) {
+        return Err(CliError::Reported);
+    }
+    if !is_complete || all.iter().any(|it| it.error.is_some()) {
+        return Err(CliError::Incomplete);
+    }
+    if output.is_json() {
+        return Ok(());
+    }
+    let bytes = HumanBytes(all.iter().map(|it| it.counts.bytes).sum());
+    output::line(&format!("no difference in {}; compared {bytes}", counted(all.len(), "partition")))
+}
+
+fn row(topic: &str, partitions: &[Verified]) -> Vec<String> {
+    let result = if partitions.iter().any(|it| it.difference.is_some()) {
+        "different"
+    } else if partitions.iter().any(|it| it.error.is_some()) {
+        "incomplete"
+    } else {
+        "equal"
+    };
+    let sum = |value: fn(&Verified) -> u64| partitions.iter().map(value).fold(0, u64::saturating_add).to_string();
+    vec![
+        topic.to_owned(),
+        result.to_owned(),
+        partitions.len().to_string(),
+        sum(|it| it.counts.batches),
+        sum(|it| it.counts.bytes),
+        sum(|it| it.counts.compacted_batches),
+        sum(|it| it.lag.unsigned_abs()),
+    ]
+}

@@ -1,0 +1,341 @@
+//! `jackdaw topic`: create, list, describe, alter, trim and delete topics.
+
+mod describe;
+mod tiers;
+mod trim;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use jackdaw_admin::topics::id_text;
+use jackdaw_client::{Client, ClientError, RESOURCE_TOPIC, human, pattern, text, topic_name};
+use jackdaw_protocol::messages::{
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ResponseError,
+    create_partitions_request::CreatePartitionsTopic,
+    create_topics_request::{CreatableTopic, CreatableTopicConfig},
+    delete_topics_request::DeleteTopicState,
+};
+use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
+use jackdaw_terminal::report::Report;
+use jackdaw_terminal::runtime;
+use serde::Serialize;
+use serde_json::json;
+
+use crate::cluster;
+
+pub const TIMEOUT_MS: i32 = 30_000;
+/// Kafka's number for a value set on the topic itself.
+pub(crate) const SOURCE_TOPIC: i8 = 1;
+
+/// Create, list, describe, alter, reassign, trim and delete topics
+///
+/// Commands that accept several topics also accept patterns: * matches any text, ? matches one character ('orders-*').
+#[derive(Debug, Args)]
+pub struct TopicArgs {
+    #[command(flatten)]
+    connect: ConnectArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(subcommand)]
+    command: TopicCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum TopicCommand {
+    /// Create topics
+    Create(CreateArgs),
+    /// List topics
+    List {
+        /// Only these topics; may be patterns
+        #[arg(value_name = "TOPIC")]
+        names: Vec<String>,
+        /// Include internal topics
+        #[arg(long)]
+        internal: bool,
+    },
+    /// Show a topic's partitions, leaders, replicas, ISR, offsets and non-default configs
+    Describe {
+        #[arg(required = true, value_name = "TOPIC")]
+        names: Vec<String>,
+    },
+    /// Add partitions or change topic configs
+    Alter(AlterArgs),
+    /// Reassign the partitions of topics to other brokers, or change their replication factor
+    Reassign(cluster::topic::ReassignArgs),
+    /// Run a preferred or unclean leader election
+    Elect(cluster::topic::ElectArgs),
+    /// Delete the records before an offset or a time (advance the log start offset)
+    Trim(trim::TrimArgs),
+    /// Delete topics and all their records
+    Delete(DeleteArgs),
+}
+
+#[derive(Debug, Args)]
+struct CreateArgs {
+    #[arg(required = true, value_name = "TOPIC")]
+    names: Vec<String>,
+    /// Number of partitions [default: the broker's num.partitions]
+    #[arg(short, long)]
+    partitions: Option<i32>,
+    /// Number of replicas of each partition [default: the broker's default.replication.factor]
+    #[arg(short, long)]
+    replication_factor: Option<i16>,
+    /// Topic config, such as retention.ms=7d; may be repeated
+    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = human::setting)]
+    configs: Vec<(String, String)>,
+    /// Succeed if the topic already exists
+    #[arg(long)]
+    if_not_exists: bool,
+    /// Only validate the request
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+struct AlterArgs {
+    #[arg(value_name = "TOPIC")]
+    name: String,
+    /// Increase the number of partitions to this total
+    #[arg(short, long)]
+    partitions: Option<i32>,
+    /// Set a topic config, such as retention.ms=7d; may be repeated
+    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = human::setting)]
+    configs: Vec<(String, String)>,
+    /// Reset a topic config to its default; may be repeated
+    #[arg(short, long = "delete-config", value_name = "KEY")]
+    delete_configs: Vec<String>,
+    /// Only validate the request
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+struct DeleteArgs {
+    /// Topic names or patterns; patterns never match internal topics
+    #[arg(required = true, value_name = "TOPIC")]
+    names: Vec<String>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
+    /// Succeed if a topic does not exist
+    #[arg(long)]
+    if_exists: bool,
+}
+
+/// Runs a `topic` command.
+pub fn run(args: TopicArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: TopicArgs) -> Result<(), CliError> {
+    let client = args.connect.client().await?;
+    let mut report = Report::new(args.output);
+    let result = match &args.command {
+        TopicCommand::List { names, internal } => return list(&client, names, *internal, args.output).await,
+        TopicCommand::Describe { names } => return describe::describe(&client, names, args.output).await,
+        TopicCommand::Create(args) => create(&client, args, &mut report).await,
+        TopicCommand::Alter(args) => alter(&client, args, &mut report).await,
+        TopicCommand::Reassign(args) => cluster::topic::reassign(&client, args, &mut report).await,
+        TopicCommand::Elect(args) => cluster::topic::elect(&client, args, &mut report).await,
+        TopicCommand::Trim(args) => trim::trim(&client, args, &mut report).await,
+        TopicCommand::Delete(args) => delete(&client, args, &mut report).await,
+    };
+    report.end(result)
+}
+
+async fn create(client: &Client, args: &CreateArgs, report: &mut Report) -> Result<(), CliError> {
+    let configs: Vec<CreatableTopicConfig> = args
+        .configs
+        .iter()
+        .map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))))
+        .collect();
+    let topic = |name: &String| {
+        CreatableTopic::default()
+            .with_name(topic_name(name))
+            .with_num_partitions(args.partitions.unwrap_or(-1))
+            .with_replication_factor(args.replication_factor.unwrap_or(-1))
+            .with_configs(configs.clone())
+    };
+    let request = CreateTopicsRequest::default()
+        .with_topics(args.names.iter().map(topic).collect())
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_validate_only(args.dry_run);
+    let answer = client.controller().await?.send(&request).await?;
+    for topic in &answer.topics {
+        let name = topic.name.to_string();
+        let exists = topic.error_code == ResponseError::TopicAlreadyExists.code();
+        if exists && args.if_not_exists {
+            report.done(format!("topic {name} already exists"), json!({"topic": name, "result": "exists"}))?;
+        } else if exists {
+            // The broker's message says no more than the code; ours says what to do.
+            report.failed(&ClientError::kafka(format!("topic {name}"), topic.error_code, None));
+        } else if topic.error_code != 0 {
+            let message = topic.error_message.as_deref();
+            report.failed(&ClientError::kafka(format!("topic {name}"), topic.error_code, message));
+        } else {
+            let (partitions, factor) = (topic.num_partitions, topic.replication_factor);
+            let result = if args.dry_run { "would create" } else { "created" };
+            let known = |number: i32| (number > 0).then_some(number);
+            let entry = json!({
+                "topic": name,
+                "partitions": known(partitions),
+                "replication_factor": known(factor.into()),
+                "result": result,
+            });
+            report.done(format!("{result} topic {name}{}", size_note(partitions, factor)), entry)?;
+        }
+    }
+    Ok(())
+}
+
+/// Says how many partitions a new topic got, where the broker tells.
+fn size_note(partitions: i32, replication_factor: i16) -> String {
+    if partitions < 1 {
+        return String::new();
+    }
+    let plural = if partitions == 1 { "" } else { "s" };
+    format!(": {partitions} partition{plural}, replication factor {replication_factor}")
+}
+
+#[derive(Serialize)]
+struct ListedTopic<'a> {
+    name: &'a str,
+    id: String,
+    partitions: usize,
+    replication_factor: usize,
+    internal: bool,
+}
+
+async fn list(client: &Client, names: &[String], internal: bool, output: OutputArgs) -> Result<(), CliError> {
+    let topics = client.topics().await?;
+    let is_meant = |name: &str| names.is_empty() || names.iter().any(|pattern| pattern::matches(pattern, name));
+    let listed: Vec<ListedTopic<'_>> = topics
+        .values()
+        .filter(|topic| (internal || !topic.internal) && is_meant(&topic.name))
+        .map(|topic| ListedTopic {
+            name: &topic.name,
+            id: id_text(topic.id),
+            partitions: topic.partitions.len(),
+            replication_factor: topic.replication_factor(),
+            internal: topic.internal,
+        })
+        .collect();
+    if output.is_json() {
+        return output::json(&listed);
+    }
+    let rows: Vec<Vec<String>> = listed
+        .iter()
+        .map(|topic| vec![topic.name.to_owned(), topic.partitions.to_string(), topic.replication_factor.to_string()])
+        .collect();
+    output::table(&["NAME", "PARTITIONS", "REPLICAS"], &rows)
+}
+
+fn id_list(ids: &[i32]) -> String {
+    ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
+}
+
+async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result<(), CliError> {
+    if args.partitions.is_none() && args.configs.is_empty() && args.delete_configs.is_empty() {
+        return Err(CliError::Usage(
+            "nothing to alter: give --partitions, --config KEY=VALUE or --delete-config KEY".to_owned(),
+        ));
+    }
+    let name = &args.name;
+    let would = if args.dry_run { "would set" } else { "set" };
+    if !args.configs.is_empty() || !args.delete_configs.is_empty() {
+        client.alter_configs((RESOURCE_TOPIC, name), &args.configs, &args.delete_configs, args.dry_run).await?;
+        for (key, value) in &args.configs {
+            let entry = json!({"topic": name, "config": key, "value": value, "result": would});
+            report.done(format!("{would} {key}={value} on topic {name}"), entry)?;
+        }
+        for key in &args.delete_configs {
+            let entry = json!({"topic": name, "config": key, "value": null, "result": would});
+            report.done(format!("{would} {key} back to its default on topic {name}"), entry)?;
+        }
+    }
+    if let Some(count) = args.partitions {
+        let topic =
+            CreatePartitionsTopic::default().with_name(topic_name(name)).with_count(count).with_assignments(None);
+        let request = CreatePartitionsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(TIMEOUT_MS)
+            .with_validate_only(args.dry_run);
+        let answer = client.controller().await?.send(&request).await?;
+        for result in &answer.results {
+            ClientError::check(format!("topic {name}"), result.error_code, result.error_message.as_deref())?;
+        }
+        let entry = json!({"topic": name, "partitions": count, "result": would});
+        report.done(format!("{would} topic {name} to {count} partitions"), entry)?;
+    }
+    Ok(())
+}
+
+/// Why a name or pattern means no topic.
+fn unknown(name: &str) -> ClientError {
+    let code = ResponseError::UnknownTopicOrPartition.code();
+    let none = "no topic matches; `jackdaw topic list` shows the existing topics";
+    ClientError::kafka(format!("topic {name}"), code, pattern::is_pattern(name).then_some(none))
+}
+
+async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Result<(), CliError> {
+    let known = client.topics().await?;
+    let (names, missing) = pattern::choose(&args.names, &known);
+    for name in missing {
+        if args.if_exists {
+            report.done(format!("topic {name} does not exist"), json!({"topic": name, "result": "does not exist"}))?;
+        } else {
+            report.failed(&unknown(name));
+        }
+    }
+    if args.dry_run {
+        for name in names {
+            let count = known.get(name).map_or(0, |topic| topic.partitions.len());
+            let line = format!("would delete topic {name} and the records of its partitions ({count})");
+            report.done(line, json!({"topic": name, "partitions": count, "result": "would delete"}))?;
+        }
+        return Ok(());
+    }
+    if names.is_empty() {
+        return Ok(());
+    }
+    let count = if names.len() > 1 { format!("{} topics: ", names.len()) } else { String::new() };
+    let question = format!("Delete {count}{}, with all records? [y/N] ", pattern::some(&names));
+    if !args.yes && !output::confirmed(&question)? {
+        return Err(CliError::Failed("nothing was deleted".to_owned()));
+    }
+    delete_named(client, &names, report).await
+}
+
+async fn delete_named(client: &Client, names: &[&str], report: &mut Report) -> Result<(), CliError> {
+    for (name, result) in delete_topics(client, names).await? {
+        match result {
+            Ok(()) => report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?,
+            Err(error) => report.failed(&error),
+        }
+    }
+    Ok(())
+}
+
+/// Deletes topics, and returns the result for each.
+pub async fn delete_topics(
+    client: &Client,
+    names: &[&str],
+) -> Result<Vec<(String, Result<(), ClientError>)>, ClientError> {
+    let controller = client.controller().await?;
+    let request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS);
+    let request = if controller.version::<DeleteTopicsRequest>()? >= 6 {
+        let state = |name: &&str| DeleteTopicState::default().with_name(Some(topic_name(name)));
+        request.with_topics(names.iter().map(state).collect())
+    } else {
+        request.with_topic_names(names.iter().map(|name| topic_name(name)).collect())
+    };
+    let results = controller.send(&request).await?.responses.into_iter().map(|it| {
+        let name = it.name.map(|name| name.to_string()).unwrap_or_default();
+        let result = ClientError::check(format!("topic {name}"), it.error_code, it.error_message.as_deref());
+        (name, result)
+    });
+    Ok(results.collect())
+}

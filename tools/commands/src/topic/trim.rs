@@ -1,0 +1,115 @@
+//! `jackdaw topic trim`: deletes the oldest records.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use jackdaw_client::{Client, ClientError, topic_name};
+use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use jackdaw_protocol::messages::{DeleteRecordsRequest, ResponseError};
+use jackdaw_terminal::output::{self, CliError};
+use jackdaw_terminal::report::Report;
+use serde::Serialize;
+
+use super::TIMEOUT_MS;
+use crate::position::{self, Place};
+
+#[derive(Debug, Args)]
+pub(super) struct TrimArgs {
+    #[arg(value_name = "TOPIC")]
+    name: String,
+    /// Only these partitions; may be repeated
+    #[arg(short, long = "partition", value_name = "N")]
+    partitions: Vec<i32>,
+    /// Records before this position are deleted
+    #[command(flatten)]
+    place: Place,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Serialize)]
+struct Trimmed<'a> {
+    topic: &'a str,
+    partition: i32,
+    /// The first offset before.
+    before: i64,
+    /// The first offset after.
+    after: i64,
+    result: &'static str,
+}
+
+pub(super) async fn trim(client: &Client, args: &TrimArgs, report: &mut Report) -> Result<(), CliError> {
+    args.place.print_date();
+    let topic = client.topic(&args.name).await?;
+    let partitions = position::partitions(&topic, &args.partitions)?;
+    let (places, bounds) = args.place.find(client, &args.name, &partitions).await?;
+    let trimmed = |(&partition, &after): (&i32, &i64)| {
+        let before = bounds.starts.get(&partition).copied().unwrap_or(after);
+        let result = if args.dry_run { "would delete" } else { "deleted" };
+        (after > before).then_some(Trimmed { topic: &args.name, partition, before, after, result })
+    };
+    let due: Vec<Trimmed<'_>> = places.iter().filter_map(trimmed).collect();
+    if due.is_empty() {
+        return report.say(format!("topic {} has no records before that position", args.name));
+    }
+    let row = |it: &Trimmed<'_>| {
+        vec![it.partition.to_string(), it.before.to_string(), it.after.to_string(), (it.after - it.before).to_string()]
+    };
+    let rows: Vec<Vec<String>> = due.iter().map(row).collect();
+    report.table(&["PARTITION", "START-OFFSET", "NEW-START-OFFSET", "OFFSETS-DELETED"], &rows)?;
+    let offsets: i64 = due.iter().map(|it| it.after - it.before).sum();
+    if args.dry_run {
+        due.iter().try_for_each(|it| report.entry(it))?;
+        return report.say(format!("would delete the records of {offsets} offsets"));
+    }
+    let question = format!("Delete the records of {offsets} offsets of topic {}? [y/N] ", args.name);
+    if !args.yes && !output::confirmed(&question)? {
+        return Err(CliError::Failed("nothing was deleted".to_owned()));
+    }
+    let mut by_leader: BTreeMap<i32, Vec<&Trimmed<'_>>> = BTreeMap::new();
+    for it in &due {
+        match topic.leader(it.partition) {
+            Ok(leader) => by_leader.entry(leader).or_default().push(it),
+            Err(error) => report.failed(&error),
+        }
+    }
+    let mut done = 0;
+    for (leader, due) in by_leader {
+        match delete(client, leader, &due, report).await {
+            Ok(deleted) => done += deleted,
+            Err(error) => report.failed(&error),
+        }
+    }
+    report.say(format!("deleted the records of {done} offsets of topic {}", args.name))
+}
+
+/// Deletes at one leader; gives how many offsets are gone.
+async fn delete(client: &Client, leader: i32, due: &[&Trimmed<'_>], report: &mut Report) -> Result<i64, CliError> {
+    let Some(first) = due.first() else { return Ok(0) };
+    let partition =
+        |it: &&Trimmed<'_>| DeleteRecordsPartition::default().with_partition_index(it.partition).with_offset(it.after);
+    let topic = DeleteRecordsTopic::default()
+        .with_name(topic_name(first.topic))
+        .with_partitions(due.iter().map(partition).collect());
+    let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+    let answer = client.broker(leader).await?.send(&request).await?;
+    let mut deleted = 0;
+    for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
+        let Some(it) = due.iter().find(|it| it.partition == result.partition_index) else { continue };
+        let why = (result.error_code == ResponseError::PolicyViolation.code()).then_some(
+            "its cleanup.policy does not include delete, so only compaction removes records, or it is a mirror topic",
+        );
+        match ClientError::check(format!("{}[{}]", it.topic, it.partition), result.error_code, why) {
+            Ok(()) => {
+                deleted += it.after - it.before;
+                report.entry(it)?;
+            }
+            Err(error) => report.failed(&error),
+        }
+    }
+    Ok(deleted)
+}

@@ -1,0 +1,324 @@
+//! `jackdaw user`: who may log in with a password (SCRAM). The cluster keeps no password, and is told none.
+
+use std::io::{self, IsTerminal, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::process::{Command, Stdio};
+
+use clap::{Args, Subcommand, ValueEnum};
+use jackdaw_client::{Client, ClientError, text};
+use jackdaw_protocol::messages::alter_user_scram_credentials_request::{
+    ScramCredentialDeletion, ScramCredentialUpsertion,
+};
+use jackdaw_protocol::messages::describe_user_scram_credentials_request::UserName;
+use jackdaw_protocol::messages::{
+    AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest, ResponseError,
+};
+use jackdaw_security::sasl::scram::users::{MAX_NAME_BYTES, is_name_too_long};
+use jackdaw_security::sasl::scram::{Hash, MAX_ITERATIONS, MIN_ITERATIONS, random_bytes};
+use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
+use jackdaw_terminal::report::Report;
+use jackdaw_terminal::runtime;
+use serde::Serialize;
+use serde_json::json;
+use tokio::signal::unix::{SignalKind, signal};
+
+const SALT_BYTES: usize = 32;
+
+/// List, add and remove users for SASL/SCRAM authentication
+#[derive(Debug, Args)]
+pub struct UserArgs {
+    #[command(flatten)]
+    connect: ConnectArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(subcommand)]
+    command: UserCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum UserCommand {
+    /// List SCRAM users and their mechanisms
+    List,
+    /// Add a SCRAM user, or change a user's password
+    ///
+    /// Prompts for the password; without a terminal, reads it from the first line of standard input.
+    Add {
+        name: String,
+        /// SASL mechanism of the credential [default: both]
+        #[arg(long, value_enum, value_name = "MECHANISM")]
+        mechanism: Vec<Mechanism>,
+        /// Number of hash iterations; more make both password guessing and authentication slower
+        #[arg(long, default_value_t = MIN_ITERATIONS, value_parser = clap::value_parser!(i32).range(i64::from(MIN_ITERATIONS)..=i64::from(MAX_ITERATIONS)))]
+        iterations: i32,
+        /// Read the password from the first line of this file
+        #[arg(long, value_name = "FILE")]
+        password_file: Option<PathBuf>,
+    },
+    /// Remove a user
+    Remove {
+        name: String,
+        /// Remove only the credential for this SASL mechanism
+        #[arg(long, value_enum, value_name = "MECHANISM")]
+        mechanism: Vec<Mechanism>,
+        /// Do not ask for confirmation; without a terminal the command never asks
+        #[arg(short, long)]
+        yes: bool,
+        /// Only show what would be removed
+        #[arg(long)]
+        dry_run: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Mechanism {
+    #[value(name = "SCRAM-SHA-256", alias = "scram-sha-256")]
+    Sha256,
+    #[value(name = "SCRAM-SHA-512", alias = "scram-sha-512")]
+    Sha512,
+}
+
+impl Mechanism {
+    pub const ALL: [Mechanism; 2] = [Mechanism::Sha256, Mechanism::Sha512];
+
+    /// Kafka's number.
+    pub fn code(self) -> i8 {
+        match self {
+            Mechanism::Sha256 => 1,
+            Mechanism::Sha512 => 2,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Mechanism::Sha256 => "SCRAM-SHA-256",
+            Mechanism::Sha512 => "SCRAM-SHA-512",
+        }
+    }
+
+    fn of_code(code: i8) -> Option<Mechanism> {
+        Mechanism::ALL.into_iter().find(|mechanism| mechanism.code() == code)
+    }
+
+    fn hash(self) -> Hash {
+        match self {
+            Mechanism::Sha256 => Hash::Sha256,
+            Mechanism::Sha512 => Hash::Sha512,
+        }
+    }
+}
+
+#[derive(Serialize)]
+pub struct Listed {
+    pub user: String,
+    pub mechanism: String,
+    pub iterations: i32,
+}
+
+/// Runs a `user` command.
+pub fn run(args: UserArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: UserArgs) -> Result<(), CliError> {
+    match args.command {
+        UserCommand::List => {
+            let listed = credentials(&args.connect.client().await?, None).await?;
+            if args.output.is_json() {
+                return output::json(&listed);
+            }
+            let row = |it: &Listed| vec![it.user.clone(), it.mechanism.clone(), it.iterations.to_string()];
+            output::table(&["USER", "MECHANISM", "ITERATIONS"], &listed.iter().map(row).collect::<Vec<_>>())
+        }
+        UserCommand::Add { name, mechanism, iterations, password_file } => {
+            check_name(&name)?;
+            let client = args.connect.client().await?;
+            let password = password(&name, password_file.as_deref())?;
+            let mechanisms = if mechanism.is_empty() { Mechanism::ALL.to_vec() } else { mechanism };
+            let request = |mechanism| {
+                let credential = credential(&name, mechanism, &password, iterations);
+                AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential])
+            };
+            alter(&client, &name, &mechanisms, request, "added", args.output).await
+        }
+        UserCommand::Remove { name, mechanism, yes, dry_run } => {
+            let client = args.connect.client().await?;
+            let known = credentials(&client, Some(&name)).await?;
+            let is_meant = |it: &Mechanism| {
+                mechanism.contains(it) || mechanism.is_empty() && known.iter().any(|known| known.mechanism == it.name())
+            };
+            let mechanisms: Vec<Mechanism> = Mechanism::ALL.into_iter().filter(is_meant).collect();
+            if dry_run {
+                let mut report = Report::new(args.output);
+                let result = show_removal(&name, &mechanisms, &known, &mut report);
+                return report.end(result);
+            }
+            let names: Vec<&str> = mechanisms.iter().map(|mechanism| mechanism.name()).collect();
+            if !yes && !output::confirmed_if_interactive(&format!("Remove user {name} ({})? [y/N] ", names.join(", ")))?
+            {
+                return Err(CliError::Failed("nothing was removed".to_owned()));
+            }
+            let request = |mechanism: Mechanism| {
+                let deletion =
+                    ScramCredentialDeletion::default().with_name(text(&name)).with_mechanism(mechanism.code());
+                AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion])
+            };
+            alter(&client, &name, &mechanisms, request, "removed", args.output).await
+        }
+    }
+}
+
+/// Rejects a name with which no client could authenticate.
+fn check_name(name: &str) -> Result<(), CliError> {
+    if is_name_too_long(name) {
+        return Err(CliError::Usage(format!(
+            "the name has {} bytes, and a SCRAM user name can have {MAX_NAME_BYTES}, with `,` and `=` counted as three: \
+             choose a shorter name",
+            name.len()
+        )));
+    }
+    Ok(())
+}
+
+/// Reports what `user remove` would do.
+fn show_removal(name: &str, mechanisms: &[Mechanism], known: &[Listed], report: &mut Report) -> Result<(), CliError> {
+    for mechanism in mechanisms.iter().map(|mechanism| mechanism.name()) {
+        if !known.iter().any(|known| known.mechanism == mechanism) {
+            return Err(CliError::Failed(format!("user {name} has no {mechanism} credential")));
+        }
+        let entry = json!({"user": name, "mechanism": mechanism, "result": "would remove"});
+        report.done(format!("would remove user {name}: {mechanism}"), entry)?;
+    }
+    Ok(())
+}
+
+/// Salts a password.
+pub fn credential(name: &str, mechanism: Mechanism, password: &str, iterations: i32) -> ScramCredentialUpsertion {
+    let salt = random_bytes(SALT_BYTES);
+    ScramCredentialUpsertion::default()
+        .with_name(text(name))
+        .with_mechanism(mechanism.code())
+        .with_iterations(iterations)
+        .with_salted_password(mechanism.hash().salted_password(password.as_bytes(), &salt, iterations).into())
+        .with_salt(salt.into())
+}
+
+/// The credentials of one user or of all, by user.
+pub async fn credentials(client: &Client, name: Option<&str>) -> Result<Vec<Listed>, ClientError> {
+    let users = name.map(|name| vec![UserName::default().with_name(text(name))]);
+    let answer = client.ask(&DescribeUserScramCredentialsRequest::default().with_users(users)).await?;
+    ClientError::check("users", answer.error_code, answer.error_message.as_deref())?;
+    let mut listed = Vec::new();
+    for result in answer.results {
+        let what = format!("user {}", output::visible(&result.user));
+        let message = match result.error_code == ResponseError::ResourceNotFound.code() {
+            true => Some("there is no such user; `jackdaw user list` shows all"),
+            false => result.error_message.as_deref(),
+        };
+        ClientError::check(what, result.error_code, message)?;
+        listed.extend(result.credential_infos.iter().map(|info| Listed {
+            user: result.user.to_string(),
+            mechanism: Mechanism::of_code(info.mechanism).map_or("unknown", Mechanism::name).to_owned(),
+            iterations: info.iterations,
+        }));
+    }
+    listed.sort_by(|one, other| (&one.user, &one.mechanism).cmp(&(&other.user, &other.mechanism)));
+    Ok(listed)
+}
+
+/// Changes each way to log in by a request of its own: one request may change a user once.
+async fn alter(
+    client: &Client,
+    name: &str,
+    mechanisms: &[Mechanism],
+    request: impl Fn(Mechanism) -> AlterUserScramCredentialsRequest,
+    done: &str,
+    output: OutputArgs,
+) -> Result<(), CliError> {
+    let (controller, mut report) = (client.controller().await?, Report::new(output));
+    for mechanism in mechanisms {
+        let (shown, way) = (output::visible(name), mechanism.name());
+        let told = match controller.send(&request(*mechanism)).await {
+            Ok(answer) => answer.results.iter().try_for_each(|result| {
+                ClientError::check(format!("user {shown}"), result.error_code, result.error_message.as_deref())
+            }),
+            Err(error) => Err(error),
+        };
+        let entry = json!({"user": name, "mechanism": way, "result": done});
+        let told =
+            told.map_err(CliError::from).and_then(|()| report.done(format!("{done} user {shown}: {way}"), entry));
+        if told.is_err() {
+            return report.end(told);
+        }
+    }
+    report.end(Ok(()))
+}
+
+/// From the file, else from who sits at the terminal, else from standard input. Never from the command line, which others see.
+fn password(name: &str, file: Option<&Path>) -> Result<String, CliError> {
+    let password = match file {
+        Some(path) => {
+            let shown = path.display().to_string();
+            first_line(&std::fs::read_to_string(path).map_err(CliError::io(shown))?)
+        }
+        None if io::stdin().is_terminal() => {
+            let shown = output::visible(name);
+            show_again_when_interrupted()?;
+            let first = asked(&format!("password of {shown}: "))?;
+            if asked("confirm password: ")? != first {
+                return Err(CliError::Failed("the passwords do not match: nothing was changed".to_owned()));
+            }
+            first
+        }
+        None => {
+            let mut all = String::new();
+            io::stdin().read_to_string(&mut all).map_err(CliError::io("standard input"))?;
+            first_line(&all)
+        }
+    };
+    match password.is_empty() {
+        true => Err(CliError::Usage("the password is empty".to_owned())),
+        false => Ok(password),
+    }
+}
+
+fn first_line(text: &str) -> String {
+    // Some editors begin a file with a mark that nobody types at a login.
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    text.lines().next().unwrap_or_default().to_owned()
+}
+
+/// Asks on the terminal without showing what is typed.
+fn asked(question: &str) -> Result<String, CliError> {
+    if !echo(false) {
+        return Err(CliError::Failed("the terminal would show the password: use --password-file".to_owned()));
+    }
+    let (mut err, mut answer) = (io::stderr(), String::new());
+    let asked = write!(err, "{question}").and_then(|()| err.flush());
+    let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
+    echo(true);
+    // The end of the line was not shown either.
+    let _ = writeln!(err);
+    read.map_err(CliError::io("the terminal"))?;
+    Ok(first_line(&answer))
+}
+
+/// A user who gives up at a question sees again what he types.
+fn show_again_when_interrupted() -> Result<(), CliError> {
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(CliError::io("signals"))?;
+    tokio::spawn(async move {
+        interrupt.recv().await;
+        echo(true);
+        std::process::exit(130);
+    });
+    Ok(())
+}
+
+/// Whether the terminal now does as told.
+fn echo(is_on: bool) -> bool {
+    let set = Command::new("stty").arg(if is_on { "echo" } else { "-echo" }).stdin(Stdio::inherit()).status();
+    set.is_ok_and(|status| status.success())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,227 @@
+//! Executes the requests of Kafka's tools in the cluster, and reads the configs of its topics.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use jackdaw_client::{ClientError, OP_DELETE, OP_SET, RESOURCE_TOPIC, is_retriable, text, topic_name};
+use jackdaw_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
+use jackdaw_protocol::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
+use jackdaw_protocol::messages::delete_topics_request::DeleteTopicState;
+use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use jackdaw_protocol::messages::{
+    BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
+    IncrementalAlterConfigsRequest, ResponseError, StrBytes,
+};
+use jackdaw_terminal::output::visible;
+use tracing::{error, info, warn};
+use uuid::Uuid;
+
+use super::poller::Poller;
+use super::requests::{self, Request};
+use super::tree::Tree;
+use super::znodes::Configs;
+use crate::topic::{SOURCE_TOPIC, TIMEOUT_MS};
+
+/// Metadata does not reveal a change of configs, so those of all topics are read this often.
+const CONFIG_INTERVAL: Duration = Duration::from_secs(30);
+const TOPICS_PER_DESCRIBE: usize = 200;
+
+/// The requests that can destroy records, and whether the operator has allowed them.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Permissions {
+    pub(super) delete: bool,
+    pub(super) alter_configs: bool,
+}
+
+pub(super) struct Admin {
+    permissions: Permissions,
+    /// A topic is missing while its configs are unknown.
+    configs: BTreeMap<String, Configs>,
+    /// The topics that were described since `described_since`, with their ids.
+    described: BTreeMap<String, Uuid>,
+    described_since: Instant,
+}
+
+/// Why a request was not executed.
+enum Failure {
+    Rejected(String),
+    Retriable(ClientError),
+}
+
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Failure {
+        // A topic that exists appears in the next view.
+        if error.is_retriable() || error.code() == Some(ResponseError::TopicAlreadyExists) {
+            Failure::Retriable(error)
+        } else {
+            Failure::Rejected(error.to_string())
+        }
+    }
+}
+
+impl Admin {
+    pub(super) fn new(permissions: Permissions) -> Admin {
+        Admin { permissions, configs: BTreeMap::new(), described: BTreeMap::new(), described_since: Instant::now() }
+    }
+
+    pub(super) fn configs(&self) -> &BTreeMap<String, Configs> {
+        &self.configs
+    }
+
+    /// Reads the configs of new topics, or of all when that is due. Returns whether any have changed.
+    pub(super) async fn refresh_configs(&mut self, poller: &Poller) -> bool {
+        if self.described_since.elapsed() >= CONFIG_INTERVAL {
+            self.described.clear();
+            self.described_since = Instant::now();
+        }
+        let topics = &poller.view().topics;
+        self.configs.retain(|name, _| topics.contains_key(name));
+        let due = topics.iter().filter(|(name, topic)| self.described.get(*name) != Some(&topic.id));
+        let due: Vec<&String> = due.map(|(name, _)| name).collect();
+        let mut changed = false;
+        for names in due.chunks(TOPICS_PER_DESCRIBE) {
+            let resource = |name: &&String| {
+                let resource = DescribeConfigsResource::default().with_resource_type(RESOURCE_TOPIC);
+                resource.with_resource_name(text(name)).with_configuration_keys(None)
+            };
+            let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+            let (results, mut failure) = match poller.send(&request).await {
+                Ok(response) => (response.results, None),
+                Err(error) => {
+                    warn!("cannot read the configs of topics: {}", visible(&error.to_string()));
+                    break;
+                }
+            };
+            for result in results.into_iter().filter(|result| !is_retriable(result.error_code)) {
+                let name = result.resource_name.to_string();
+                let Some(topic) = topics.get(&name) else { continue };
+                self.described.insert(name.clone(), topic.id);
+                if result.error_code != 0 {
+                    let message = result.error_message.as_deref();
+                    failure = Some(ClientError::kafka(format!("topic {name}"), result.error_code, message));
+                    continue;
+                }
+                let set = result.configs.iter().filter(|config| config.config_source == SOURCE_TOPIC);
+                let set = set.filter_map(|config| Some((config.name.to_string(), config.value.as_ref()?.to_string())));
+                let configs: Configs = set.collect();
+                changed |= self.configs.get(&name) != Some(&configs);
+                self.configs.insert(name, configs);
+            }
+            if let Some(error) = failure {
+                warn!("cannot read the configs of {}", visible(&error.to_string()));
+            }
+        }
+        changed
+    }
+
+    /// Executes the requests in the tree. Returns the topics whose request must stay in the tree, because it will be
+    /// retried or the view does not show its result yet.
+    pub(super) async fn execute(&mut self, tree: &Tree, poller: &mut Poller) -> BTreeSet<String> {
+        let mut pending = BTreeSet::new();
+        for (name, request) in requests::find(tree, poller.view(), &self.configs) {
+            let action = match &request {
+                Request::Create { .. } => "create",
+                Request::AddPartitions { .. } => "add partitions to",
+                Request::AlterConfigs(_) => "alter the configs of",
+                Request::Delete(_) => "delete",
+                Request::Invalid(_) => "create, alter or delete",
+            };
+            let what = visible(&format!("the request to {action} topic {name}"));
+            match self.send(&name, &request, poller).await {
+                Ok(()) => {
+                    info!("executed {what}");
+                    poller.expect_change();
+                    if let Request::AlterConfigs(changes) = request {
+                        let configs = self.configs.entry(name).or_default();
+                        configs.retain(|key, _| !changes.contains_key(key));
+                        configs.extend(changes.into_iter().filter_map(|(key, value)| Some((key, value?))));
+                    } else {
+                        pending.insert(name);
+                    }
+                }
+                Err(Failure::Rejected(reason)) => error!("rejected {what}: {}", visible(&reason)),
+                Err(Failure::Retriable(error)) => {
+                    warn!("will retry {what}: {}", visible(&error.to_string()));
+                    poller.expect_change();
+                    pending.insert(name);
+                }
+            }
+        }
+        pending
+    }
+
+    async fn send(&self, name: &str, request: &Request, poller: &Poller) -> Result<(), Failure> {
+        let needs = |flag: &str| Err(Failure::Rejected(format!("the bridge runs without {flag}")));
+        let result = match request {
+            Request::Invalid(reason) => return Err(Failure::Rejected(reason.clone())),
+            Request::Delete(_) if !self.permissions.delete => return needs("--allow-delete"),
+            Request::AlterConfigs(_) if !self.permissions.alter_configs => return needs("--allow-alter-configs"),
+            Request::Create { assignment, configs } => create(poller, name, assignment, configs).await?,
+            Request::AddPartitions { total, assignment } => add_partitions(poller, name, *total, assignment).await?,
+            Request::AlterConfigs(changes) => alter_configs(poller, name, changes).await?,
+            Request::Delete(id) => delete(poller, *id).await?,
+        };
+        let (code, message) = result.ok_or_else(|| Failure::Rejected("the response has no result".to_owned()))?;
+        Ok(ClientError::check("the cluster responded", code, message.as_deref())?)
+    }
+}
+
+/// The error code and message of the one topic in a response.
+type Outcome = Result<Option<(i16, Option<StrBytes>)>, ClientError>;
+
+fn broker_ids(replicas: &[i32]) -> Vec<BrokerId> {
+    replicas.iter().copied().map(BrokerId).collect()
+}
+
+async fn create(poller: &Poller, name: &str, assignment: &[Vec<i32>], configs: &Configs) -> Outcome {
+    let assignments = assignment.iter().zip(0..).map(|(replicas, index)| {
+        CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(broker_ids(replicas))
+    });
+    let configs = configs
+        .iter()
+        .map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))));
+    let topic = CreatableTopic::default()
+        .with_name(topic_name(name))
+        .with_num_partitions(-1)
+        .with_replication_factor(-1)
+        .with_assignments(assignments.collect())
+        .with_configs(configs.collect());
+    let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+    Ok(poller.send(&request).await?.topics.pop().map(|result| (result.error_code, result.error_message)))
+}
+
+async fn add_partitions(poller: &Poller, name: &str, total: usize, assignment: &[Vec<i32>]) -> Outcome {
+    let assignments =
+        assignment.iter().map(|replicas| CreatePartitionsAssignment::default().with_broker_ids(broker_ids(replicas)));
+    let topic = CreatePartitionsTopic::default()
+        .with_name(topic_name(name))
+        .with_count(i32::try_from(total).unwrap_or(i32::MAX))
+        .with_assignments(Some(assignments.collect()));
+    let request = CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+    Ok(poller.send(&request).await?.results.pop().map(|result| (result.error_code, result.error_message)))
+}
+
+async fn alter_configs(poller: &Poller, name: &str, changes: &BTreeMap<String, Option<String>>) -> Outcome {
+    let configs = changes.iter().map(|(key, value)| {
+        AlterableConfig::default()
+            .with_name(text(key))
+            .with_config_operation(if value.is_some() { OP_SET } else { OP_DELETE })
+            .with_value(value.as_deref().map(text))
+    });
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(RESOURCE_TOPIC)
+        .with_resource_name(text(name))
+        .with_configs(configs.collect());
+    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+    Ok(poller.send(&request).await?.responses.pop().map(|result| (result.error_code, result.error_message)))
+}
+
+/// Deletes by id, so that a topic that was recreated meanwhile is kept.
+async fn delete(poller: &Poller, id: Uuid) -> Outcome {
+    let topic = DeleteTopicState::default().with_name(None).with_topic_id(id);
+    let request = DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+    Ok(poller.send(&request).await?.responses.pop().map(|result| (result.error_code, result.error_message)))
+}

@@ -1,0 +1,132 @@
+//! What a browser has to present, and which credentials the console then uses with the cluster.
+
+use std::net::{SocketAddr, ToSocketAddrs};
+
+use jackdaw_client::{read_entrance, read_properties};
+use jackdaw_security::client::{Entrance, Login};
+use jackdaw_security::sasl::client::Credentials;
+use jackdaw_security::sasl::{Mechanism, Secret};
+use subtle::ConstantTimeEq;
+
+use crate::Options;
+
+const TOKEN_VARIABLE: &str = "JACKDAW_CONSOLE_TOKEN";
+const MIN_TOKEN_LENGTH: usize = 16;
+const PASSWORD_MECHANISMS: [Mechanism; 3] = [Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::Plain];
+
+/// How the users of a console authenticate.
+pub(crate) enum Access {
+    /// They do not, which is allowed on a loopback address only.
+    Open(Entrance),
+    /// With one shared token. All sessions use the console's credentials.
+    Token(Secret, Entrance),
+    /// With their SASL credentials. The console has none of its own.
+    Kafka(KafkaAuth),
+}
+
+/// The connection settings of sessions that bring their own SASL credentials.
+pub(crate) struct KafkaAuth {
+    transport: Entrance,
+    /// The choices of the sign-in form.
+    pub(crate) mechanisms: Vec<Mechanism>,
+}
+
+impl Access {
+    /// Reads the token and the client properties that the options name.
+    pub(crate) fn read(options: &Options) -> Result<Access, String> {
+        let token = read_token(options)?;
+        if options.kafka_auth {
+            let prefix = options.flag_prefix;
+            return match token {
+                Some(_) => Err(format!("a token and {prefix}kafka-auth exclude each other; remove one of them")),
+                None => KafkaAuth::read(options).map(Access::Kafka),
+            };
+        }
+        let entrance = options.command_config.as_deref().map(read_entrance).transpose()?.unwrap_or_default();
+        Ok(match token {
+            Some(token) => Access::Token(token, entrance),
+            None => Access::Open(entrance),
+        })
+    }
+
+    /// The settings that connections have before any sign-in.
+    pub(crate) fn entrance(&self) -> &Entrance {
+        match self {
+            Access::Open(entrance) | Access::Token(_, entrance) => entrance,
+            Access::Kafka(kafka) => &kafka.transport,
+        }
+    }
+
+    /// Resolves the address to listen on, and rejects it if other machines could use it without authentication.
+    pub(crate) fn permitted_addresses(&self, options: &Options) -> Result<Vec<SocketAddr>, String> {
+        let Options { listen, flag_prefix: prefix, .. } = options;
+        let addresses = listen.to_socket_addrs().map_err(|error| {
+            format!("the console cannot listen on {listen}: {error}; write HOST:PORT, such as 127.0.0.1:8080")
+        })?;
+        let addresses: Vec<SocketAddr> = addresses.collect();
+        if matches!(self, Access::Open(_)) && !addresses.iter().all(|address| address.ip().is_loopback()) {
+            return Err(format!(
+                "{listen} is not a loopback address, so the console requires authentication: set {TOKEN_VARIABLE}, \
+                 or pass {prefix}token-file FILE or {prefix}kafka-auth"
+            ));
+        }
+        Ok(addresses)
+    }
+}
+
+impl KafkaAuth {
+    /// Takes the TLS settings and the mechanism from the client properties, and ignores their SASL credentials.
+    fn read(options: &Options) -> Result<KafkaAuth, String> {
+        let Some(path) = &options.command_config else {
+            return Ok(KafkaAuth { transport: Entrance::default(), mechanisms: PASSWORD_MECHANISMS.to_vec() });
+        };
+        let mut properties = read_properties(path)?;
+        if let Some(protocol) = properties.get_mut("security.protocol") {
+            *protocol = protocol.trim().to_ascii_uppercase().trim_start_matches("SASL_").to_owned();
+        }
+        let mechanisms = match properties.get("sasl.mechanism").map(|name| name.trim()) {
+            None => PASSWORD_MECHANISMS.to_vec(),
+            Some(name) => {
+                vec![PASSWORD_MECHANISMS.into_iter().find(|known| known.name() == name).ok_or_else(|| {
+                    format!(
+                        "{}: sasl.mechanism={name}: signing in needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
+                        path.display()
+                    )
+                })?]
+            }
+        };
+        let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
+        let transport = Entrance::new(&properties, read).map_err(|error| format!("{}: {error}", path.display()))?;
+        Ok(KafkaAuth { transport, mechanisms })
+    }
+
+    /// The connection settings of a user, or `None` if the form does not offer that mechanism.
+    pub(crate) fn entrance(&self, mechanism: &str, user: &str, password: &str) -> Option<Entrance> {
+        let mechanism = self.mechanisms.iter().copied().find(|offered| offered.name() == mechanism)?;
+        let credentials =
+            Credentials::Password { mechanism, name: user.to_owned(), password: password.into(), is_token: false };
+        Some(Entrance { tls: self.transport.tls.clone(), login: Some(Login::With(credentials)) })
+    }
+}
+
+fn read_token(options: &Options) -> Result<Option<Secret>, String> {
+    let (source, token) = match (&options.token_file, std::env::var_os(TOKEN_VARIABLE)) {
+        (Some(path), _) => {
+            let token = std::fs::read_to_string(path);
+            (path.display().to_string(), token.map_err(|error| format!("cannot read {}: {error}", path.display()))?)
+        }
+        (None, Some(token)) => (TOKEN_VARIABLE.to_owned(), token.to_string_lossy().into_owned()),
+        (None, None) => return Ok(None),
+    };
+    if token.trim().chars().count() < MIN_TOKEN_LENGTH {
+        return Err(format!(
+            "the token in {source} has fewer than {MIN_TOKEN_LENGTH} characters; `openssl rand -hex 24` creates a good one"
+        ));
+    }
+    Ok(Some(token.trim().into()))
+}
+
+/// Compares two secrets in a time that does not depend on where they differ.
+pub(crate) fn is_same_secret(left: &str, right: &str) -> bool {
+    left.as_bytes().ct_eq(right.as_bytes()).into()
+}

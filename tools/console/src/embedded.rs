@@ -1,0 +1,127 @@
+//! `jackdaw serve --console`: a console in the broker's process, which connects to the broker as any client does.
+//!
+//! It never uses the broker's own credentials. It also avoids the inter-broker listener where there is another one,
+//! because an unauthenticated connection there often has the permissions of a broker.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use jackdaw_client::host_in_address;
+use jackdaw_terminal::output::CliError;
+
+use crate::access::Access;
+use crate::{Console, Options};
+
+/// The console options of `jackdaw serve`.
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Console")]
+pub struct EmbeddedArgs {
+    /// Also serve the web console on this address, such as 127.0.0.1:8080
+    #[arg(long, value_name = "HOST:PORT")]
+    console: Option<String>,
+    /// Do not allow producing records or resetting offsets in the console
+    #[arg(long, requires = "console")]
+    console_read_only: bool,
+    /// Require the token in this file to sign in; JACKDAW_CONSOLE_TOKEN can hold the token instead
+    #[arg(long, value_name = "FILE", requires = "console", conflicts_with = "console_kafka_auth")]
+    console_token_file: Option<PathBuf>,
+    /// Require a Kafka user name and password to sign in; the default on a SASL listener without client properties
+    #[arg(long, requires = "console")]
+    console_kafka_auth: bool,
+    /// A host name under which browsers reach the console, such as that of a proxy; may be repeated
+    #[arg(long, value_name = "HOST[:PORT]", requires = "console")]
+    console_allow_host: Vec<String>,
+    /// Kafka client properties with which the console connects to the broker
+    #[arg(long, value_name = "FILE", requires = "console")]
+    console_command_config: Option<PathBuf>,
+}
+
+/// One of the broker's listeners.
+#[derive(Debug, Clone)]
+pub struct Listener {
+    pub name: Arc<str>,
+    /// Kafka's name of the security protocol.
+    pub protocol: &'static str,
+    pub is_inter_broker: bool,
+    pub advertised_host: Option<String>,
+    pub advertised_port: Option<u16>,
+}
+
+/// A console that waits for its broker to start.
+pub struct Embedded {
+    console: Console,
+    listener: Listener,
+}
+
+impl EmbeddedArgs {
+    /// Binds the console's port, if the arguments ask for a console.
+    pub fn bind(self, listeners: Vec<Listener>) -> Result<Option<Embedded>, CliError> {
+        let Some(listen) = self.console else { return Ok(None) };
+        let options = Options {
+            listen,
+            read_only: self.console_read_only,
+            token_file: self.console_token_file,
+            kafka_auth: self.console_kafka_auth,
+            allow_host: self.console_allow_host,
+            command_config: self.console_command_config,
+            flag_prefix: "--console-",
+        };
+        Embedded::bind(options, listeners).map(Some)
+    }
+}
+
+impl Embedded {
+    /// Binds the console's port, and selects the listener that the console will connect to.
+    pub(crate) fn bind(mut options: Options, listeners: Vec<Listener>) -> Result<Embedded, CliError> {
+        let mut access = Access::read(&options).map_err(CliError::Usage)?;
+        let (inter_broker, mut listeners): (Vec<_>, Vec<_>) = listeners.into_iter().partition(|it| it.is_inter_broker);
+        // SASL credentials decide the permissions on any listener.
+        if listeners.is_empty() || protocol_of(&access).starts_with("SASL_") {
+            listeners.extend(inter_broker);
+        }
+        let find = |protocol: &str| listeners.iter().find(|listener| listener.protocol == protocol);
+        let has_no_settings = matches!(access, Access::Open(_)) && options.command_config.is_none();
+        if has_no_settings && find("PLAINTEXT").is_none() && find("SASL_PLAINTEXT").is_some() {
+            options.kafka_auth = true;
+            access = Access::read(&options).map_err(CliError::Usage)?;
+        }
+        let protocol = protocol_of(&access);
+        let Some(listener) = find(protocol).cloned() else {
+            return Err(CliError::Usage(format!(
+                "the console would connect with {protocol}, but this node has no such listener for clients; pass \
+                 --console-command-config FILE with the security.protocol of a listener, or --console-kafka-auth"
+            )));
+        };
+        Ok(Embedded { console: Console::bind_with(&options, access)?, listener })
+    }
+
+    /// Starts the console once the broker listens on these addresses, and returns its URL.
+    pub fn spawn(self, listening: &[(Arc<str>, SocketAddr)]) -> Result<String, CliError> {
+        let Embedded { console, listener } = self;
+        let bound = listening.iter().find(|(name, _)| *name == listener.name).map(|(_, address)| *address);
+        let mut address = bound.ok_or_else(|| CliError::Failed(format!("listener {} is not bound", listener.name)))?;
+        if address.ip().is_unspecified() {
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
+        // A certificate is valid for the advertised name, not for the bound address.
+        let bootstrap = match listener.advertised_host.filter(|_| console.access.entrance().tls.is_some()) {
+            Some(host) => format!("{}:{}", host_in_address(&host), listener.advertised_port.unwrap_or(address.port())),
+            None => address.to_string(),
+        };
+        let url = console.url();
+        console.spawn(vec![bootstrap])?;
+        Ok(url)
+    }
+}
+
+fn protocol_of(access: &Access) -> &'static str {
+    let entrance = access.entrance();
+    match (entrance.tls.is_some(), entrance.login.is_some() || matches!(access, Access::Kafka(_))) {
+        (false, false) => "PLAINTEXT",
+        (true, false) => "SSL",
+        (false, true) => "SASL_PLAINTEXT",
+        (true, true) => "SASL_SSL",
+    }
+}

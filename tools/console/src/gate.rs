@@ -1,0 +1,161 @@
+//! What every request passes before its handler: the origin checks, authentication, `--read-only` and a time limit.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::extract::{Request, State};
+use axum::http::header::{CACHE_CONTROL, COOKIE, ORIGIN};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Redirect, Response};
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use crate::access::Access;
+use crate::origin::Hosts;
+use crate::sessions::Sessions;
+use crate::show::Text;
+use crate::viewer::Viewer;
+use crate::visit::{Problem, Visit};
+
+/// The time for a request's body and its handler.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const CONCURRENT_SIGN_INS: usize = 4;
+const CONCURRENT_SCANS: usize = 4;
+const CONCURRENT_DOWNLOADS: usize = 4;
+
+const SECURITY_HEADERS: [(&str, &str); 6] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("x-frame-options", "DENY"),
+    // With `no-referrer`, browsers would send `Origin: null` with our own forms.
+    ("referrer-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("x-robots-tag", "noindex"),
+];
+
+/// The state of a console.
+pub(crate) struct Gate {
+    pub(crate) access: Access,
+    pub(crate) bootstrap: Vec<String>,
+    pub(crate) read_only: bool,
+    /// The viewer of all requests, unless sessions bring their own credentials.
+    pub(crate) shared: Option<Arc<Viewer>>,
+    pub(crate) sign_ins: Arc<Semaphore>,
+    /// Bounds the memory of scans for records.
+    pub(crate) scans: Semaphore,
+    /// Bounds the memory of values that are being downloaded.
+    pub(crate) downloads: Arc<Semaphore>,
+    hosts: Hosts,
+    sessions: Mutex<Sessions<Arc<Viewer>>>,
+    /// It includes the port, because browsers share cookies between the ports of a host.
+    cookie_name: String,
+}
+
+impl Gate {
+    pub(crate) fn new(access: Access, hosts: Hosts, bootstrap: Vec<String>, port: u16, read_only: bool) -> Gate {
+        let shared = match &access {
+            Access::Open(entrance) | Access::Token(_, entrance) => Some(Viewer::new(&bootstrap, entrance.clone())),
+            Access::Kafka(_) => None,
+        };
+        Gate {
+            access,
+            bootstrap,
+            read_only,
+            shared,
+            sign_ins: Arc::new(Semaphore::new(CONCURRENT_SIGN_INS)),
+            scans: Semaphore::new(CONCURRENT_SCANS),
+            downloads: Arc::new(Semaphore::new(CONCURRENT_DOWNLOADS)),
+            hosts,
+            sessions: Mutex::new(Sessions::new()),
+            cookie_name: format!("jackdaw_session_{port}"),
+        }
+    }
+
+    pub(crate) fn requires_sign_in(&self) -> bool {
+        !matches!(self.access, Access::Open(_))
+    }
+
+    /// Opens a session in place of the request's, and returns its `Set-Cookie` header.
+    pub(crate) fn open_session(&self, viewer: Arc<Viewer>, headers: &HeaderMap) -> String {
+        self.close_session(headers);
+        let id = self.sessions.lock().open(viewer, Instant::now());
+        let is_https = headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https:"));
+        format!(
+            "{}={id}; Path=/; HttpOnly; SameSite=Strict{}",
+            self.cookie_name,
+            if is_https { "; Secure" } else { "" }
+        )
+    }
+
+    /// Closes the request's session, and returns the `Set-Cookie` header that removes its cookie.
+    pub(crate) fn close_session(&self, headers: &HeaderMap) -> String {
+        if let Some(id) = self.session_id(headers) {
+            self.sessions.lock().close(id);
+        }
+        format!("{}=; Path=/; HttpOnly; SameSite=Strict; Max-Age=0", self.cookie_name)
+    }
+
+    /// Keeps dropping expired sessions, with their credentials and connections.
+    pub(crate) async fn expire_sessions(self: Arc<Gate>) {
+        while self.requires_sign_in() {
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            self.sessions.lock().expire(Instant::now());
+        }
+    }
+
+    fn session_id<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
+        let lines = headers.get_all(COOKIE).iter().filter_map(|line| std::str::from_utf8(line.as_bytes()).ok());
+        let mut cookies = lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
+        cookies.find(|(name, _)| *name == self.cookie_name).map(|(_, id)| id)
+    }
+
+    fn viewer(&self, headers: &HeaderMap) -> Option<Arc<Viewer>> {
+        if !self.requires_sign_in() {
+            return self.shared.clone();
+        }
+        self.sessions.lock().get(self.session_id(headers)?, Instant::now())
+    }
+}
+
+/// The layer around all routes.
+pub(crate) async fn protect(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Response {
+    let mut response = match gate.hosts.check(request.method(), request.headers()) {
+        Err(rejection) => (StatusCode::FORBIDDEN, format!("{rejection}\n")).into_response(),
+        Ok(()) => tokio::time::timeout(REQUEST_TIMEOUT, next.run(request))
+            .await
+            .unwrap_or_else(|_| (StatusCode::REQUEST_TIMEOUT, "The request timed out.\n").into_response()),
+    };
+    let headers = response.headers_mut();
+    for (name, value) in SECURITY_HEADERS {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
+}
+
+/// The layer around the routes that use the cluster. It gives the handler its [`Visit`], and renders its [`Problem`].
+pub(crate) async fn authenticate(State(gate): State<Arc<Gate>>, mut request: Request, next: Next) -> Response {
+    let is_safe = request.method().is_safe();
+    let Some(viewer) = gate.viewer(request.headers()) else {
+        let target = request.uri().path_and_query().filter(|_| is_safe).map_or("/", |target| target.as_str());
+        return Redirect::to(&format!("/sign-in?next={}", target.url())).into_response();
+    };
+    let visit = Visit { gate, viewer, uri: request.uri().clone() };
+    if visit.gate.read_only && !is_safe {
+        return visit.problem(&Problem::read_only());
+    }
+    request.extensions_mut().insert(visit.clone());
+    // Shorter than the outer limit, which has no page to show.
+    match tokio::time::timeout(REQUEST_TIMEOUT - Duration::from_secs(2), next.run(request)).await {
+        Ok(mut response) => match response.extensions_mut().remove::<Problem>() {
+            Some(problem) => visit.problem(&problem),
+            None => response,
+        },
+        Err(_) => visit.problem(&Problem::timed_out(is_safe)),
+    }
+}

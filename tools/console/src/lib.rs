@@ -1,0 +1,168 @@
+//! `jackdaw console`: a web console for any Kafka cluster.
+//!
+//! The console is an ordinary client with an HTTP server (axum), and reads the cluster through `admin`. A request
+//! passes `server` (limits on connections), `gate` (`origin` checks, the session, response headers) and then a handler
+//! in `pages`, which reads the cluster with the `viewer`'s credentials and renders an askama template from
+//! `tools/console/templates` on the server. The scripts in `tools/console/assets` only fetch those pages again and draw the charts;
+//! there is no build step.
+//!
+//! Reading order: `server`, `gate`, `viewer`, `visit`, `pages`, `embedded`. `top`, the live view for a terminal, is independent of them.
+//!
+//! This crate is internal to the `jackdaw` binary, and has no stable interface.
+//!
+//! # Invariants
+//!
+//! - Every request passes `gate.rs`: Host and Origin checks, the session, `--read-only`, a time limit, and the
+//!   response's security headers.
+//! - Connections, cached results and history belong to one set of credentials (`viewer.rs`). Nothing is read
+//!   while the console is unused.
+//! - A GET creates no topic and joins no group.
+//! - All HTML passes `visit::html`. Templates escape every value, and use `|safe` only for other templates and for
+//!   `editable`, which escapes form values itself. Scripts never build markup from strings.
+//! - In a broker, the console has its own runtime, connects through a listener, and is never given the broker's
+//!   credentials (`embedded.rs`).
+
+#![doc(hidden)]
+#![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
+
+mod access;
+mod assets;
+pub mod embedded;
+mod gate;
+mod history;
+mod origin;
+mod pages;
+mod payload;
+mod server;
+mod sessions;
+mod show;
+pub mod top;
+mod viewer;
+mod visit;
+
+use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use clap::Args;
+use jackdaw_terminal::output::{self, CliError, ConnectArgs};
+use jackdaw_terminal::runtime;
+use jackdaw_terminal::stop::Stop;
+
+use self::access::Access;
+use self::gate::Gate;
+use self::origin::Hosts;
+
+/// Serve a web console for a cluster
+///
+/// The console works with Jackdaw and with Apache Kafka, and has the permissions of --command-config. On an address
+/// other than a loopback address, it requires a token or Kafka credentials.
+#[derive(Args, Debug)]
+pub struct ConsoleArgs {
+    /// Address to serve the console on; port 0 selects a free port
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8080")]
+    listen: String,
+    /// Do not allow producing records or resetting offsets
+    #[arg(long)]
+    read_only: bool,
+    /// Require the token in this file to sign in; JACKDAW_CONSOLE_TOKEN can hold the token instead
+    #[arg(long, value_name = "FILE", conflicts_with = "kafka_auth")]
+    token_file: Option<PathBuf>,
+    /// Require a Kafka user name and password to sign in, and give each session that user's permissions
+    #[arg(long)]
+    kafka_auth: bool,
+    /// A host name under which browsers reach the console, such as that of a proxy; may be repeated
+    #[arg(long, value_name = "HOST[:PORT]")]
+    allow_host: Vec<String>,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// How a console is served. With only `listen` set, it connects without TLS or credentials.
+#[derive(Debug, Clone, Default)]
+pub struct Options {
+    /// `HOST:PORT`.
+    pub listen: String,
+    pub read_only: bool,
+    pub token_file: Option<PathBuf>,
+    pub kafka_auth: bool,
+    pub allow_host: Vec<String>,
+    /// Kafka client properties.
+    pub command_config: Option<PathBuf>,
+    /// What precedes the names of these options on the command line, for error messages.
+    pub flag_prefix: &'static str,
+}
+
+/// A console whose port is bound. Binding is a step of its own, so that a mistake is reported before a broker starts.
+pub struct Console {
+    listener: TcpListener,
+    address: SocketAddr,
+    access: Access,
+    hosts: Hosts,
+    read_only: bool,
+}
+
+impl Console {
+    /// Checks the options and binds the port.
+    pub fn bind(options: &Options) -> Result<Console, CliError> {
+        Console::bind_with(options, Access::read(options).map_err(CliError::Usage)?)
+    }
+
+    fn bind_with(options: &Options, access: Access) -> Result<Console, CliError> {
+        let hosts = Hosts::new(&options.listen, &options.allow_host).map_err(CliError::Usage)?;
+        let addresses = access.permitted_addresses(options).map_err(CliError::Usage)?;
+        let bind = || {
+            let listener = TcpListener::bind(&addresses[..])?;
+            listener.set_nonblocking(true)?;
+            Ok((listener.local_addr()?, listener))
+        };
+        let (address, listener) =
+            bind().map_err(CliError::io(format!("the console cannot listen on {}", options.listen)))?;
+        Ok(Console { listener, address, access, hosts, read_only: options.read_only })
+    }
+
+    /// The URL for a browser on this machine.
+    pub fn url(&self) -> String {
+        match self.address.ip().is_unspecified() {
+            true => format!("http://127.0.0.1:{}", self.address.port()),
+            false => format!("http://{}", self.address),
+        }
+    }
+
+    /// Serves the cluster at `bootstrap` until the process exits. The console gets its own threads, so that it never
+    /// occupies a broker's request workers.
+    pub fn spawn(self, bootstrap: Vec<String>) -> Result<(), CliError> {
+        let start = || {
+            let mut runtime = tokio::runtime::Builder::new_multi_thread();
+            let runtime = runtime.worker_threads(2).thread_name("console").enable_all().build()?;
+            let listener = {
+                let _context = runtime.enter();
+                tokio::net::TcpListener::from_std(self.listener)?
+            };
+            let gate = Arc::new(Gate::new(self.access, self.hosts, bootstrap, self.address.port(), self.read_only));
+            runtime.spawn(Arc::clone(&gate).expire_sessions());
+            let serve = server::serve(listener, pages::router(gate));
+            std::thread::Builder::new().name("console".to_owned()).spawn(move || runtime.block_on(serve)).map(drop)
+        };
+        start().map_err(CliError::io("cannot start the console"))
+    }
+}
+
+/// Runs the console until SIGINT or SIGTERM.
+pub fn run(args: ConsoleArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: ConsoleArgs) -> Result<(), CliError> {
+    let ConsoleArgs { listen, read_only, token_file, kafka_auth, allow_host, connect } = args;
+    let ConnectArgs { bootstrap_server, command_config } = connect;
+    let options = Options { listen, read_only, token_file, kafka_auth, allow_host, command_config, flag_prefix: "--" };
+    let mut stop = Stop::listen().map_err(CliError::io("cannot handle signals"))?;
+    let console = Console::bind(&options)?;
+    let ready = format!("ready: console for {} at {}", bootstrap_server.join(","), console.url());
+    console.spawn(bootstrap_server)?;
+    output::line(&ready)?;
+    stop.asked().await;
+    Ok(())
+}

@@ -1,0 +1,63 @@
+//! The routes. A GET changes nothing in the cluster; the two changes, producing and resetting, are POSTs.
+
+mod brokers;
+mod clients;
+mod doctor;
+mod groups;
+mod listing;
+mod messages;
+mod mirrors;
+mod overview;
+mod produce;
+mod reset;
+mod settings;
+mod sign_in;
+mod topics;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::middleware::from_fn_with_state;
+use axum::routing::{get, post};
+
+use crate::assets;
+use crate::gate::{self, Gate};
+use crate::visit::Problem;
+
+/// Enough for a record of 1 MiB in which every byte is percent-encoded.
+const MAX_BODY_BYTES: usize = 4 << 20;
+const MAX_SIGN_IN_BYTES: usize = 8 << 10;
+
+pub(crate) fn router(gate: Arc<Gate>) -> Router {
+    // A group's name is a parameter, because a browser would normalize a path segment such as `..`.
+    let cluster = Router::new()
+        .route("/", get(overview::page))
+        .route("/history", get(overview::history))
+        .route("/brokers", get(brokers::list))
+        .route("/brokers/{id}", get(brokers::detail))
+        .route("/topics", get(topics::list))
+        .route("/topics/{topic}", get(topics::detail))
+        .route("/topics/{topic}/settings", get(topics::settings))
+        .route("/topics/{topic}/messages", get(messages::browse))
+        .route("/topics/{topic}/messages/{partition}/{offset}", get(messages::one))
+        .route("/topics/{topic}/messages/{partition}/{offset}/value", get(messages::download))
+        .route("/topics/{topic}/produce", get(produce::form).post(produce::submit))
+        .route("/groups", get(groups::list))
+        .route("/groups/detail", get(groups::detail))
+        .route("/groups/reset", get(reset::form).post(reset::submit))
+        .route("/clients", get(clients::list))
+        .route("/mirrors", get(mirrors::list))
+        .route("/mirrors/detail", get(mirrors::detail))
+        .route("/doctor", get(doctor::page))
+        .fallback(|| async { Problem::not_found("The console has no page at this address.") })
+        .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
+        .layer(from_fn_with_state(Arc::clone(&gate), gate::authenticate));
+    let public = Router::new()
+        .route("/assets/{name}", get(assets::serve))
+        .route("/sign-in", get(sign_in::form).post(sign_in::submit))
+        .route("/sign-out", post(sign_in::sign_out))
+        .layer(DefaultBodyLimit::max(MAX_SIGN_IN_BYTES))
+        .with_state(Arc::clone(&gate));
+    public.merge(cluster).layer(from_fn_with_state(gate, gate::protect))
+}

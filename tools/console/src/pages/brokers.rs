@@ -1,0 +1,117 @@
+//! The nodes of the cluster, their disks and their settings.
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::{Path, Query};
+use jackdaw_admin::disks::Disk;
+use jackdaw_admin::settings::Resource;
+use jackdaw_admin::status::{Node, Status};
+
+use super::listing::{Listing, Unknowns};
+use super::settings::Settings;
+use crate::show::{Number, Text};
+use crate::visit::{Outcome, Problem, Visit};
+
+#[derive(Template)]
+#[template(path = "brokers.html")]
+struct Brokers<'a> {
+    status: &'a Status,
+    nodes: Nodes<'a>,
+    disks: Disks<'a>,
+    unknowns: Unknowns,
+}
+
+#[derive(Template)]
+#[template(path = "broker.html")]
+struct Broker<'a> {
+    node: &'a Node,
+    state: State,
+    disks: Disks<'a>,
+    settings: Result<Settings, Problem>,
+}
+
+/// The table of nodes.
+#[derive(Template)]
+#[template(path = "nodes.html")]
+pub(super) struct Nodes<'a> {
+    controller: i32,
+    rows: Vec<(&'a Node, State, Usage)>,
+}
+
+#[derive(Template)]
+#[template(path = "disks.html")]
+struct Disks<'a> {
+    rows: Vec<(i32, &'a Disk, Usage)>,
+}
+
+/// A badge: its CSS class and its text.
+#[derive(Template)]
+#[template(source = r#"<span class="badge dot {{ self.0 }}">{{ self.1 }}</span>"#, ext = "html")]
+pub(super) struct State(pub(super) &'static str, pub(super) String);
+
+/// A bar for the used share of a disk.
+#[derive(Template)]
+#[template(path = "usage.html")]
+struct Usage {
+    percent: Option<f64>,
+    class: &'static str,
+}
+
+impl Usage {
+    fn new(share: Option<f64>) -> Usage {
+        let class = match share {
+            Some(0.95..) => "bad",
+            Some(0.85..) => "warn",
+            _ => "",
+        };
+        Usage { percent: share.map(|share| share * 100.0), class }
+    }
+}
+
+fn state(node: &Node) -> State {
+    let (class, text) = match node.broker {
+        Some("fenced") => ("bad", "Fenced"),
+        Some(_) if node.silent.is_some() => ("bad", "Not responding"),
+        Some(_) if node.out_of_sync > 0 => ("warn", "Out of sync"),
+        Some(_) => ("good", "Online"),
+        None => ("", "Controller only"),
+    };
+    State(class, text.to_owned())
+}
+
+impl Nodes<'_> {
+    pub(super) fn new(status: &Status) -> Nodes<'_> {
+        let rows = status.nodes.iter().map(|node| (node, state(node), Usage::new(node.disk_used_share())));
+        Nodes { controller: status.controller, rows: rows.collect() }
+    }
+}
+
+fn disks(nodes: &[Node]) -> Disks<'_> {
+    let mut rows = Vec::new();
+    for node in nodes {
+        rows.extend(node.disks.iter().flatten().map(|disk| (node.id, disk, Usage::new(disk.used_share()))));
+    }
+    Disks { rows }
+}
+
+pub(super) async fn list(Extension(visit): Extension<Visit>) -> Outcome {
+    let status = visit.viewer.status().await?;
+    let (nodes, disks, unknowns) = (Nodes::new(&status), disks(&status.nodes), Unknowns::new(&status.unknown));
+    visit.page("Brokers", &Brokers { status: &status, nodes, disks, unknowns })
+}
+
+pub(super) async fn detail(
+    Extension(visit): Extension<Visit>,
+    Path(id): Path<i32>,
+    Query(listing): Query<Listing>,
+) -> Outcome {
+    let status = visit.viewer.status().await?;
+    let node = status.nodes.iter().find(|node| node.id == id);
+    let node = node.ok_or_else(|| Problem::not_found(format!("The cluster has no node {id}.")))?;
+    let settings = match node.is_serving() {
+        true => Settings::read(&visit, Resource::Broker(id), &listing).await,
+        false => Err(Problem::not_found("Only a broker that is online reports its settings.")),
+    };
+    let page = Broker { node, state: state(node), disks: disks(std::slice::from_ref(node)), settings };
+    visit.page(&format!("Node {id}"), &page)
+}

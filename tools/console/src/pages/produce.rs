@@ -1,0 +1,114 @@
+//! The form that produces one record.
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::{Form, Path, Query};
+use axum::response::{IntoResponse, Redirect};
+use jackdaw_admin::records::{self, NewRecord};
+use serde::Deserialize;
+
+use super::messages::{self, parse_partition};
+use super::topics::Heading;
+use crate::payload::{self, Encoding};
+use crate::show::Text;
+use crate::visit::{Outcome, Problem, Visit};
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Draft {
+    key: String,
+    value: String,
+    /// `NAME: VALUE`, one on each line.
+    headers: String,
+    partition: String,
+    encoding: Encoding,
+    tombstone: bool,
+}
+
+#[derive(Template)]
+#[template(path = "produce.html")]
+struct Produce<'a> {
+    heading: Heading<'a>,
+    draft: &'a Draft,
+    error: Option<String>,
+    /// The path, partition and offset of the record that was just written.
+    written: Option<(String, i32, i64)>,
+}
+
+impl Draft {
+    fn record(&self) -> Result<NewRecord, String> {
+        let header = |line: &str| {
+            let (name, value) = line.split_once(':').ok_or_else(|| format!("Headers: {line:?} is not NAME: VALUE."))?;
+            Ok::<_, String>((name.trim().to_owned(), value.trim().to_owned()))
+        };
+        let key_encoding = if self.encoding == Encoding::Hex { Encoding::Hex } else { Encoding::Text };
+        let key = (!self.key.is_empty()).then(|| payload::parse(&self.key, key_encoding));
+        let value = (!self.tombstone).then(|| payload::parse(&self.value, self.encoding));
+        Ok(NewRecord {
+            partition: parse_partition(&self.partition)?,
+            key: key.transpose().map_err(|error| format!("Key: {error}."))?,
+            value: value.transpose().map_err(|error| format!("Value: {error}."))?,
+            headers: self
+                .headers
+                .lines()
+                .filter(|line| !line.trim().is_empty())
+                .map(header)
+                .collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Written {
+    partition: Option<i32>,
+    offset: Option<i64>,
+}
+
+pub(super) async fn form(
+    Extension(visit): Extension<Visit>,
+    Path(topic): Path<String>,
+    Query(Written { partition, offset }): Query<Written>,
+) -> Outcome {
+    if visit.gate.read_only {
+        return Err(Problem::read_only());
+    }
+    visit.viewer.client().await?.topic(&topic).await?;
+    let written = partition.zip(offset).map(|(index, offset)| (messages::link(&topic, index, offset), index, offset));
+    let heading = Heading::new(&visit, &topic, "produce");
+    visit.page(&topic, &Produce { heading, draft: &Draft::default(), error: None, written })
+}
+
+pub(super) async fn submit(
+    Extension(visit): Extension<Visit>,
+    Path(topic): Path<String>,
+    Form(mut draft): Form<Draft>,
+) -> Outcome {
+    // Browsers submit every line break as CRLF.
+    draft.value = draft.value.replace("\r\n", "\n");
+    draft.headers = draft.headers.replace("\r\n", "\n");
+    match produce(&visit, &topic, &draft).await {
+        // A redirect, so that reloading the page does not produce the record again.
+        Ok((partition, offset)) => {
+            let next = format!("/topics/{}/produce?partition={partition}&offset={offset}", topic.url());
+            Ok(Redirect::to(&next).into_response())
+        }
+        Err(problem) => {
+            let heading = Heading::new(&visit, &topic, "produce");
+            let page = Produce { heading, draft: &draft, error: Some(problem.detail), written: None };
+            Ok((problem.status, visit.page(&topic, &page)?).into_response())
+        }
+    }
+}
+
+async fn produce(visit: &Visit, topic: &str, draft: &Draft) -> Result<(i32, i64), Problem> {
+    let record = draft.record().map_err(Problem::invalid)?;
+    let client = visit.viewer.record_client().await?;
+    records::produce(&client, topic, &record).await.map_err(|error| {
+        let is_uncertain = error.is_retriable() && !error.is_unknown_topic();
+        let mut problem = Problem::from(error);
+        if is_uncertain {
+            problem.detail += ". The record may have been written; check before you retry.";
+        }
+        problem
+    })
+}

@@ -1,0 +1,154 @@
+//! Keys, values and headers as text, JSON or hex.
+
+use std::fmt::Write;
+
+use jackdaw_admin::records::Field;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+const HEX_LINE: usize = 16;
+/// Deeper JSON is not indented further, which bounds the size of the result.
+const MAX_INDENT: usize = 16;
+
+/// How bytes are shown.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Encoding {
+    /// JSON if the bytes are JSON, else text if they are text, else hex.
+    #[default]
+    Auto,
+    Text,
+    Json,
+    Hex,
+}
+
+impl Encoding {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Encoding::Auto => "auto",
+            Encoding::Text => "text",
+            Encoding::Json => "json",
+            Encoding::Hex => "hex",
+        }
+    }
+}
+
+/// A field of a record, ready for a template.
+pub(crate) struct Payload {
+    pub(crate) is_null: bool,
+    /// The encoding that was applied.
+    pub(crate) encoding: &'static str,
+    pub(crate) text: String,
+    /// The start of the field, for a single line.
+    pub(crate) summary: String,
+    pub(crate) size: usize,
+    /// How many bytes `text` shows.
+    pub(crate) shown: usize,
+}
+
+impl Payload {
+    pub(crate) fn new(field: Option<&Field>, wanted: Encoding) -> Payload {
+        let (bytes, size) = field.map_or((&[][..], 0), |field| (&field.start[..], field.size));
+        let is_json =
+            || bytes.len() == size && is_text(bytes, false) && serde_json::from_slice::<IgnoredAny>(bytes).is_ok();
+        let encoding = match wanted {
+            Encoding::Auto if !is_text(bytes, bytes.len() < size) => Encoding::Hex,
+            Encoding::Auto | Encoding::Json if is_json() => Encoding::Json,
+            Encoding::Hex => Encoding::Hex,
+            _ => Encoding::Text,
+        };
+        let start = &bytes[..bytes.len().min(400)];
+        let (text, summary) = match encoding {
+            Encoding::Hex => (hex_dump(bytes), hex(&start[..start.len().min(64)])),
+            Encoding::Json => (indent_json(&String::from_utf8_lossy(bytes)), text(start)),
+            _ => (text(bytes), text(start)),
+        };
+        Payload { is_null: field.is_none(), encoding: encoding.name(), text, summary, size, shown: bytes.len() }
+    }
+}
+
+/// A header's name or value, without indentation or columns.
+pub(crate) fn inline(field: &Field, wanted: Encoding) -> String {
+    let is_truncated = field.start.len() < field.size;
+    let is_hex = wanted == Encoding::Hex || wanted == Encoding::Auto && !is_text(&field.start, is_truncated);
+    let shown = if is_hex { hex(&field.start) } else { text(&field.start) };
+    if is_truncated { shown + "…" } else { shown }
+}
+
+/// Whether bytes are UTF-8 without the control characters of binary formats. Truncation may split the last character.
+fn is_text(bytes: &[u8], is_truncated: bool) -> bool {
+    let is_utf8 = std::str::from_utf8(bytes).map_or_else(|error| is_truncated && error.error_len().is_none(), |_| true);
+    is_utf8 && !bytes.iter().any(|byte| *byte < b'\t')
+}
+
+/// Invalid UTF-8 is written as `\xNN`.
+fn text(bytes: &[u8]) -> String {
+    let mut text = Vec::with_capacity(bytes.len());
+    // Writing to a vector cannot fail.
+    let _ = jackdaw_client::escape::write_record_data(bytes, &mut text);
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(" ")
+}
+
+fn hex_dump(bytes: &[u8]) -> String {
+    let printable = |byte: &u8| if (b' '..=b'~').contains(byte) { char::from(*byte) } else { '.' };
+    let mut dump = String::new();
+    for (index, line) in bytes.chunks(HEX_LINE).enumerate() {
+        let characters: String = line.iter().map(printable).collect();
+        let _ = writeln!(dump, "{:06x}  {:47}  {characters}", index * HEX_LINE, hex(line));
+    }
+    dump
+}
+
+/// Indents valid JSON. Parsing and printing it instead would round large numbers and drop duplicate keys.
+fn indent_json(json: &str) -> String {
+    let (mut indented, mut depth) = (String::new(), 0_usize);
+    let (mut in_string, mut is_escaped, mut previous) = (false, false, ' ');
+    for character in json.chars() {
+        if in_string {
+            in_string = is_escaped || character != '"';
+            is_escaped = !is_escaped && character == '\\';
+        } else if character.is_ascii_whitespace() {
+            continue;
+        } else {
+            let (after_open, closes) = (matches!(previous, '{' | '['), matches!(character, '}' | ']'));
+            depth = (depth + usize::from(after_open)).saturating_sub(usize::from(closes));
+            if after_open != closes || previous == ',' {
+                indented.push('\n');
+                indented.push_str(&"  ".repeat(depth.min(MAX_INDENT)));
+            } else if previous == ':' {
+                indented.push(' ');
+            }
+            (in_string, previous) = (character == '"', character);
+        }
+        indented.push(character);
+    }
+    indented
+}
+
+/// The bytes of a form's field.
+pub(crate) fn parse(text: &str, encoding: Encoding) -> Result<Vec<u8>, String> {
+    match encoding {
+        Encoding::Hex => {
+            let digit =
+                |character: char| character.to_digit(16).ok_or_else(|| format!("{character:?} is not a hex digit"));
+            let digits = text.chars().filter(|character| !character.is_whitespace()).map(digit);
+            let digits: Vec<u32> = digits.collect::<Result<_, _>>()?;
+            if !digits.len().is_multiple_of(2) {
+                return Err("hex needs two digits for each byte".to_owned());
+            }
+            Ok(digits.chunks_exact(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect())
+        }
+        Encoding::Json => match serde_json::from_str::<IgnoredAny>(text) {
+            Ok(_) => Ok(text.into()),
+            Err(error) => Err(format!("invalid JSON: {error}")),
+        },
+        Encoding::Auto | Encoding::Text => Ok(text.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

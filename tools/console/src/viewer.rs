@@ -1,0 +1,213 @@
+//! The cluster as one set of credentials sees it. Connections, cached results and history belong to a viewer, so
+//! nothing that was read with one user's permissions is shown to another.
+
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use jackdaw_admin::clients::{self, Clients};
+use jackdaw_admin::doctor::{self, Diagnosis};
+use jackdaw_admin::groups::{self, Groups};
+use jackdaw_admin::mirrors::{self, Mirrors};
+use jackdaw_admin::rates::{self, Rates};
+use jackdaw_admin::status::{self, Status};
+use jackdaw_admin::topics::{self, TopicList};
+use jackdaw_client::{Client, ClientError, human};
+use jackdaw_security::client::{Entrance, Login};
+use jackdaw_security::sasl::client::Credentials;
+use tokio::sync::{Mutex, OnceCell};
+
+use crate::history::{History, Series, Subject};
+
+const TRAFFIC_PERIOD: Duration = Duration::from_secs(2);
+const LAG_PERIOD: Duration = Duration::from_secs(4);
+/// Sampling ends this long after the last request for a rate or a chart.
+const SAMPLING_TIME: Duration = Duration::from_secs(10 * 60);
+/// A result is reused for this many times as long as it took to read, so that a large cluster is read less often.
+const REUSE_FACTOR: u32 = 4;
+const MIN_REUSE: Duration = Duration::from_secs(2);
+const MAX_REUSE: Duration = Duration::from_secs(20);
+
+type Shared<T> = Result<Arc<T>, ClientError>;
+
+pub(crate) struct Viewer {
+    bootstrap: Vec<String>,
+    entrance: Entrance,
+    client: OnceCell<Arc<Client>>,
+    record_client: OnceCell<Arc<Client>>,
+    status: Cached<Status>,
+    topics: Cached<TopicList>,
+    groups: Cached<Groups>,
+    clients: Cached<Clients>,
+    mirrors: Cached<Mirrors>,
+    diagnosis: Cached<Diagnosis>,
+    /// `None` while nothing is sampled.
+    sampled: parking_lot::Mutex<Option<Sampled>>,
+}
+
+struct Sampled {
+    last_request: Instant,
+    rates: Arc<Rates>,
+    history: History,
+}
+
+/// A result with its expiry. Concurrent requests share one read.
+struct Cached<T>(Mutex<Option<(Instant, Shared<T>)>>);
+
+impl<T> Cached<T> {
+    fn new() -> Cached<T> {
+        Cached(Mutex::new(None))
+    }
+
+    async fn get(&self, read: impl Future<Output = Result<T, ClientError>>) -> Shared<T> {
+        let mut cached = self.0.lock().await;
+        let started = Instant::now();
+        if let Some((_, result)) = cached.as_ref().filter(|(expiry, _)| started < *expiry) {
+            return result.clone();
+        }
+        let result = read.await.map(Arc::new);
+        let reuse = if result.is_ok() { reuse_after(started) } else { MIN_REUSE };
+        *cached = Some((Instant::now() + reuse, result.clone()));
+        result
+    }
+}
+
+fn reuse_after(started: Instant) -> Duration {
+    (started.elapsed() * REUSE_FACTOR).clamp(MIN_REUSE, MAX_REUSE)
+}
+
+impl Viewer {
+    pub(crate) fn new(bootstrap: &[String], entrance: Entrance) -> Arc<Viewer> {
+        Arc::new(Viewer {
+            bootstrap: bootstrap.to_vec(),
+            entrance,
+            client: OnceCell::new(),
+            record_client: OnceCell::new(),
+            status: Cached::new(),
+            topics: Cached::new(),
+            groups: Cached::new(),
+            clients: Cached::new(),
+            mirrors: Cached::new(),
+            diagnosis: Cached::new(),
+            sampled: parking_lot::Mutex::new(None),
+        })
+    }
+
+    /// The SASL user name.
+    pub(crate) fn user(&self) -> Option<&str> {
+        match &self.entrance.login {
+            Some(Login::With(Credentials::Password { name, .. })) => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Connects on first use, so that a console can start before its cluster.
+    pub(crate) async fn client(&self) -> Shared<Client> {
+        self.connect(&self.client).await
+    }
+
+    /// The client for scans and writes. Responses arrive in order, so on a shared connection a write that waits for a
+    /// follower would make its leader seem dead.
+    pub(crate) async fn record_client(&self) -> Shared<Client> {
+        self.connect(&self.record_client).await
+    }
+
+    async fn connect(&self, client: &OnceCell<Arc<Client>>) -> Shared<Client> {
+        let connect = || async { Client::connect_by(&self.bootstrap, self.entrance.clone()).await.map(Arc::new) };
+        client.get_or_try_init(connect).await.cloned()
+    }
+
+    pub(crate) async fn status(&self) -> Shared<Status> {
+        let client = self.client().await?;
+        self.status.get(Box::pin(status::status(&client))).await
+    }
+
+    pub(crate) async fn topics(&self) -> Shared<TopicList> {
+        let client = self.client().await?;
+        self.topics.get(Box::pin(topics::list(&client))).await
+    }
+
+    pub(crate) async fn groups(&self) -> Shared<Groups> {
+        let client = self.client().await?;
+        self.groups.get(Box::pin(groups::describe_all(&client))).await
+    }
+
+    pub(crate) async fn forget_groups(&self) {
+        *self.groups.0.lock().await = None;
+    }
+
+    pub(crate) async fn clients(&self) -> Shared<Clients> {
+        let client = self.client().await?;
+        self.clients.get(Box::pin(clients::list(&client))).await
+    }
+
+    pub(crate) async fn mirrors(&self) -> Shared<Mirrors> {
+        let client = self.client().await?;
+        self.mirrors.get(Box::pin(mirrors::describe(&client, &[]))).await
+    }
+
+    pub(crate) async fn diagnosis(&self) -> Shared<Diagnosis> {
+        let client = self.client().await?;
+        self.diagnosis.get(Box::pin(doctor::diagnose(&client))).await
+    }
+
+    /// The latest rates. They are unknown until there are two samples.
+    pub(crate) fn rates(self: &Arc<Viewer>) -> Arc<Rates> {
+        self.keep_sampling(|sampled| Arc::clone(&sampled.rates))
+    }
+
+    pub(crate) fn history(self: &Arc<Viewer>, subject: Subject) -> Series {
+        self.keep_sampling(|sampled| sampled.history.view(subject))
+    }
+
+    fn keep_sampling<T>(self: &Arc<Viewer>, read: impl FnOnce(&mut Sampled) -> T) -> T {
+        let mut sampled = self.sampled.lock();
+        let sampled = sampled.get_or_insert_with(|| {
+            tokio::spawn(sample(Arc::downgrade(self)));
+            Sampled { last_request: Instant::now(), rates: Arc::default(), history: History::default() }
+        });
+        sampled.last_request = Instant::now();
+        read(sampled)
+    }
+}
+
+/// Samples until the viewer is dropped or has not been used for a while. Lag is slower to read, so it has its own loop.
+async fn sample(viewer: Weak<Viewer>) {
+    tokio::select! {
+        () = sample_traffic(&viewer) => {}
+        () = sample_lag(&viewer) => {}
+    }
+}
+
+async fn sample_traffic(viewer: &Weak<Viewer>) {
+    let mut earlier = None;
+    while let Some(viewer) = viewer.upgrade() {
+        let started = Instant::now();
+        let later = match viewer.client().await {
+            Ok(client) => rates::sample(&client).await.ok(),
+            Err(_) => None,
+        };
+        let rates = earlier.as_ref().zip(later.as_ref()).map(|(earlier, later)| rates::between(earlier, later));
+        earlier = later;
+        {
+            let mut sampled = viewer.sampled.lock();
+            sampled.take_if(|sampled| sampled.last_request.elapsed() > SAMPLING_TIME);
+            let Some(sampled) = sampled.as_mut() else { return };
+            sampled.rates = Arc::new(rates.unwrap_or_default());
+            sampled.history.add_traffic(human::now_ms(), &sampled.rates);
+        }
+        drop(viewer);
+        tokio::time::sleep(TRAFFIC_PERIOD.max(reuse_after(started))).await;
+    }
+}
+
+async fn sample_lag(viewer: &Weak<Viewer>) {
+    while let Some(viewer) = viewer.upgrade() {
+        let started = Instant::now();
+        let groups = viewer.groups().await.ok();
+        if let Some(sampled) = viewer.sampled.lock().as_mut() {
+            sampled.history.add_lag(human::now_ms(), groups.as_deref());
+        }
+        drop(viewer);
+        tokio::time::sleep(LAG_PERIOD.max(reuse_after(started))).await;
+    }
+}

@@ -1,0 +1,173 @@
+//! A request of an authenticated viewer, and the pages that respond to it.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::http::{StatusCode, Uri};
+use axum::response::{Html, IntoResponse, Response};
+use jackdaw_client::ClientError;
+use jackdaw_protocol::messages::ResponseError;
+
+use crate::gate::Gate;
+use crate::show::{self, Text};
+use crate::viewer::Viewer;
+
+/// The navigation: path, label, and the key that follows `g`.
+const SECTIONS: [(&str, &str, char); 7] = [
+    ("/", "Overview", 'o'),
+    ("/brokers", "Brokers", 'b'),
+    ("/topics", "Topics", 't'),
+    ("/groups", "Groups", 'g'),
+    ("/clients", "Clients", 'c'),
+    ("/mirrors", "Mirrors", 'm'),
+    ("/doctor", "Doctor", 'd'),
+];
+
+/// The context of a handler.
+#[derive(Clone)]
+pub(crate) struct Visit {
+    pub(crate) gate: Arc<Gate>,
+    pub(crate) viewer: Arc<Viewer>,
+    pub(crate) uri: Uri,
+}
+
+/// The result of a handler.
+pub(crate) type Outcome = Result<Response, Problem>;
+
+/// An error that is shown in place of a page.
+#[derive(Debug, Clone, Template)]
+#[template(path = "problem.html")]
+pub(crate) struct Problem {
+    pub(crate) status: StatusCode,
+    title: &'static str,
+    pub(crate) detail: String,
+}
+
+struct NavigationLink {
+    path: &'static str,
+    label: &'static str,
+    key: char,
+    is_current: bool,
+}
+
+#[derive(Template)]
+#[template(path = "layout.html")]
+struct Layout<'a> {
+    title: &'a str,
+    links: Vec<NavigationLink>,
+    cluster: String,
+    user: Option<&'a str>,
+    read_only: bool,
+    can_sign_out: bool,
+    content: String,
+}
+
+impl Visit {
+    /// Renders `content` inside the layout.
+    pub(crate) fn page(&self, title: &str, content: &impl Template) -> Outcome {
+        let section = self.uri.path().split('/').nth(1).unwrap_or_default();
+        let link = |(path, label, key): (&'static str, &'static str, char)| NavigationLink {
+            path,
+            label,
+            key,
+            is_current: path[1..] == *section,
+        };
+        html(&Layout {
+            title,
+            links: SECTIONS.map(link).into(),
+            cluster: self.gate.bootstrap.join(", "),
+            user: self.viewer.user(),
+            read_only: self.gate.read_only,
+            can_sign_out: self.gate.requires_sign_in(),
+            content: content.render()?,
+        })
+    }
+
+    pub(crate) fn problem(&self, problem: &Problem) -> Response {
+        (problem.status, self.page(problem.title, problem)).into_response()
+    }
+
+    /// The URL of this request with one parameter replaced. A new order or filter starts at the first page.
+    pub(crate) fn link_with(&self, name: &str, value: &str) -> String {
+        let is_kept = |pair: &&str| pair.split_once('=').is_some_and(|(key, _)| key != name && key != "page");
+        let kept = self.uri.query().unwrap_or_default().split('&').filter(is_kept);
+        format!("?{}{name}={}", kept.map(|pair| format!("{pair}&")).collect::<String>(), value.url())
+    }
+}
+
+/// The only way from a template to a response. Askama escapes markup, and this makes control characters visible.
+pub(crate) fn html(template: &impl Template) -> Outcome {
+    Ok(Html(show::without_hidden_characters(&template.render()?)).into_response())
+}
+
+impl Problem {
+    pub(crate) fn not_found(detail: impl Into<String>) -> Problem {
+        Problem { status: StatusCode::NOT_FOUND, title: "Not found", detail: detail.into() }
+    }
+
+    pub(crate) fn invalid(detail: impl Into<String>) -> Problem {
+        Problem { status: StatusCode::BAD_REQUEST, title: "Invalid request", detail: detail.into() }
+    }
+
+    pub(crate) fn read_only() -> Problem {
+        let detail = "This console was started as read-only, so it cannot produce records or reset offsets.".to_owned();
+        Problem { status: StatusCode::FORBIDDEN, title: "Read-only console", detail }
+    }
+
+    pub(crate) fn timed_out(is_read: bool) -> Problem {
+        let consequence = if is_read { "" } else { " The change may have been applied; check before you retry." };
+        let detail = format!("The cluster did not respond in time.{consequence}");
+        Problem { status: StatusCode::GATEWAY_TIMEOUT, title: "No response", detail }
+    }
+}
+
+impl From<ClientError> for Problem {
+    fn from(error: ClientError) -> Problem {
+        use ResponseError as Code;
+        let (status, title) = match (&error, error.code()) {
+            (_, Some(Code::UnknownTopicOrPartition | Code::InvalidTopicException | Code::GroupIdNotFound)) => {
+                (StatusCode::NOT_FOUND, "Not found")
+            }
+            (
+                _,
+                Some(
+                    Code::TopicAuthorizationFailed | Code::GroupAuthorizationFailed | Code::ClusterAuthorizationFailed,
+                ),
+            ) => (StatusCode::FORBIDDEN, "Not authorized"),
+            (ClientError::NoEntry { .. }, _) => (StatusCode::BAD_GATEWAY, "The cluster rejected the credentials"),
+            (ClientError::Connect { .. } | ClientError::Closed { .. } | ClientError::Timeout { .. }, _) => {
+                (StatusCode::BAD_GATEWAY, "Cannot reach the cluster")
+            }
+            _ => (StatusCode::BAD_GATEWAY, "The cluster returned an error"),
+        };
+        let detail = match &error {
+            // The usual hint names a command.
+            ClientError::Kafka { what, message: None, .. }
+                if error.is_unknown_topic() && what.starts_with("topic ") =>
+            {
+                format!("The cluster has no {what}.")
+            }
+            _ => error.to_string(),
+        };
+        Problem { status, title, detail }
+    }
+}
+
+impl From<askama::Error> for Problem {
+    fn from(error: askama::Error) -> Problem {
+        Problem {
+            status: StatusCode::INTERNAL_SERVER_ERROR,
+            title: "Cannot render the page",
+            detail: error.to_string(),
+        }
+    }
+}
+
+/// `gate::authenticate` replaces this response with a page.
+impl IntoResponse for Problem {
+    fn into_response(self) -> Response {
+        let mut response = (self.status, self.detail.clone()).into_response();
+        response.extensions_mut().insert(self);
+        response
+    }
+}

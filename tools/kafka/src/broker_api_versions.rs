@@ -1,0 +1,64 @@
+//! `kafka-broker-api-versions`.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use jackdaw_admin::members::members;
+use jackdaw_client::{Client, ClientError, text};
+use jackdaw_protocol::guard;
+use jackdaw_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use jackdaw_terminal::output::CliError;
+
+use crate::options::{CONNECTION, Options, Syntax};
+use crate::{Tool, print, talk};
+
+pub(crate) const TOOL: Tool = Tool {
+    name: "kafka-broker-api-versions",
+    about: "Print the API versions of each broker",
+    syntax: Syntax::Jopt,
+    flags: &[CONNECTION],
+    run,
+};
+
+fn run(options: &Options) -> ExitCode {
+    talk(list(options))
+}
+
+async fn list(options: &Options) -> Result<(), CliError> {
+    // Health checks call this tool, and Kafka's does not wait for a broker either.
+    let client = options.client_within(Duration::ZERO).await?;
+    for broker in members(&client).await?.brokers.iter().filter(|broker| !broker.fenced) {
+        let rack = broker.rack.as_deref().unwrap_or("null");
+        let node = format!("{} (id: {} rack: {rack} isFenced: false)", broker.address, broker.id);
+        match versions(&client, broker.id).await {
+            Ok(response) => print_versions(&node, response)?,
+            Err(error) => print(&format!("{node} -> ERROR: {error}"))?,
+        }
+    }
+    Ok(())
+}
+
+async fn versions(client: &Client, node: i32) -> Result<ApiVersionsResponse, ClientError> {
+    // A broker lists Jackdaw's own APIs only for the software name `jackdaw`.
+    let request = ApiVersionsRequest::default()
+        .with_client_software_name(text(TOOL.name))
+        .with_client_software_version(text(env!("CARGO_PKG_VERSION")));
+    let response = client.broker(node).await?.send(&request).await?;
+    ClientError::check("ApiVersions", response.error_code, None)?;
+    Ok(response)
+}
+
+fn print_versions(node: &str, mut response: ApiVersionsResponse) -> Result<(), CliError> {
+    print(&format!("{node} -> ("))?;
+    response.api_keys.sort_by_key(|api| api.api_key);
+    for (index, api) in response.api_keys.iter().enumerate() {
+        let (key, min, max) = (api.api_key, api.min_version, api.max_version);
+        let range = if min == max { min.to_string() } else { format!("{min} to {max}") };
+        let comma = if index + 1 < response.api_keys.len() { "," } else { "" };
+        print(&match guard::api(key) {
+            Some(known) => format!("\t{}({key}): {range} [usable: {max}]{comma}", known.name),
+            None => format!("\tUNKNOWN({key}): {range}{comma}"),
+        })?;
+    }
+    print(")")
+}

@@ -1,0 +1,213 @@
+//! `kafka-consumer-groups --describe`.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use jackdaw_admin::groups::find::{Found, Group, Member, Partitions};
+use jackdaw_client::{Client, ClientError, LATEST, Offsets, READ_UNCOMMITTED};
+use jackdaw_protocol::messages::OffsetFetchRequest;
+use jackdaw_terminal::output::CliError;
+
+use super::{find_consumers, print_rows, report, row, selected, width};
+use crate::options::Options;
+use crate::{joined, print, print_error};
+
+/// A column: its heading, its least width, and whether it grows with its cells.
+type Column = (&'static str, usize, bool);
+
+const GROUP: Column = ("GROUP", 15, true);
+const CONSUMER_ID: Column = ("CONSUMER-ID", 15, true);
+const HOST: Column = ("HOST", 15, true);
+
+pub(super) async fn describe(client: &Client, options: &Options) -> Result<(), CliError> {
+    let (mut groups, verbose) = (Vec::new(), options.has("verbose"));
+    for name in selected(client, options).await? {
+        match find_consumers(client, &name).await? {
+            Ok(found) => groups.push(found),
+            Err(reason) => {
+                let class = "org.apache.kafka.common.errors.GroupIdNotFoundException";
+                return report(&format!("Executing consumer group command failed due to {class}: {reason}"));
+            }
+        }
+    }
+    for found in &groups {
+        warn_about_state(&found.group);
+        if options.has("members") {
+            members(&found.group, verbose)?;
+        } else if options.has("state") {
+            state(client, &found.group, verbose).await?;
+        } else {
+            offsets(client, found, verbose).await?;
+        }
+    }
+    Ok(())
+}
+
+fn warn_about_state(Group { group, state, .. }: &Group) {
+    let warning = match state.as_str() {
+        "Stable" => return,
+        "Empty" | "Dead" => format!("Consumer group '{group}' has no active members."),
+        _ => format!("Warning: Consumer group '{group}' is rebalancing."),
+    };
+    print_error("");
+    print_error(&warning);
+}
+
+/// Prints a blank line and a table, without the columns whose headings are in `hidden`.
+fn table(columns: &[Column], hidden: &[&str], rows: Vec<Vec<String>>) -> Result<(), CliError> {
+    let is_shown = |column: &Column| !hidden.contains(&column.0);
+    let headings: Vec<&str> = columns.iter().map(|column| column.0).collect();
+    let visible =
+        |row: Vec<String>| row.into_iter().zip(columns).filter(|(_, it)| is_shown(it)).map(|it| it.0).collect();
+    let rows: Vec<Vec<String>> = std::iter::once(row(&headings)).chain(rows).map(visible).collect();
+    let shown = columns.iter().filter(|column| is_shown(column)).enumerate();
+    let widths: Vec<usize> =
+        shown.map(|(index, &(_, least, grows))| if grows { width(&rows, index, least) } else { least }).collect();
+    print("")?;
+    print_rows(&rows, &widths)
+}
+
+fn cell(value: Option<impl ToString>) -> String {
+    value.map(|value| value.to_string()).filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned())
+}
+
+fn count(member: &Member) -> usize {
+    member.partitions.values().map(Vec::len).sum()
+}
+
+async fn state(client: &Client, group: &Group, verbose: bool) -> Result<(), CliError> {
+    const COLUMNS: &[Column] = &[
+        GROUP,
+        ("COORDINATOR (ID)", 25, true),
+        ("ASSIGNMENT-STRATEGY", 20, false),
+        ("STATE", 20, false),
+        ("GROUP-EPOCH", 15, false),
+        ("TARGET-ASSIGNMENT-EPOCH", 25, false),
+        ("#MEMBERS", 0, false),
+    ];
+    let (node, coordinator) = client.reach_coordinator(&group.group, false).await?;
+    let cells = vec![
+        group.group.clone(),
+        format!("{}  ({node})", coordinator.address()),
+        cell(Some(&group.protocol)),
+        group.state.clone(),
+        cell(group.group_epoch),
+        cell(group.assignment_epoch),
+        group.members.len().to_string(),
+    ];
+    table(COLUMNS, if verbose { &[] } else { &["GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"] }, vec![cells])
+}
+
+fn members(group: &Group, verbose: bool) -> Result<(), CliError> {
+    let columns: &[Column] = &[
+        GROUP,
+        CONSUMER_ID,
+        ("GROUP-INSTANCE-ID", 17, true),
+        HOST,
+        ("CLIENT-ID", 15, true),
+        ("#PARTITIONS", if verbose { 15 } else { 16 }, false),
+        ("CURRENT-EPOCH", 15, false),
+        ("CURRENT-ASSIGNMENT", 20, true),
+        ("TARGET-EPOCH", 15, false),
+        ("TARGET-ASSIGNMENT", 20, true),
+    ];
+    let assignment = |partitions: &Partitions| {
+        joined(partitions.iter().map(|(topic, indexes)| format!("{topic}:{}", joined(indexes, ","))), ";")
+    };
+    let cells = |member: &Member| {
+        vec![
+            group.group.clone(),
+            member.member.clone(),
+            member.instance.clone().unwrap_or_default(),
+            format!("/{}", member.host),
+            member.client.clone(),
+            count(member).to_string(),
+            cell(member.epoch),
+            cell(Some(assignment(&member.partitions))),
+            cell(group.assignment_epoch),
+            cell(member.target_partitions.as_ref().map(assignment)),
+        ]
+    };
+    let mut hidden = Vec::new();
+    if !verbose {
+        hidden.extend(["CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"]);
+    }
+    if group.members.iter().all(|member| member.instance.is_none()) {
+        hidden.push("GROUP-INSTANCE-ID");
+    }
+    table(columns, &hidden, group.members.iter().map(cells).collect())
+}
+
+async fn offsets(client: &Client, Found { group, committed, .. }: &Found, verbose: bool) -> Result<(), CliError> {
+    const COLUMNS: &[Column] = &[
+        GROUP,
+        ("TOPIC", 15, true),
+        ("PARTITION", 10, false),
+        ("LEADER-EPOCH", 15, false),
+        ("CURRENT-OFFSET", 15, false),
+        ("LOG-END-OFFSET", 15, false),
+        ("LAG", 15, false),
+        CONSUMER_ID,
+        HOST,
+        ("CLIENT-ID", 0, false),
+    ];
+    let mut owners: BTreeMap<(String, i32), Option<&Member>> =
+        committed.keys().map(|key| (key.clone(), None)).collect();
+    for member in &group.members {
+        for (topic, indexes) in &member.partitions {
+            owners.extend(indexes.iter().map(|&index| ((topic.clone(), index), Some(member))));
+        }
+    }
+    if owners.is_empty() {
+        return Ok(());
+    }
+    let ends = end_offsets(client, &Vec::from_iter(owners.keys())).await?;
+    let epochs = if verbose { leader_epochs(client, &group.group).await? } else { Offsets::new() };
+    // Members with more partitions come first, and unassigned partitions last.
+    let mut owners = Vec::from_iter(owners);
+    owners.sort_by_key(|&(_, owner)| (Reverse(owner.map(count)), owner.map(|member| &member.member)));
+    let cells = |(key, owner): ((String, i32), Option<&Member>)| {
+        let (offset, end) = (committed.get(&key), ends.get(&key));
+        vec![
+            group.group.clone(),
+            key.0.clone(),
+            key.1.to_string(),
+            cell(epochs.get(&key)),
+            cell(offset),
+            cell(end),
+            cell(offset.zip(end).map(|(offset, end)| end - offset)),
+            cell(owner.map(|member| &member.member)),
+            cell(owner.map(|member| format!("/{}", member.host))),
+            cell(owner.map(|member| &member.client)),
+        ]
+    };
+    table(COLUMNS, if verbose { &[] } else { &["LEADER-EPOCH"] }, owners.into_iter().map(cells).collect())
+}
+
+/// The end offsets of sorted partitions, except those that are deleted or have no leader.
+async fn end_offsets(client: &Client, partitions: &[&(String, i32)]) -> Result<Offsets, ClientError> {
+    let mut ends = Offsets::new();
+    for all in partitions.chunk_by(|one, other| one.0 == other.0) {
+        let topic = match client.topic(&all[0].0).await {
+            Err(error) if error.is_unknown_topic() => continue,
+            topic => topic?,
+        };
+        let wanted: Vec<_> = all.iter().filter(|it| topic.leader(it.1).is_ok()).map(|it| (it.1, LATEST)).collect();
+        let found = client.list_offsets(&topic.name, &wanted, READ_UNCOMMITTED).await?;
+        ends.extend(found.into_iter().map(|(index, end)| ((topic.name.clone(), index), end)));
+    }
+    Ok(ends)
+}
+
+/// The leader epochs that were committed with the offsets.
+async fn leader_epochs(client: &Client, group: &str) -> Result<Offsets, ClientError> {
+    let (coordinator, mut epochs) = (client.coordinator(group).await?, Offsets::new());
+    for request in jackdaw_client::all_committed_requests(coordinator.version::<OffsetFetchRequest>()?, &[group]) {
+        for topic in coordinator.send(&request).await?.groups.into_iter().flat_map(|group| group.topics) {
+            for it in topic.partitions.iter().filter(|it| it.committed_leader_epoch >= 0) {
+                epochs.insert((topic.name.to_string(), it.partition_index), it.committed_leader_epoch.into());
+            }
+        }
+    }
+    Ok(epochs)
+}

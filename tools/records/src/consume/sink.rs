@@ -1,0 +1,140 @@
+//! Passes the records of batches to their destination, up to the limit of `--max-messages`.
+
+use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
+use std::time::Duration;
+
+use jackdaw_protocol::records::{Batch, records};
+use jackdaw_terminal::output::CliError;
+
+use super::format::{Message, Printer};
+
+/// The decompressed size limit of one batch.
+const MAX_DECOMPRESSED: usize = 512 << 20;
+/// The buffer size of standard output.
+pub const WRITE_BUFFER: usize = 256 << 10;
+
+/// Where a batch was fetched.
+#[derive(Clone, Copy)]
+pub struct Origin<'a> {
+    pub(crate) topic: &'a str,
+    pub(crate) partition: i32,
+    pub(crate) broker: i32,
+}
+
+/// Receives the consumed records.
+pub trait Destination {
+    fn write(&mut self, message: &Message<'_>) -> Result<(), CliError>;
+
+    /// Called when no more records are queued, and before offsets are committed.
+    fn flush(&mut self) -> Result<(), CliError>;
+
+    /// Called when the consumer has joined its group.
+    fn rebalanced(&mut self, _duration: Duration) {}
+}
+
+/// Buffered standard output in the format of `jackdaw consume`.
+pub(super) struct StandardOutput {
+    printer: Printer,
+    out: BufWriter<Stdout>,
+    /// Record data is escaped on a terminal only.
+    is_terminal: bool,
+}
+
+impl StandardOutput {
+    pub(super) fn new(printer: Printer) -> StandardOutput {
+        let out = BufWriter::with_capacity(WRITE_BUFFER, io::stdout());
+        StandardOutput { printer, out, is_terminal: io::stdout().is_terminal() }
+    }
+}
+
+impl Destination for StandardOutput {
+    fn write(&mut self, message: &Message<'_>) -> Result<(), CliError> {
+        let printed = if self.is_terminal {
+            self.printer.print_escaped(message, &mut self.out)
+        } else {
+            self.printer.print(message, &mut self.out)
+        };
+        printed.map_err(CliError::stdout)
+    }
+
+    fn flush(&mut self) -> Result<(), CliError> {
+        self.out.flush().map_err(CliError::stdout)
+    }
+}
+
+/// Decodes batches, and filters and counts their records.
+pub struct Sink<'a> {
+    destination: &'a mut dyn Destination,
+    /// If not empty, records with other keys are skipped.
+    keys: &'a [String],
+    /// The number of records still to print, if there is a limit.
+    pub(crate) left: Option<u64>,
+}
+
+impl<'a> Sink<'a> {
+    pub fn new(destination: &'a mut dyn Destination, limit: Option<u64>) -> Sink<'a> {
+        Sink { destination, keys: &[], left: limit }
+    }
+
+    pub(super) fn with_keys(self, keys: &'a [String]) -> Sink<'a> {
+        Sink { keys, ..self }
+    }
+
+    pub(crate) fn rebalanced(&mut self, duration: Duration) {
+        self.destination.rebalanced(duration);
+    }
+
+    /// Whether the limit has been reached.
+    pub(super) fn is_full(&self) -> bool {
+        self.left == Some(0)
+    }
+
+    pub(crate) fn flush(&mut self) -> Result<(), CliError> {
+        self.destination.flush()
+    }
+
+    /// Prints the records whose offsets are wanted, and calls `on_printed` with the offset of each.
+    pub(crate) fn print(
+        &mut self,
+        origin: Origin<'_>,
+        batch: &Batch,
+        is_wanted: impl Fn(i64) -> bool,
+        mut on_printed: impl FnMut(i64),
+    ) -> Result<(), CliError> {
+        let (header, Origin { topic, partition, broker }) = (batch.header(), origin);
+        if header.is_control() || self.is_full() {
+            return Ok(());
+        }
+        let corrupt = |error: &dyn std::fmt::Display| {
+            CliError::Failed(format!("{topic}[{partition}], batch at {}: {error}", header.base_offset()))
+        };
+        let decoded = records(batch, MAX_DECOMPRESSED).map_err(|error| corrupt(&error))?;
+        for record in &decoded {
+            let record = record.map_err(|error| corrupt(&error))?;
+            let offset = decoded.offset(&record);
+            let has_key = self.keys.is_empty() || self.keys.iter().any(|key| record.key == Some(key.as_bytes()));
+            if !is_wanted(offset) || !has_key {
+                continue;
+            }
+            if self.is_full() {
+                break;
+            }
+            let message = Message {
+                topic,
+                partition,
+                offset,
+                timestamp: decoded.timestamp(&record),
+                log_append_time: header.is_log_append_time(),
+                leader_epoch: header.leader_epoch(),
+                broker,
+                key: record.key,
+                value: record.value,
+                headers: record.headers().map(|header| (header.key, header.value)).collect(),
+            };
+            self.destination.write(&message)?;
+            self.left = self.left.map(|left| left - 1);
+            on_printed(offset);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,242 @@
+//! `jackdaw produce`: lines to records.
+//!
+//! A thread reads and parses lines ([`input`]), this task sorts them into batches by partition ([`batches`],
+//! [`partitioner`]), and one task for each partition sends them ([`sender`]). Every queue between them is bounded, so that a stream of any
+//! length takes a bounded amount of memory.
+
+pub mod batches;
+pub mod input;
+mod sender;
+mod text;
+pub mod transaction;
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, BufReader, IsTerminal};
+use std::os::fd::AsFd;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use indicatif::{ProgressBar, ProgressStyle};
+use jackdaw_client::{Client, ClientError, Topic};
+use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::records::Codec;
+use jackdaw_terminal::output::{self, CliError, ConnectArgs};
+use jackdaw_terminal::runtime;
+use tokio::sync::mpsc;
+
+use batches::Settings;
+use input::{Chunk, Layout};
+use text::Text;
+
+const READ_BUFFER: usize = 256 << 10;
+
+/// Produce records to a topic, one per input line
+///
+/// By default a line is the value. With --key-delimiter it is a key, the delimiter and a value. With --json it is an
+/// object such as {"key":"k","value":"v","headers":{"h":"1"},"partition":0,"timestamp":1700000000000}, in which every
+/// field is optional. With either option, blank lines are skipped.
+#[derive(Debug, Args)]
+pub struct ProduceArgs {
+    topic: String,
+    #[command(flatten)]
+    connect: ConnectArgs,
+    /// Read this file instead of standard input
+    #[arg(short, long)]
+    file: Option<PathBuf>,
+    /// Split each line into key and value at this separator; a tab if no value is given
+    #[arg(
+        short = 'K',
+        long,
+        value_name = "TEXT",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "\t",
+        conflicts_with = "json"
+    )]
+    key_delimiter: Option<String>,
+    /// Parse each line as a JSON object
+    #[arg(long)]
+    json: bool,
+    /// Treat empty keys and values as null (tombstones)
+    #[arg(short = 'Z', long)]
+    empty_is_null: bool,
+    /// Compression codec
+    #[arg(short = 'z', long, value_enum, default_value = "none")]
+    compression: Compression,
+    /// Required acknowledgments: none (0), the leader (1), or all in-sync replicas (all)
+    #[arg(short, long, default_value = "all", value_parser = acks)]
+    acks: i16,
+    /// Produce all records to this partition
+    #[arg(short, long)]
+    partition: Option<i32>,
+    /// Size at which a batch is sent, before compression
+    #[arg(long, default_value_t = 256 << 10, value_name = "BYTES")]
+    batch_bytes: usize,
+    /// How long to wait for more records before sending a batch (linger.ms)
+    #[arg(long, default_value_t = 10, value_name = "MS")]
+    linger_ms: u64,
+    /// Delivery timeout of a record, including retries
+    #[arg(long, default_value_t = 30, value_name = "SECONDS")]
+    timeout: u64,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub enum Compression {
+    None,
+    Gzip,
+    Snappy,
+    Lz4,
+    Zstd,
+}
+
+impl Compression {
+    pub fn codec(self) -> Codec {
+        match self {
+            Compression::None => Codec::None,
+            Compression::Gzip => Codec::Gzip,
+            Compression::Snappy => Codec::Snappy,
+            Compression::Lz4 => Codec::Lz4,
+            Compression::Zstd => Codec::Zstd,
+        }
+    }
+}
+
+/// kcat takes the delimiter of keys right behind its option (`-K:`), where ours needs an equals sign between them.
+pub fn like_kcat(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
+    let mut arguments: Vec<OsString> = arguments.collect();
+    if arguments.get(1).is_some_and(|command| command == "produce") {
+        for argument in &mut arguments[2..] {
+            let delimiter = argument.to_str().and_then(|text| text.strip_prefix("-K"));
+            if let Some(delimiter) = delimiter.filter(|text| !text.is_empty() && !text.starts_with('=')) {
+                *argument = format!("-K={delimiter}").into();
+            }
+        }
+    }
+    arguments
+}
+
+/// Parses the `acks` of a producer.
+pub fn acks(text: &str) -> Result<i16, String> {
+    match text {
+        "0" => Ok(0),
+        "1" => Ok(1),
+        "all" | "-1" => Ok(-1),
+        _ => Err("choose 0, 1 or all".to_owned()),
+    }
+}
+
+/// Runs `jackdaw produce`.
+pub fn run(args: ProduceArgs) -> ExitCode {
+    runtime::run(execute(args))
+}
+
+async fn execute(args: ProduceArgs) -> Result<(), CliError> {
+    let source = Source::open(args.file.as_ref())?;
+    let client = Arc::new(args.connect.client().await?);
+    let topic = topic(&client, &args.topic).await?;
+    if let Some(partition) = args.partition {
+        topic.partition(partition)?;
+    }
+    let layout = layout(&args)?;
+    let settings = Settings {
+        acks: args.acks,
+        codec: args.compression.codec(),
+        batch_bytes: args.batch_bytes,
+        linger: Duration::from_millis(args.linger_ms),
+        timeout: Duration::from_secs(args.timeout),
+        partition: args.partition,
+        sticky_bytes: 0,
+        is_synchronous: false,
+        observer: None,
+        transactions: None,
+    };
+    let progress = source.progress();
+    let is_typed = source.file.is_terminal();
+    let written = batches::write(&client, topic, settings, source.read(layout, args.empty_is_null), &progress).await?;
+    if !is_typed {
+        written.check_complete()?;
+    }
+    if !progress.is_hidden() {
+        output::complain(&format_args!("{} records written to {}", written.count, args.topic));
+    }
+    Ok(())
+}
+
+/// What a line holds.
+fn layout(args: &ProduceArgs) -> Result<Layout, CliError> {
+    match &args.key_delimiter {
+        _ if args.json => Ok(Layout::Json),
+        Some(delimiter) if delimiter.is_empty() => Err(CliError::Usage("--key-delimiter must not be empty".to_owned())),
+        Some(delimiter) => Ok(Layout::Keyed(delimiter.replace("\\t", "\t"))),
+        None => Ok(Layout::Value),
+    }
+}
+
+/// The topic; where it was not there, that is told: a typo would go unseen otherwise.
+async fn topic(client: &Client, name: &str) -> Result<Topic, ClientError> {
+    match client.ready_topic(name, false).await {
+        Err(error) if error.code() == Some(ResponseError::UnknownTopicOrPartition) => {}
+        found => return found,
+    }
+    let made = client.ready_topic(name, true).await?;
+    output::complain(&format_args!(
+        "topic {name} did not exist: the broker created it, partitions: {}",
+        made.partitions.len()
+    ));
+    Ok(made)
+}
+
+/// Where lines come from.
+struct Source {
+    file: File,
+    name: String,
+}
+
+impl Source {
+    fn open(path: Option<&PathBuf>) -> Result<Source, CliError> {
+        match path {
+            Some(path) => {
+                let name = path.display().to_string();
+                let file = File::open(path).map_err(CliError::io(name.clone()))?;
+                Ok(Source { file, name })
+            }
+            None => {
+                let name = "standard input".to_owned();
+                let own = io::stdin().as_fd().try_clone_to_owned().map_err(CliError::io(name.clone()))?;
+                Ok(Source { file: File::from(own), name })
+            }
+        }
+    }
+
+    /// A bar on the terminal if the end is known; otherwise none is shown.
+    fn progress(&self) -> ProgressBar {
+        let length = self.file.metadata().ok().filter(|meta| meta.is_file()).map(|meta| meta.len());
+        let style = "{bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}";
+        match (length, ProgressStyle::with_template(style)) {
+            (Some(length), Ok(style)) if io::stderr().is_terminal() => ProgressBar::new(length).with_style(style),
+            _ => ProgressBar::hidden(),
+        }
+    }
+
+    fn read(self, layout: Layout, empty_is_null: bool) -> mpsc::Receiver<Result<Chunk, CliError>> {
+        let (sender, mut raw) = mpsc::channel(8);
+        let (named, receiver) = mpsc::channel(1);
+        let Source { file, name } = self;
+        std::thread::spawn(move || {
+            input::read_lines(BufReader::with_capacity(READ_BUFFER, Text::new(file)), &layout, empty_is_null, &sender);
+        });
+        tokio::spawn(async move {
+            while let Some(chunk) = raw.recv().await {
+                let chunk = chunk.map_err(CliError::io(name.clone()));
+                if named.send(chunk).await.is_err() {
+                    return;
+                }
+            }
+        });
+        receiver
+    }
+}

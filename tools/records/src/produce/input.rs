@@ -1,0 +1,357 @@
+//! Lines to records.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::{self, BufRead};
+
+use base64::Engine;
+use jackdaw_terminal::{output, timestamp};
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
+use serde_json::Value;
+use serde_json::value::RawValue;
+use tokio::sync::mpsc;
+
+use super::text::Text;
+
+/// A line longer than this is refused: no topic takes such a record, and memory must stay bounded.
+const MAX_LINE: u64 = 128 << 20;
+/// Lines are handed on in chunks of about so many bytes, or as soon as the input pauses.
+const CHUNK_BYTES: usize = 256 << 10;
+/// With which some editors begin a file in UTF-8.
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+/// One record to write.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Input {
+    pub key: Option<Vec<u8>>,
+    pub value: Option<Vec<u8>>,
+    pub headers: Vec<(String, Option<Vec<u8>>)>,
+    pub partition: Option<i32>,
+    pub timestamp: Option<i64>,
+}
+
+/// What a line holds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Layout {
+    /// A value.
+    Value,
+    /// A key, this delimiter, and a value; without the delimiter just a value.
+    Keyed(String),
+    /// A JSON object.
+    Json,
+}
+
+/// A line and what became of it.
+pub struct Line {
+    pub number: u64,
+    pub parsed: Result<Input, String>,
+}
+
+/// Lines read together, and how many bytes of the input they end at.
+pub struct Chunk {
+    pub lines: Vec<Line>,
+    pub position: u64,
+}
+
+/// Reads lines to the end, on a thread of its own since standard input blocks. Ends early when nobody listens.
+pub(super) fn read_lines(
+    mut input: impl BufferedBytes,
+    layout: &Layout,
+    empty_is_null: bool,
+    chunks: &mpsc::Sender<io::Result<Chunk>>,
+) {
+    let mut number = 0;
+    let mut position = 0;
+    let mut has_warned = false;
+    loop {
+        let mut lines = Vec::new();
+        let mut bytes = 0;
+        let end = loop {
+            let line = match next_line(&mut input, number + 1) {
+                Ok(line) if line.is_empty() => break Some(Ok(())),
+                Ok(line) => line,
+                Err(error) => break Some(Err(error)),
+            };
+            number += 1;
+            position += line.len() as u64;
+            bytes += line.len();
+            if number == 1 && line.ends_with(b"\r\n") && *layout != Layout::Json {
+                let decode = if input.is_utf16() { "iconv -f UTF-16 -t UTF-8 | " } else { "" };
+                output::complain(&format_args!(
+                    "lines end in CR LF, as on Windows: the CR stays in the values; `{decode}tr -d '\\r'` removes it"
+                ));
+            }
+            if let Some(line) = text_of(line, number, layout) {
+                let parsed = parse(line, layout, empty_is_null);
+                if !has_warned
+                    && let Ok(Input { timestamp: Some(ms), .. }) = &parsed
+                    && let Some(warning) = timestamp::record_warning(*ms)
+                {
+                    has_warned = true;
+                    output::complain(&format_args!("line {number}: {warning} (later lines are not reported)"));
+                }
+                lines.push(Line { number, parsed });
+            }
+            if bytes >= CHUNK_BYTES || !input.has_buffered() {
+                break None;
+            }
+        };
+        // The lines read before an error are good.
+        if !lines.is_empty() && chunks.blocking_send(Ok(Chunk { lines, position })).is_err() {
+            return;
+        }
+        match end {
+            None => {}
+            Some(Ok(())) => return,
+            Some(Err(error)) => {
+                // Nobody may listen any more.
+                let _ = chunks.blocking_send(Err(error));
+                return;
+            }
+        }
+    }
+}
+
+/// The next line with its end; empty at the end of the input.
+pub fn next_line(input: &mut impl BufRead, number: u64) -> io::Result<Vec<u8>> {
+    let mut line = Vec::new();
+    let read = io::Read::take(&mut *input, MAX_LINE).read_until(b'\n', &mut line)?;
+    if read as u64 == MAX_LINE && line.last() != Some(&b'\n') {
+        let reason = format!("line {number} is longer than {MAX_LINE} bytes");
+        return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+    }
+    Ok(line)
+}
+
+/// A line without its end and a byte order mark. `None` for a blank line in keyed or JSON input, which is skipped.
+fn text_of(mut line: Vec<u8>, number: u64, layout: &Layout) -> Option<Vec<u8>> {
+    line.pop_if(|last| *last == b'\n');
+    if number == 1 && line.starts_with(BYTE_ORDER_MARK) {
+        line.drain(..BYTE_ORDER_MARK.len());
+    }
+    let is_blank = line.trim_ascii().is_empty();
+    let is_record = match layout {
+        Layout::Value => true,
+        // A tab alone is an empty key and an empty value.
+        Layout::Keyed(delimiter) => !is_blank || find(&line, delimiter.as_bytes()).is_some(),
+        Layout::Json => !is_blank,
+    };
+    is_record.then_some(line)
+}
+
+/// A reader that knows whether the next read would wait for the system.
+pub(super) trait BufferedBytes: BufRead {
+    /// Whether bytes are at hand.
+    fn has_buffered(&self) -> bool;
+
+    /// Whether the input was UTF-16.
+    fn is_utf16(&self) -> bool;
+}
+
+impl<R: io::Read> BufferedBytes for io::BufReader<Text<R>> {
+    fn has_buffered(&self) -> bool {
+        !self.buffer().is_empty()
+    }
+
+    fn is_utf16(&self) -> bool {
+        self.get_ref().is_utf16()
+    }
+}
+
+/// One line to a record, or what is wrong with it.
+pub(super) fn parse(line: Vec<u8>, layout: &Layout, empty_is_null: bool) -> Result<Input, String> {
+    let mut input = match layout {
+        Layout::Value => Input { value: Some(line), ..Input::default() },
+        Layout::Keyed(delimiter) => match find(&line, delimiter.as_bytes()) {
+            None => Input { value: Some(line), ..Input::default() },
+            Some(at) => Input {
+                key: Some(line[..at].to_vec()),
+                value: Some(line[at + delimiter.len()..].to_vec()),
+                ..Input::default()
+            },
+        },
+        Layout::Json => json(&line)?,
+    };
+    if empty_is_null {
+        input.key = input.key.filter(|key| !key.is_empty());
+        input.value = input.value.filter(|value| !value.is_empty());
+    }
+    Ok(input)
+}
+
+/// The position of the first `delimiter`, which must not be empty.
+pub fn find(line: &[u8], delimiter: &[u8]) -> Option<usize> {
+    line.windows(delimiter.len()).position(|window| window == delimiter)
+}
+
+/// The longest part of a wrong value that an error repeats, in characters.
+const QUOTED_LENGTH: usize = 60;
+
+fn json(line: &[u8]) -> Result<Input, String> {
+    let Fields(fields) = serde_json::from_slice(line).map_err(|error| {
+        // The parser sees a single line, so its line number would mislead.
+        let reason = error.to_string().replace(" at line 1 column ", " at column ");
+        format!("not a JSON record: {reason}")
+    })?;
+    let mut input = Input::default();
+    let mut seen = BTreeMap::new();
+    // The base64 fields override the plain ones, so they are applied last.
+    let (binary, plain): (Vec<_>, Vec<_>) = fields.iter().partition(|(name, _)| name.ends_with("_base64"));
+    for (name, raw) in plain.into_iter().chain(binary) {
+        let field = match name.as_str() {
+            "payload" => "value",
+            "payload_base64" => "value_base64",
+            "ts" => "timestamp",
+            other => other,
+        };
+        let set = match seen.insert(field, name) {
+            Some(first) => Err(format!("it repeats the field {first:?}")),
+            None => set_field(&mut input, field, raw),
+        };
+        set.map_err(|reason| format!("field {name:?} with value {}: {reason}", shortened(raw.get())))?;
+    }
+    Ok(input)
+}
+
+/// The fields of a JSON object in their order, including repeated ones.
+struct Fields<'a>(Vec<(String, &'a RawValue)>);
+
+impl<'a> Deserialize<'a> for Fields<'a> {
+    fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Fields(Vec::new()))
+    }
+}
+
+impl<'a> Visitor<'a> for Fields<'a> {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(r#"an object such as {"key":"k","value":"v"}"#)
+    }
+
+    fn visit_map<M: MapAccess<'a>>(mut self, mut map: M) -> Result<Self, M::Error> {
+        while let Some(field) = map.next_entry()? {
+            self.0.push(field);
+        }
+        Ok(self)
+    }
+}
+
+fn set_field(input: &mut Input, field: &str, raw: &RawValue) -> Result<(), String> {
+    match field {
+        "key" => input.key = bytes_of(raw)?,
+        "value" => input.value = bytes_of(raw)?,
+        "key_base64" | "value_base64" => {
+            if let Some(text) = typed::<String>(raw, "a string in base64")? {
+                let target = if field == "key_base64" { &mut input.key } else { &mut input.value };
+                *target = Some(decoded(&text)?);
+            }
+        }
+        "headers" => input.headers = typed(raw, "an object")?.map_or(Ok(Vec::new()), headers)?,
+        "headers_base64" => {
+            if let Some(list) = typed::<Vec<Option<String>>>(raw, "an array of names and values in base64")? {
+                input.headers = binary_headers(&list)?;
+            }
+        }
+        "partition" => {
+            input.partition = typed(raw, "a partition number, without quotes")?;
+            if input.partition.is_some_and(|partition| partition < 0) {
+                return Err("a partition cannot be negative".to_owned());
+            }
+        }
+        "timestamp" => {
+            let text = serde_json::from_str::<&str>(raw.get()).ok();
+            input.timestamp = match text.and_then(|text| text.parse::<jiff::Timestamp>().ok()) {
+                Some(time) => Some(time.as_millisecond()),
+                None => {
+                    typed(raw, r#"milliseconds since 1970 without quotes, or a time such as "2026-01-31T12:00:00Z""#)?
+                }
+            };
+        }
+        // `consume --json` prints these, and they mean nothing here.
+        "topic" | "offset" | "tstype" | "broker" => {}
+        _ => {
+            let known = "key, value, headers, partition, timestamp, key_base64, value_base64 or headers_base64";
+            return Err(format!("unknown field; use {known}"));
+        }
+    }
+    Ok(())
+}
+
+/// The value of a field that may be null.
+fn typed<T: DeserializeOwned>(raw: &RawValue, expected: &str) -> Result<Option<T>, String> {
+    serde_json::from_str(raw.get()).map_err(|_| format!("expected {expected}"))
+}
+
+fn shortened(text: &str) -> String {
+    match text.char_indices().nth(QUOTED_LENGTH) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// A string is its text, null is null, and any other JSON is itself as written.
+fn bytes_of(raw: &RawValue) -> Result<Option<Vec<u8>>, String> {
+    if raw.get().starts_with(['"', 'n']) {
+        return Ok(typed::<String>(raw, "a string of valid Unicode")?.map(String::into_bytes));
+    }
+    Ok(Some(raw.get().as_bytes().to_vec()))
+}
+
+fn decoded(text: &str) -> Result<Vec<u8>, String> {
+    base64::engine::general_purpose::STANDARD.decode(text).map_err(|error| format!("bad base64: {error}"))
+}
+
+type Headers = Vec<(String, Option<Vec<u8>>)>;
+
+/// `["k", "AP8="]`: names, and values in base64.
+fn binary_headers(list: &[Option<String>]) -> Result<Headers, String> {
+    let pair = |pair: &[Option<String>]| match pair {
+        [Some(key), value] => Ok((key.clone(), value.as_deref().map(decoded).transpose()?)),
+        _ => Err("headers_base64 must be an array of names, each before its value".to_owned()),
+    };
+    list.chunks(2).map(pair).collect()
+}
+
+/// `{"k": "v"}`, `[["k", "v"]]`, `[{"key": "k", "value": "v"}]`, or kcat's `["k", "v"]`.
+fn headers(value: Value) -> Result<Headers, String> {
+    const FORMS: &str = "headers must be an object, or an array of pairs";
+    match value {
+        Value::Null => Ok(Vec::new()),
+        Value::Object(map) => Ok(map.into_iter().map(|(key, value)| (key, plain(value))).collect()),
+        Value::Array(items) if items.iter().all(|item| item.is_string() || item.is_null()) => {
+            let pairs = items.chunks(2).map(|pair| match pair {
+                [Value::String(key), value] => Ok((key.clone(), plain(value.clone()))),
+                _ => Err(FORMS.to_owned()),
+            });
+            pairs.collect()
+        }
+        Value::Array(items) => items.into_iter().map(pair).collect(),
+        _ => Err(FORMS.to_owned()),
+    }
+}
+
+fn pair(item: Value) -> Result<(String, Option<Vec<u8>>), String> {
+    match item {
+        Value::Array(pair) => match <[Value; 2]>::try_from(pair) {
+            Ok([Value::String(key), value]) => Ok((key, plain(value))),
+            _ => Err("a header must be a pair of a string and a value".to_owned()),
+        },
+        Value::Object(mut map) => match (map.remove("key"), map.remove("value")) {
+            (Some(Value::String(key)), value) => Ok((key, plain(value.unwrap_or(Value::Null)))),
+            _ => Err("a header needs a \"key\"".to_owned()),
+        },
+        _ => Err("a header must be a pair of a string and a value".to_owned()),
+    }
+}
+
+fn plain(value: Value) -> Option<Vec<u8>> {
+    match value {
+        Value::Null => None,
+        Value::String(text) => Some(text.into_bytes()),
+        other => Some(other.to_string().into_bytes()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,7 +1,0 @@
-//! Kafka's tools that prepare or start a broker on this machine.
-//!
-//! `kafka-storage format` only records its arguments, and `serve` adds them to the configuration (`serve/formatted.rs`).
-
-use super::{Tool, server_start, storage};
-
-pub(crate) const TOOLS: &[&Tool] = &[&server_start::TOOL, &storage::TOOL];

@@ -1,0 +1,16 @@
+//! What all commands share: connection and output options, printing, exit codes and signals.
+//!
+//! Reading order: `output` (options, errors and tables), `runtime` (how a command runs), `report` (the results of a change),
+//! `stop` (signals), `timestamp` (times in the wrong unit), `secrets` (values that are not shown).
+//!
+//! This crate is internal to the `jackdaw` binary, and has no stable interface.
+
+#![doc(hidden)]
+#![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
+
+pub mod output;
+pub mod report;
+pub mod runtime;
+pub mod secrets;
+pub mod stop;
+pub mod timestamp;

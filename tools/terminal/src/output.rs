@@ -1,0 +1,321 @@
+//! How results are printed, and how errors end the process.
+//!
+//! Names and messages come from clients, so every function here that prints escapes what it prints.
+
+use std::io::{self, IsTerminal, Write};
+use std::net::Ipv6Addr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::{Args, ValueEnum};
+use comfy_table::presets::UTF8_BORDERS_ONLY;
+use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width};
+use jackdaw_client::{Client, ClientError, escape};
+pub use jackdaw_security::text::escape as visible;
+use serde::Serialize;
+use thiserror::Error;
+
+/// Options for connecting to the cluster.
+#[derive(Debug, Clone, Args)]
+pub struct ConnectArgs {
+    /// Bootstrap servers, as a comma-separated list of HOST:PORT
+    #[arg(
+        short,
+        long,
+        value_name = "HOST:PORT",
+        env = "JACKDAW_BOOTSTRAP_SERVER",
+        default_value = "127.0.0.1:9092",
+        value_delimiter = ',',
+        value_parser = address,
+        global = true
+    )]
+    pub bootstrap_server: Vec<String>,
+    /// Kafka client properties for TLS or SASL authentication: security.protocol, ssl.* and sasl.*
+    #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG", global = true)]
+    pub command_config: Option<PathBuf>,
+}
+
+impl ConnectArgs {
+    /// Connects.
+    pub async fn client(&self) -> Result<Client, CliError> {
+        Ok(Client::connect_by(&self.bootstrap_server, self.entrance()?).await?)
+    }
+
+    /// The TLS and SASL settings of `--command-config`.
+    pub fn entrance(&self) -> Result<jackdaw_client::Entrance, CliError> {
+        let entrance = self.command_config.as_deref().map(jackdaw_client::read_entrance).transpose();
+        Ok(entrance.map_err(CliError::Usage)?.unwrap_or_default())
+    }
+}
+
+/// Parses `HOST[:PORT]`.
+pub fn address(text: &str) -> Result<String, String> {
+    let text = text.trim();
+    let (host, port) = text.rsplit_once(':').filter(|_| !text.ends_with(']')).unzip();
+    // Of an address without brackets, the last part is a port only if what stands before is whole.
+    if text.parse::<Ipv6Addr>().is_ok() && host.is_some_and(|host| host.parse::<Ipv6Addr>().is_err()) {
+        return Ok(format!("[{text}]:9092"));
+    }
+    match port {
+        None if text.is_empty() => Err("an empty address".to_owned()),
+        None => Ok(format!("{text}:9092")),
+        Some(port) if port.parse::<u16>().is_ok() => Ok(text.to_owned()),
+        Some(port) => Err(format!("{port:?} is not a port")),
+    }
+}
+
+/// What is printed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Format {
+    /// A table, with borders on a terminal.
+    Table,
+    /// One JSON document.
+    Json,
+}
+
+/// Output options.
+#[derive(Debug, Clone, Copy, Args)]
+pub struct OutputArgs {
+    /// Output format
+    #[arg(long, value_enum, default_value = "table", global = true)]
+    format: Format,
+    /// Short for --format json
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+impl OutputArgs {
+    /// Whether JSON is wanted.
+    pub fn is_json(self) -> bool {
+        self.json || self.format == Format::Json
+    }
+}
+
+/// Why a command failed.
+#[derive(Debug, Error)]
+pub enum CliError {
+    /// Something that only another command line can mend.
+    #[error("{0}")]
+    Usage(String),
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    #[error("{what}: {error}")]
+    Io { what: String, error: io::Error },
+    #[error("{0}")]
+    Failed(String),
+    /// All was said already, item by item.
+    #[error("some operations failed")]
+    Reported,
+    /// A check has found no problem, and has reported that it could not examine everything.
+    #[error("some checks could not run")]
+    Incomplete,
+}
+
+impl CliError {
+    pub fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> CliError {
+        let what = what.into();
+        move |error| CliError::Io { what, error }
+    }
+
+    /// A failure to print.
+    pub fn stdout(error: io::Error) -> CliError {
+        CliError::Io { what: "standard output".to_owned(), error }
+    }
+}
+
+/// Prints the error, if any, and returns the exit code: 0 success, 1 failure, 2 usage, 3 an incomplete check.
+pub fn finish(result: Result<(), CliError>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(CliError::Reported) => ExitCode::FAILURE,
+        Err(CliError::Incomplete) => ExitCode::from(3),
+        // The reader has seen enough, as `head` does.
+        Err(CliError::Io { error, .. }) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        Err(error) => {
+            complain(&visible(&error.to_string()));
+            if matches!(error, CliError::Usage(_)) { ExitCode::from(2) } else { ExitCode::FAILURE }
+        }
+    }
+}
+
+/// Prints a message to standard error, escaped as by [`line`].
+pub fn complain(message: &dyn std::fmt::Display) {
+    // There is nowhere to report that standard error is closed.
+    let _ = writeln!(io::stderr(), "jackdaw: {}", indented(&message.to_string()));
+}
+
+/// Prints a message of several lines to standard error. Each line is escaped.
+pub fn complain_in_lines(lines: &[String]) {
+    let lines: Vec<String> = lines.iter().map(|line| visible(line)).collect();
+    // There is nowhere to report that standard error is closed.
+    let _ = writeln!(io::stderr(), "jackdaw: {}", lines.join("\n"));
+}
+
+/// Prints escaped text. After a line break it continues indented, so that the rest cannot pass for another line.
+pub fn line(text: &str) -> Result<(), CliError> {
+    print(&indented(text)).map_err(CliError::stdout)
+}
+
+/// Prints a label, which includes its padding, and a value on exactly one line.
+pub fn field(label: &str, value: impl std::fmt::Display) -> Result<(), CliError> {
+    line(&visible(&format!("{label}{value}")))
+}
+
+/// Prints escaped text on exactly one line, for commands with their own error type.
+pub fn write_line(text: &str) -> io::Result<()> {
+    print(&visible(text))
+}
+
+/// Prints a JSON value on one line, for commands with their own error type.
+pub fn write_json_line(value: &serde_json::Value) -> io::Result<()> {
+    print(&escape::json(&value.to_string()))
+}
+
+fn indented(text: &str) -> String {
+    text.split('\n').map(visible).collect::<Vec<_>>().join("\n  ")
+}
+
+/// Prints text that is already escaped. A reader that has exited, such as `head`, does not interrupt the command.
+fn print(text: &str) -> io::Result<()> {
+    match writeln!(io::stdout(), "{text}") {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        written => written,
+    }
+}
+
+/// Prints one JSON document.
+pub fn json(value: &impl Serialize) -> Result<(), CliError> {
+    let text = serde_json::to_string_pretty(value).map_err(|error| CliError::Failed(error.to_string()))?;
+    print(&escape::json(&text)).map_err(CliError::stdout)
+}
+
+/// Prints rows under headings.
+pub fn table(headings: &[&str], rows: &[Vec<String>]) -> Result<(), CliError> {
+    let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(|cell| visible(cell)).collect()).collect();
+    let text = if io::stdout().is_terminal() { framed(headings, &rows, None) } else { columns(headings, &rows) };
+    print(&text).map_err(CliError::stdout)
+}
+
+/// With lines around it, as wide as the terminal or as told. Text is wrapped where it must be, numbers never, and headings only where
+/// not all have room.
+fn framed(headings: &[&str], rows: &[Vec<String>], width: Option<u16>) -> String {
+    let mut table = Table::new();
+    table.load_style(UTF8_BORDERS_ONLY).set_content_arrangement(ContentArrangement::Dynamic);
+    table.set_header(headings.to_vec());
+    for row in rows {
+        table.add_row(row.clone());
+    }
+    if let Some(width) = width {
+        table.set_width(width);
+    }
+    let is_number = |row: &Vec<String>, column: usize| {
+        row.get(column).is_none_or(|cell| cell.chars().all(|letter| letter.is_ascii_digit() || "-.%".contains(letter)))
+    };
+    let length = |row: &Vec<String>, column: usize| row.get(column).map_or(0, |cell| cell.chars().count());
+    // Of each column: whether it is one of numbers, and the least width that keeps what shall be whole.
+    let column = |(column, heading): (usize, &&str)| {
+        let numbers = rows.iter().all(|row| is_number(row, column));
+        let longest = rows.iter().map(|row| length(row, column)).max().filter(|_| numbers);
+        (numbers, longest.unwrap_or(0).max(heading.len()))
+    };
+    let least: Vec<(bool, usize)> = headings.iter().enumerate().map(column).collect();
+    // A blank on both sides, and a line or another blank between two columns.
+    let has_room =
+        table.width().is_none_or(|width| least.iter().map(|(_, least)| least + 3).sum::<usize>() < usize::from(width));
+    for (column, (numbers, least)) in table.column_iter_mut().zip(least) {
+        if numbers {
+            column.set_constraint(ColumnConstraint::ContentWidth);
+        } else if has_room {
+            column.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(least as u16 + 2)));
+        }
+    }
+    table.to_string()
+}
+
+/// Left-aligned columns with two spaces between; an empty cell is a dash, so that columns can be counted.
+fn columns(headings: &[&str], rows: &[Vec<String>]) -> String {
+    let heading: Vec<String> = headings.iter().map(|text| (*text).to_owned()).collect();
+    let all: Vec<&Vec<String>> = std::iter::once(&heading).chain(rows).collect();
+    let cell = |row: &Vec<String>, column: usize| match row.get(column).map(String::as_str) {
+        None | Some("") => "-".to_owned(),
+        Some(text) => text.to_owned(),
+    };
+    let widths: Vec<usize> = (0..headings.len())
+        .map(|column| all.iter().map(|row| cell(row, column).chars().count()).max().unwrap_or(0))
+        .collect();
+    let lines = all.iter().map(|row| {
+        let cells: Vec<String> =
+            widths.iter().enumerate().map(|(column, &width)| format!("{:<width$}", cell(row, column))).collect();
+        cells.join("  ").trim_end().to_owned()
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Asks on a terminal; elsewhere nobody can answer, so that `--yes` must be given.
+pub fn confirmed(question: &str) -> Result<bool, CliError> {
+    if !io::stdin().is_terminal() {
+        return Err(CliError::Usage(
+            "cannot ask for confirmation without a terminal: pass --yes to continue".to_owned(),
+        ));
+    }
+    ask(question).map_err(CliError::io("the terminal"))
+}
+
+/// Prints an escaped question to standard error, and returns whether the reply on standard input is yes.
+pub fn ask(question: &str) -> io::Result<bool> {
+    write!(io::stderr(), "{}", visible(question))?;
+    let mut reply = String::new();
+    io::stdin().read_line(&mut reply)?;
+    Ok(matches!(reply.trim(), "y" | "Y" | "yes"))
+}
+
+/// Asks on a terminal, and is `true` elsewhere: for commands that scripts may run without `--yes`.
+pub fn confirmed_if_interactive(question: &str) -> Result<bool, CliError> {
+    if io::stdin().is_terminal() { confirmed(question) } else { Ok(true) }
+}
+
+/// Whether a person can respond to a question.
+pub fn is_interactive() -> bool {
+    io::stdin().is_terminal()
+}
+
+/// The options of a command that shows its effect and then asks for confirmation.
+#[derive(Debug, Clone, Copy, Args)]
+pub struct Confirmation {
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Only show what would change
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+impl Confirmation {
+    /// Fails unless `--yes` is given, or the question is confirmed on a terminal.
+    pub fn require(self, question: &str) -> Result<(), CliError> {
+        match self.yes || confirmed(&format!("{question} [y/N] "))? {
+            true => Ok(()),
+            false => Err(CliError::Failed("nothing was changed".to_owned())),
+        }
+    }
+}
+
+/// Counts what failed; each failure is told when it happens.
+#[derive(Debug, Default)]
+pub struct Tally {
+    failures: usize,
+}
+
+impl Tally {
+    pub fn failed(&mut self, error: &dyn std::fmt::Display) {
+        complain(&visible(&error.to_string()));
+        self.failures += 1;
+    }
+
+    pub fn finish(self) -> Result<(), CliError> {
+        if self.failures == 0 { Ok(()) } else { Err(CliError::Reported) }
+    }
+}
+
+#[cfg(test)]
+mod tests;
