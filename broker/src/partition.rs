@@ -55,8 +55,8 @@ pub(crate) mod validation;
 mod view;
 mod workers;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
@@ -65,10 +65,11 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use ack_waiters::Waits;
-pub(crate) use blocking::Records;
-use blocking::{Gate, tend};
+use blocking::Gate;
+pub(crate) use blocking::{Records, tend};
 use disk_queue::Appending;
 use fetch_waiters::FetchWaiters;
+pub(crate) use fetch_waiters::UNKNOWN_BYTES;
 pub use fetch_waiters::{FetchWaiter, Reader, Watch};
 use fetcher_link::FetcherLink;
 pub(crate) use fetcher_link::{Rechecks, sync_replicas};
@@ -77,12 +78,12 @@ use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
-use mirror_gate::MirrorGate;
+use mirror_gate::MirrorState;
 pub(crate) use removal::{RemovalLimits, resume};
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use stall::AppendMutex;
-use tier_state::TierState;
+use tier_state::LazyTierState;
 use traffic::{Flow, Traffic};
 pub use view::{BrokerView, Brokers, IsrRequest, View};
 pub(crate) use workers::Workers;
@@ -145,9 +146,8 @@ pub struct Partition {
     config: ArcSwap<TopicConfig>,
     /// The configuration asks for syncs that nobody waits for.
     flushes: AtomicBool,
-    mirror: MirrorGate,
-    /// Set once the partition is or was tiered.
-    tier: OnceLock<Box<Mutex<TierState>>>,
+    mirror: MirrorState,
+    tier: LazyTierState,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
@@ -209,9 +209,9 @@ impl Partition {
             raising_alone: Mutex::new(()),
             is_stable_offset_due: AtomicBool::new(false),
             flushes: AtomicBool::new(asks_for_flushes(&config)),
-            mirror: MirrorGate::new(config.mirror),
+            mirror: MirrorState::new(config.mirror),
             config: ArcSwap::new(config),
-            tier: OnceLock::new(),
+            tier: LazyTierState::default(),
             replicated_offset: AtomicI64::new(0),
             copied: Mutex::default(),
             is_lag_watched: AtomicBool::new(false),
@@ -243,13 +243,29 @@ impl Partition {
         &self.traffic
     }
 
+    /// Its mode and progress as a mirror.
+    #[inline]
+    pub(crate) fn mirror(&self) -> &MirrorState {
+        &self.mirror
+    }
+
+    /// Its state in tiered storage.
+    pub(crate) fn tier(&self) -> &LazyTierState {
+        &self.tier
+    }
+
+    /// The log with its sync threads, for several steps that must use the same ones even if the log is moved.
+    pub(crate) fn location(&self) -> Arc<LogLocation> {
+        self.location.load_full()
+    }
+
     /// The log beneath, as of now.
     pub fn log(&self) -> LogRef {
         LogRef::new(self.location.load())
     }
 
     /// What `ask` comes to on the log. It is asked again where the log was moved meanwhile: the new one may have been made before.
-    fn on_log<T>(&self, ask: impl Fn(&Log) -> T) -> T {
+    pub(crate) fn on_log<T>(&self, ask: impl Fn(&Log) -> T) -> T {
         loop {
             let location = self.location.load();
             let answer = ask(&location.log);
@@ -310,7 +326,9 @@ impl Partition {
         match self.epoch_end_offset(requested) {
             None if !self.knows_end() => Err(self.role.load().not_leader()),
             // Consumers validate their positions again after the stop, which raises the leader epoch.
-            Some((epoch, end)) if self.may_continue_at_source(end) => Ok(Some((epoch, i64::MAX))),
+            Some((epoch, end)) if self.mirror.may_continue_at_source(end, || self.log().log_end_offset()) => {
+                Ok(Some((epoch, i64::MAX)))
+            }
             end => Ok(end),
         }
     }
@@ -392,7 +410,7 @@ impl Partition {
             results.resize(first + batches.len(), Err(refused));
             return role.epoch;
         }
-        if self.is_mirror() {
+        if self.mirror.is_read_only() {
             let rejected = AppendError::InvalidRecord { reason: "a mirror topic accepts no local writes" };
             results.resize(first + batches.len(), Err(rejected));
             return role.epoch;
@@ -432,7 +450,7 @@ impl Partition {
                 return role.epoch;
             }
             // A marker makes the records before it readable.
-            let readable = if origin == Origin::Client { bytes } else { fetch_waiters::UNKNOWN_BYTES };
+            let readable = if origin == Origin::Client { bytes } else { UNKNOWN_BYTES };
             if role.leading().is_none() && self.raise_alone(location, end) {
                 self.fetchers.appended(readable);
             } else {
@@ -451,7 +469,8 @@ impl Partition {
         role.epoch
     }
 
-    fn append_to(
+    /// Only writes to the log: the caller has checked the role, and publishes the result.
+    pub(crate) fn append_to(
         &self,
         location: &LogLocation,
         leader_epoch: i32,
@@ -468,6 +487,20 @@ impl Partition {
         }
         if location.log.needs_tending() {
             tend(location);
+        }
+    }
+
+    /// The leader's steps after an append of `bytes`, of which consumers can read `readable`.
+    pub(crate) fn sync_and_publish(self: &Arc<Self>, end: i64, bytes: usize, readable: usize) {
+        if self.on_disk() < end {
+            self.ask_for_sync();
+        }
+        if self.role.load().leading().is_none() && self.raise_alone(&self.location.load_full(), end) {
+            self.fetchers.appended(readable);
+        } else {
+            self.fetchers.appended_uncommitted(end, readable);
+            self.replica_fetchers.appended(bytes);
+            self.update_replicas();
         }
     }
 

@@ -21,6 +21,7 @@ use super::shared::group::wire;
 use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
+use crate::partition::mirror::mirror_progress;
 use crate::topics::Registry;
 use status::Gathered;
 
@@ -104,7 +105,7 @@ fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic, now_ms: i
 
 fn partition(partition: &Partition, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorPartition {
     let stored = state.partition(partition.index());
-    let mut progress = partition.mirror_progress(now_ms);
+    let mut progress = mirror_progress(partition, now_ms);
     if state.state == MirrorState::Stopped {
         progress = MirrorProgress { end_offset: progress.end_offset, ..MirrorProgress::default() };
     }

@@ -28,7 +28,7 @@ use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
-use crate::tiering::reads::{Lookup, TieredReads};
+use crate::tiering::reads::{Lookup, TieredReads, has_remote_records, is_remote};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -138,7 +138,7 @@ impl Handler for ListOffsetsRequest {
                     times = Some(record_times(partition, offsets).await);
                 }
                 match local {
-                    Ok(local) if partition.has_remote_records() => remote.push(async move {
+                    Ok(local) if has_remote_records(partition) => remote.push(async move {
                         let result = timeout(within, search_remote(tiered, &search, local)).await;
                         if let Some(times) = &mut times {
                             remote_record_times(tiered, &search, times).await;
@@ -252,7 +252,7 @@ async fn record_times(partition: &Partition, offsets: &[i64]) -> Vec<i64> {
 async fn remote_record_times(tiered: &TieredReads, search: &Search, times: &mut [i64]) {
     let mut lookups = Vec::new();
     for (&offset, time) in search.timed_offsets.iter().flatten().zip(times) {
-        if search.partition.is_remote(offset) {
+        if is_remote(&search.partition, offset) {
             lookups.push(async move { *time = remote_record_time(tiered, &search.partition, offset).await });
         }
     }
@@ -271,7 +271,7 @@ fn needs_disk(partition: &Partition, timestamp: i64) -> bool {
         0.. | MAX_TIMESTAMP => true,
         // Their leader epoch is read under the append lock.
         EARLIEST | EARLIEST_LOCAL | EARLIEST_PENDING_UPLOAD => partition.is_stalled(),
-        LATEST => partition.is_mirror() && partition.is_stalled(),
+        LATEST => partition.mirror().is_read_only() && partition.is_stalled(),
         _ => false,
     }
 }
@@ -338,7 +338,7 @@ fn boundaries(
     let count = usize::try_from(request.max_num_offsets).unwrap_or(0);
     let older = if count > 1 { log.segment_boundaries() } else { Vec::new() };
     // The tiered records count as one segment.
-    let tiered = partition.has_remote_records().then(|| log.log_start_offset());
+    let tiered = has_remote_records(partition).then(|| log.log_start_offset());
     let older = older.into_iter().rev().chain(tiered).filter(|offset| *offset < newest);
     Ok(std::iter::once(newest).chain(older).take(count).collect())
 }
@@ -346,15 +346,19 @@ fn boundaries(
 fn offset(partition: &Partition, timestamp: i64, end: i64) -> Result<Option<TimestampOffset>, ResponseError> {
     let log = partition.log();
     let at = |offset, leader_epoch| TimestampOffset { offset, timestamp: UNKNOWN, leader_epoch };
-    let head = || partition.head().filter(|head| !head.is_empty());
+    let head = || partition.tier().head().filter(|head| !head.is_empty());
     let first_at = |offset| {
         // The first record of an empty log will have the current epoch, unless it comes from a source.
-        let none = if offset == log.log_end_offset() && !partition.is_mirror() { partition.leader_epoch() } else { -1 };
+        let none = if offset == log.log_end_offset() && !partition.mirror().is_read_only() {
+            partition.leader_epoch()
+        } else {
+            -1
+        };
         Ok(Some(at(offset, log.epoch_at(offset).unwrap_or(none))))
     };
     let found = match timestamp {
         // A mirror's next records have the source's epochs. Clients stop committing if those are below the epoch given here.
-        LATEST if partition.is_mirror() => return Ok(Some(at(end, log.epoch_at(end - 1).unwrap_or(-1)))),
+        LATEST if partition.mirror().is_read_only() => return Ok(Some(at(end, log.epoch_at(end - 1).unwrap_or(-1)))),
         LATEST => return Ok(Some(at(end, partition.leader_epoch()))),
         EARLIEST => return first_at(log.log_start_offset()),
         EARLIEST_LOCAL => return first_at(log.local_start_offset()),

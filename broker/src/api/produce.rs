@@ -470,7 +470,7 @@ fn admit(
     now_ms: &mut Option<i64>,
 ) -> Result<Batch, Failure> {
     partition.check_leader(-1).map_err(|error| Failure::from(errors::not_served(&error)))?;
-    if partition.is_mirror() {
+    if partition.mirror().is_read_only() {
         return Err(not_writable(ctx, partition));
     }
     if acks == ALL && !partition.has_min_isr() {

@@ -194,7 +194,7 @@ impl Copier {
                 if let Some(fetcher) = entry.route.and_then(|(place, _)| self.fetchers.get_mut(&place)) {
                     fetcher.leave(key);
                 }
-                entry.led.partition.track_mirror(|tracker| tracker.set_error(None));
+                entry.led.partition.mirror().track(|tracker| tracker.set_error(None));
             }
         }
         for (key, led) in new {
@@ -258,7 +258,7 @@ impl Copier {
             let partition = &entry.led.partition;
             let retention_ms = partition.with_config(|config| config.compact.then_some(config.delete_retention_ms));
             let Some(period_ms) = retention_ms.map(|ms| (ms / 8).max(MIN_REPORT_MS)) else { continue };
-            if let Some(at_ms) = partition.track_mirror(|tracker| tracker.caught_up_ms())
+            if let Some(at_ms) = partition.mirror().track(|tracker| tracker.caught_up_ms())
                 && entry.reported_caught_up_ms.is_none_or(|reported| at_ms - reported >= period_ms)
             {
                 entry.reported_caught_up_ms = Some(at_ms);
@@ -328,7 +328,7 @@ impl Copier {
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let (led, partition) = (&entry.led, &entry.led.partition);
         match resume {
-            Resume::ReportRewind if partition.is_rewind_replicated() => {
+            Resume::ReportRewind if led.leader().is_rewind_replicated() => {
                 self.reports.send(led, Event::Rewound);
                 self.pause(key, REPEAT_AFTER, resume);
             }
@@ -369,7 +369,7 @@ impl Copier {
         let pause = BACKOFF.pause(entry.failures, self.jitter);
         entry.failures = entry.failures.saturating_add(1);
         let partition = &entry.led.partition;
-        partition.track_mirror(|tracker| tracker.set_error(Some(reason.into())));
+        partition.mirror().track(|tracker| tracker.set_error(Some(reason.into())));
         if entry.failures >= LOG_AFTER_FAILURES && self.logged_at.is_none_or(|at| now >= at + LOG_EVERY) {
             self.logged_at = Some(now);
             let (mirror, topic) = (&self.name, partition.topic());
@@ -399,11 +399,11 @@ impl Copier {
             let key = led.key();
             if let Some((copied, _)) = copied {
                 let is_member = self.fetchers.get(place).is_some_and(|fetcher| fetcher.has(&key));
-                led.partition.track_mirror(|tracker| tracker.record(&copied, at_ms, is_member.then_some(&contact)));
+                led.partition.mirror().track(|tracker| tracker.record(&copied, at_ms, is_member.then_some(&contact)));
                 let Some(entry) = self.entries.get_mut(&key) else { continue };
                 if matches!((&next, is_member), (Next::Continue, true) | (Next::Rewound, _)) {
                     entry.failures = 0;
-                    led.partition.track_mirror(|tracker| tracker.set_error(None));
+                    led.partition.mirror().track(|tracker| tracker.set_error(None));
                 }
                 if copied.bytes > 0 {
                     entry.corrupt_batches = 0;

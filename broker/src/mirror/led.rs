@@ -6,6 +6,7 @@ use jackdaw_broker_core::metadata::mirrors::MirrorPartition;
 use uuid::Uuid;
 
 use crate::partition::Partition;
+use crate::partition::mirror::MirrorLeader;
 
 /// The local topic id and the partition index.
 pub(super) type Key = (Uuid, i32);
@@ -24,6 +25,11 @@ pub(super) struct Led {
 }
 
 impl Led {
+    /// The operations on its log, which fail after this leader epoch.
+    pub(super) fn leader(&self) -> MirrorLeader<'_> {
+        MirrorLeader::new(&self.partition, self.epoch)
+    }
+
     pub(super) fn key(&self) -> Key {
         (self.partition.topic_id(), self.partition.index())
     }
@@ -35,7 +41,7 @@ impl Led {
     /// Whether the leadership has not ended.
     pub(super) fn is_current(&self) -> bool {
         self.partition.check_leader(self.epoch).is_ok()
-            && self.partition.is_mirror()
+            && self.partition.mirror().is_read_only()
             && !self.partition.log().is_deleted()
     }
 }

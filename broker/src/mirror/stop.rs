@@ -22,10 +22,10 @@ pub(super) async fn run(broker: &Broker, reports: &Reports, led: Arc<Led>) {
             reports.send(&led, Event::Stopped);
         }
         let pause = if result.is_ok() { REPEAT_AFTER } else { RETRY_AFTER };
-        partition.track_mirror(|tracker| tracker.set_error(result.err().map(Arc::from)));
+        partition.mirror().track(|tracker| tracker.set_error(result.err().map(Arc::from)));
         tokio::time::sleep(pause).await;
     }
-    partition.track_mirror(|tracker| tracker.set_error(None));
+    partition.mirror().track(|tracker| tracker.set_error(None));
 }
 
 /// `end` is the log end offset after the markers and the reset, once they are appended.
@@ -34,7 +34,7 @@ async fn try_stop(broker: &Broker, led: &Led, end: &mut Option<i64>) -> Result<(
     let offset = match *end {
         Some(offset) => offset,
         None => {
-            let appended = partition.on_disk_thread(|| partition.stop_mirror(led.epoch, broker.clock.now_ms())).await;
+            let appended = partition.on_disk_thread(|| led.leader().stop(broker.clock.now_ms())).await;
             *end.insert(appended.map_err(|error| format!("cannot close the mirrored log: {error}"))?)
         }
     };

@@ -150,7 +150,7 @@ impl Partition {
 
     /// Exempts the log below `end` from `write.caching` if the appended batches include a marker. Returns whether that
     /// requires a sync which the topic would not otherwise get.
-    pub(super) fn require_sync_of_markers(&self, batches: &[Batch], end: i64) -> bool {
+    pub(crate) fn require_sync_of_markers(&self, batches: &[Batch], end: i64) -> bool {
         batches.iter().any(|batch| batch.header().is_control())
             && self.sync_required_below.fetch_max(end, Ordering::AcqRel) < end
             && self.with_config(|config| config.write_caching)
@@ -228,7 +228,7 @@ impl Partition {
 
     /// What `flush.messages` and `flush.ms` ask for after an append. As with Kafka, a producer waits for the first, so that with
     /// `flush.messages=1` acks=1 means this disk. A writer that is no client waits for the disk by itself.
-    pub(super) fn flush_as_set(
+    pub(crate) fn flush_as_set(
         self: &Arc<Self>,
         location: &Arc<LogLocation>,
         is_client: bool,

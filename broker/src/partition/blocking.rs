@@ -19,7 +19,7 @@ pub(crate) struct Records<'a> {
 }
 
 /// Decides on batches of producers that the log does not know: see [`Log::append_gated`].
-pub(super) type Gate<'a> = Option<&'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync)>;
+pub(crate) type Gate<'a> = Option<&'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync)>;
 
 /// One result for each batch.
 type Results = Vec<Result<Appended, AppendError>>;
@@ -122,7 +122,7 @@ impl Partition {
 }
 
 /// Does in the background what the next appends would otherwise wait for. This is needed a few times for each segment.
-pub(super) fn tend(location: &LogLocation) {
+pub(crate) fn tend(location: &LogLocation) {
     let (log, flusher) = (location.log.clone(), location.flusher.clone());
     match tokio::runtime::Handle::try_current() {
         Ok(runtime) => drop(runtime.spawn(async move { flusher.queue().run(|| tend_now(&log)).await })),

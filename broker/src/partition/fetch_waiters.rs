@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use super::Partition;
 
 /// More bytes than any fetch waits for: for a change whose size is unknown.
-pub(super) const UNKNOWN_BYTES: usize = i32::MAX as usize;
+pub(crate) const UNKNOWN_BYTES: usize = i32::MAX as usize;
 /// The number of uncommitted appends whose sizes a partition keeps apart. Further ones are added to the last.
 const UNCOMMITTED_APPENDS: usize = 64;
 /// The position of a registration that is not in its partition's list.

@@ -318,7 +318,7 @@ impl Leader {
     }
 
     /// The log of a mirror now ends at `end`. A follower that had more counts again once it has truncated its log and fetched.
-    pub(super) fn truncated_to(&mut self, end: i64) {
+    pub(crate) fn truncated_to(&mut self, end: i64) {
         self.epoch_start = self.epoch_start.min(end);
         self.committed = self.committed.min(end);
         self.deleted = self.deleted.min(end);
@@ -329,7 +329,7 @@ impl Leader {
     }
 
     /// Whether every follower in the ISR has fetched from an offset at which its log agrees with this one.
-    pub(super) fn has_isr_fetched(&self) -> bool {
+    pub(crate) fn has_isr_fetched(&self) -> bool {
         self.followers.iter().all(|follower| follower.end.is_some() || !self.counts(follower.id))
     }
 

@@ -10,8 +10,8 @@ use super::Flusher;
 use super::flusher::SyncState;
 use super::stall::Stall;
 
-pub(super) struct LogLocation {
-    pub(super) log: Arc<Log>,
+pub(crate) struct LogLocation {
+    pub(crate) log: Arc<Log>,
     pub(super) flusher: Arc<Flusher>,
     pub(super) sync: SyncState,
     /// Held by the queued append that runs next; the others await it in the order of their arrival.

@@ -5,29 +5,52 @@ use std::time::Duration;
 
 use jackdaw_broker_core::config::MirrorMode;
 use jackdaw_broker_core::mirroring::progress::Tracker;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
-/// The mirror mode of one partition.
-pub(super) struct MirrorGate {
+/// The mirror mode and progress of one partition.
+pub(crate) struct MirrorState {
     mode: AtomicU8,
-    /// Held by each operation of a mirror, and while the mode changes.
-    pub(super) lock: Mutex<()>,
+    /// Held by each operation of a mirror, and while the mode changes. Taken before the partition's role lock.
+    lock: Mutex<()>,
     /// Allocated once this broker leads the partition as a mirror. Never locked during IO.
-    pub(super) tracker: Mutex<Option<Box<Tracker>>>,
+    tracker: Mutex<Option<Box<Tracker>>>,
 }
 
-impl MirrorGate {
-    pub(super) fn new(mode: MirrorMode) -> MirrorGate {
-        MirrorGate { mode: AtomicU8::new(mode as u8), lock: Mutex::new(()), tracker: Mutex::new(None) }
+impl MirrorState {
+    pub(crate) fn new(mode: MirrorMode) -> MirrorState {
+        MirrorState { mode: AtomicU8::new(mode as u8), lock: Mutex::new(()), tracker: Mutex::new(None) }
     }
 
-    pub(super) fn is(&self, mode: MirrorMode) -> bool {
+    #[inline]
+    pub(crate) fn is(&self, mode: MirrorMode) -> bool {
         self.mode.load(Ordering::Acquire) == mode as u8
+    }
+
+    /// Whether this is a partition of a mirror topic that accepts no local writes.
+    #[inline]
+    pub(crate) fn is_read_only(&self) -> bool {
+        !self.is(MirrorMode::Writable)
+    }
+
+    /// Whether an epoch that ends at `end_offset` in this log may go further at the source. A consumer that has read more there
+    /// must not conclude that the log was truncated.
+    pub(crate) fn may_continue_at_source(&self, end_offset: i64, log_end: impl FnOnce() -> i64) -> bool {
+        self.is(MirrorMode::Following) && end_offset == log_end()
+    }
+
+    /// Reads or changes what is known about the partition at its source.
+    pub(crate) fn track<T>(&self, visit: impl FnOnce(&mut Tracker) -> T) -> T {
+        visit(self.tracker.lock().get_or_insert_default())
+    }
+
+    /// Waits for the operation in flight. The mode does not change while the guard is held.
+    pub(crate) fn lock(&self) -> MutexGuard<'_, ()> {
+        self.lock.lock()
     }
 
     /// A change waits for the operation in flight, so that a stop never aborts the transaction of a local producer.
     /// Returns false if that takes longer than `patience`.
-    pub(super) fn try_set(&self, mode: MirrorMode, patience: Duration) -> bool {
+    pub(crate) fn try_set(&self, mode: MirrorMode, patience: Duration) -> bool {
         if !self.is(mode) {
             let Some(_idle) = self.lock.try_lock_for(patience) else { return false };
             self.mode.store(mode as u8, Ordering::Release);

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use jackdaw_broker_core::controller::mirrors::EPOCH_MARGIN;
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_protocol::records::Header;
 use jackdaw_storage::{AbortedTxn, Log, ReadError, StorageError};
@@ -205,7 +206,9 @@ impl Partition {
             return Ok(());
         }
         let result = read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
-            ReadError::OutOfRange { offset, end, .. } if offset > end && (self.is_mirror() || !self.knows_end()) => {
+            ReadError::OutOfRange { offset, end, .. }
+                if offset > end && (self.mirror.is_read_only() || !self.knows_end()) =>
+            {
                 ReadFailure::AheadOfReplica { is_leader: self.is_leader() }
             }
             ReadError::OutOfRange { .. } => ReadFailure::OutOfRange { log_start_offset: None },
@@ -224,6 +227,30 @@ impl Partition {
             return Ok(());
         }
         result
+    }
+
+    /// [`Partition::divergence`] for a consumer, which may be ahead of a mirror, or of a follower that is still copying.
+    fn consumer_divergence(&self, last_epoch: i32, offset: i64) -> Option<Divergence> {
+        self.divergence(last_epoch, offset)?;
+        // The log may grow meanwhile, so its end is read before the result that is compared with it.
+        let log_end = self.log().log_end_offset();
+        self.divergence(last_epoch, offset).filter(|found| {
+            let is_behind = found.end_offset >= log_end && !self.knows_end();
+            offset <= found.end_offset
+                || !(is_behind || self.mirror.may_continue_at_source(found.end_offset, || self.log().log_end_offset()))
+        })
+    }
+
+    /// The log start offset, if a follower outside of the ISR has an empty log that starts above it. The follower may have
+    /// skipped to a log start of the source that this log never had, and it has no leader epoch that would show that. It must
+    /// not join the ISR without the records in between. Topics that were never mirrored have much lower leader epochs.
+    fn restart_of_empty_follower(&self, replica: i32, params: &Params) -> Option<i64> {
+        let is_empty = params.last_fetched_epoch < 0 && params.log_start_offset >= params.fetch_offset;
+        if !is_empty || self.leader_epoch() < EPOCH_MARGIN {
+            return None;
+        }
+        let start = self.log().log_start_offset();
+        (params.fetch_offset > start && !self.with_leader(|leader| leader.counts(replica))?).then_some(start)
     }
 
     /// Gives a remote read the local records from `offset` on, after a gap that compaction once left at the tiered end.

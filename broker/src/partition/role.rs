@@ -140,7 +140,7 @@ impl Partition {
 
     /// [`Partition::update_role`] under its lock. A new leader whose log lacks tiered records waits as if there were no leader.
     /// Returns `None`, and changes nothing, if the change needs the append lock and that is not free within `patience`.
-    pub(super) fn change_role(
+    pub(crate) fn change_role(
         self: &Arc<Self>,
         changing: MutexGuard<'_, ()>,
         view: &Arc<View>,
@@ -155,7 +155,7 @@ impl Partition {
         let is_new_leader = leader == node && (before.leader, before.epoch) != (node, image.leader_epoch);
         // An append in flight raises the high watermark by the role that it began in.
         let becomes_alone = *image.replicas == [node] && before.leading().is_some();
-        let checks_head = is_new_leader && self.tier.get().is_some();
+        let checks_head = is_new_leader && self.tier.exists();
         let needs_idle_log = leader != node || !before.leads() || becomes_alone || checks_head;
         let location = self.location.load_full();
         let mut paused = if needs_idle_log { Some(location.log.pause(patience)?) } else { None };
@@ -163,7 +163,8 @@ impl Partition {
             drop(paused);
             return self.change_role(changing, view, image, leader, patience);
         }
-        let is_deferred = checks_head && paused.as_ref().is_some_and(|log| self.defers_leadership(view, image, log));
+        let is_deferred =
+            checks_head && paused.as_ref().is_some_and(|log| self.tiered_replica().defers_leadership(view, image, log));
         let leader = if is_deferred { PartitionImage::NO_LEADER } else { leader };
         let is_same = image.leader_epoch == before.epoch && leader == before.leader;
         let kind = if leader != node {
@@ -219,7 +220,7 @@ impl Partition {
         self.wake_fetches();
         self.sync_if_no_followers();
         self.update_replicas();
-        self.check_log_start(view);
+        self.tiered_replica().check_log_start(view);
         Some(task)
     }
 
@@ -299,6 +300,17 @@ impl Partition {
         self.role.load().leads()
     }
 
+    /// Whether this broker leads in exactly this leader epoch.
+    pub(crate) fn leads_in(&self, epoch: i32) -> bool {
+        let role = self.role.load();
+        role.leads() && role.epoch == epoch
+    }
+
+    /// Takes the role lock, which [`Partition::change_role`] needs.
+    pub(crate) fn lock_role(&self) -> MutexGuard<'_, ()> {
+        self.changing_role.lock()
+    }
+
     /// Whether this broker leads, and has had a sign of it lately: the controller lets it go on, or followers in sync ask it
     /// for records. Others may have been made leader while it was frozen or cut off; an answer from its memory then, without
     /// asking any replica, may be overtaken.
@@ -331,7 +343,7 @@ impl Partition {
     }
 
     /// The disk is full here: others may have room.
-    pub(super) fn tell_full(self: &Arc<Self>) {
+    pub(crate) fn tell_full(self: &Arc<Self>) {
         if let Some(leading) = self.role.load().leading() {
             leading.view.tell_full(self);
         }
@@ -355,7 +367,7 @@ impl Partition {
     }
 
     /// Changes the leader's state, if this broker leads others.
-    pub(super) fn change_leader_state(&self, change: impl FnOnce(&mut Leader)) {
+    pub(crate) fn change_leader_state(&self, change: impl FnOnce(&mut Leader)) {
         if let Some(leading) = self.role.load().leading() {
             change(&mut leading.state.lock());
         }
@@ -617,7 +629,7 @@ impl Partition {
         Ok(follows)
     }
 
-    pub(super) fn follows_in(&self, epoch: i32) -> bool {
+    pub(crate) fn follows_in(&self, epoch: i32) -> bool {
         let role = self.role.load();
         role.epoch == epoch && !role.leads() && !role.is_suspended
     }

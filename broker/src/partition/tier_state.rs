@@ -1,20 +1,47 @@
 //! What a partition keeps once it has been tiered.
 
+use std::sync::OnceLock;
+
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
+use parking_lot::Mutex;
 
-/// The head of a partition, and the events that `tiered` derives its next step from.
+/// The [`TierState`] of one partition, allocated once the partition is or was tiered.
+#[derive(Default)]
+pub(crate) struct LazyTierState(OnceLock<Box<Mutex<TierState>>>);
+
+impl LazyTierState {
+    /// Whether the partition is or was tiered.
+    pub(crate) fn exists(&self) -> bool {
+        self.get().is_some()
+    }
+
+    /// The partition's head, as of the last published metadata.
+    pub(crate) fn head(&self) -> Option<Head> {
+        self.get()?.lock().head.clone()
+    }
+
+    pub(crate) fn get(&self) -> Option<&Mutex<TierState>> {
+        self.0.get().map(Box::as_ref)
+    }
+
+    pub(crate) fn get_or_init(&self) -> &Mutex<TierState> {
+        self.0.get_or_init(Box::default)
+    }
+}
+
+/// The head of a partition, and the events that a replica derives its next step from.
 #[derive(Clone, Default)]
-pub(super) struct TierState {
-    pub(super) head: Option<Head>,
+pub(crate) struct TierState {
+    pub(crate) head: Option<Head>,
     /// The metadata in which this broker is the leader, until it takes that role.
-    pub(super) deferred: Option<PartitionImage>,
+    pub(crate) deferred: Option<PartitionImage>,
     /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE.
-    pub(super) moved_in: Option<i32>,
+    pub(crate) moved_in: Option<i32>,
     /// The log's remote part reaches up to this offset, and its objects were deleted when tiering was disabled; else 0.
-    pub(super) disabled_until: i64,
+    pub(crate) disabled_until: i64,
     /// A task is running the steps, or will be.
-    pub(super) has_task: bool,
+    pub(crate) has_task: bool,
     /// Something changed since that task last chose a step.
-    pub(super) has_changed: bool,
+    pub(crate) has_changed: bool,
 }

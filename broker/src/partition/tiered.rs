@@ -73,16 +73,25 @@ fn step_before_leading(log: &Log, paused: &PausedLog<'_>, head: &Head, epoch: i3
     }
 }
 
-impl Partition {
-    /// The partition's head, as of the last published metadata.
-    pub(crate) fn head(&self) -> Option<Head> {
-        self.tier.get()?.lock().head.clone()
-    }
+/// The operations that keep a replica's log in line with its head. Only `set_head` affects a partition that was never tiered.
+///
+/// The partition's role lock is taken before the append lock, and both before the lock of the [`TierState`].
+pub(crate) struct TieredReplica<'a> {
+    partition: &'a Arc<Partition>,
+}
 
+impl Partition {
+    /// The operations of tiered storage on this replica.
+    pub(crate) fn tiered_replica(self: &Arc<Self>) -> TieredReplica<'_> {
+        TieredReplica { partition: self }
+    }
+}
+
+impl TieredReplica<'_> {
     /// Applies the head and the topic's settings of tiering. To be called after either changes, and before
     /// [`Partition::update_role`] with the same metadata.
-    pub(crate) fn set_head(self: &Arc<Self>, view: &View, head: Option<&Head>) {
-        let remote = self.with_config(|config| {
+    pub(crate) fn set_head(&self, view: &View, head: Option<&Head>) {
+        let remote = self.partition.with_config(|config| {
             config.remote.enabled.then(|| Tiering {
                 tiered_end: head.filter(|head| !head.is_empty()).map_or(0, |head| head.end),
                 local_retention_ms: config.remote.local_retention_ms,
@@ -90,12 +99,12 @@ impl Partition {
                 upload_age_ms: if config.remote.uploads() { config.remote.upload_max_age_ms } else { -1 },
             })
         });
-        let has_remote_part = || self.on_log(|log| log.local_start_offset() > log.log_start_offset());
-        if remote.is_none() && head.is_none() && self.tier.get().is_none() && !has_remote_part() {
+        let has_remote_part = || self.partition.on_log(|log| log.local_start_offset() > log.log_start_offset());
+        if remote.is_none() && head.is_none() && self.partition.tier().get().is_none() && !has_remote_part() {
             return;
         }
-        let tier = self.tier.get_or_init(Box::default);
-        let (start, local_start) = self.on_log(|log| (log.log_start_offset(), log.local_start_offset()));
+        let tier = self.partition.tier().get_or_init();
+        let (start, local_start) = self.partition.on_log(|log| (log.log_start_offset(), log.local_start_offset()));
         // Before the log's limits, so that a reader finds the head of every record that has left the disk.
         let mut state = tier.lock();
         state.head = head.cloned();
@@ -103,43 +112,38 @@ impl Partition {
             state.disabled_until = local_start;
         }
         drop(state);
-        self.on_log(|log| log.set_tiering(remote));
+        self.partition.on_log(|log| log.set_tiering(remote));
         self.check_log_start(view);
     }
 
     /// Schedules a [`TierStep::RaiseStart`] if one is due.
-    pub(crate) fn check_log_start(self: &Arc<Self>, view: &View) {
+    pub(crate) fn check_log_start(&self, view: &View) {
         if self.start_to_raise().is_some() {
             self.schedule_steps(view, |_| {});
         }
     }
 
     fn start_to_raise(&self) -> Option<i64> {
-        let disabled_until = self.tier.get()?.lock().disabled_until;
-        let log = self.log();
+        let disabled_until = self.partition.tier().get()?.lock().disabled_until;
+        let log = self.partition.log();
         // Before the head: segments that are deleted under a later head stay readable.
         let local_start = log.local_start_offset();
-        let head = self.head().unwrap_or_default();
+        let head = self.partition.tier().head().unwrap_or_default();
         // A follower takes its log start offset from the leader, once it knows that their logs agree.
-        let committed = if self.is_leader() { head.log_start } else { 0 };
+        let committed = if self.partition.is_leader() { head.log_start } else { 0 };
         let start = committed.max(if head.is_empty() { local_start } else { disabled_until.min(local_start) });
         Some(start.min(log.high_watermark())).filter(|start| *start > log.log_start_offset())
     }
 
     /// The leader of `epoch` has the next records of this follower only in tiered storage.
-    pub(crate) fn moved_to_tiered_storage(self: &Arc<Self>, view: &View, epoch: i32) {
+    pub(crate) fn moved_to_tiered_storage(&self, view: &View, epoch: i32) {
         self.schedule_steps(view, |state| state.moved_in = Some(epoch));
     }
 
-    /// Whether this broker must not take the leadership in `image` yet. The caller holds `changing_role`.
-    pub(super) fn defers_leadership(
-        self: &Arc<Self>,
-        view: &View,
-        image: &PartitionImage,
-        paused: &PausedLog<'_>,
-    ) -> bool {
-        let Some(tier) = self.tier.get() else { return false };
-        let (log, head) = (self.log(), self.head().unwrap_or_default());
+    /// Whether this broker must not take the leadership in `image` yet. The caller holds the role lock.
+    pub(crate) fn defers_leadership(&self, view: &View, image: &PartitionImage, paused: &PausedLog<'_>) -> bool {
+        let Some(tier) = self.partition.tier().get() else { return false };
+        let (log, head) = (self.partition.log(), self.partition.tier().head().unwrap_or_default());
         // A corrupt log cannot restart, and the controller elects another replica.
         if log.quarantine().is_none() && step_before_leading(&log, paused, &head, image.leader_epoch).is_some() {
             self.schedule_steps(view, |state| state.deferred = Some(image.clone()));
@@ -150,19 +154,19 @@ impl Partition {
         false
     }
 
-    fn schedule_steps(self: &Arc<Self>, view: &View, change: impl FnOnce(&mut TierState)) {
-        let Some(tier) = self.tier.get() else { return };
+    fn schedule_steps(&self, view: &View, change: impl FnOnce(&mut TierState)) {
+        let Some(tier) = self.partition.tier().get() else { return };
         let mut state = tier.lock();
         change(&mut state);
         state.has_changed = true;
         if !std::mem::replace(&mut state.has_task, true) {
-            view.queue_tier_steps(self);
+            view.queue_tier_steps(self.partition);
         }
     }
 
     /// The step to run next. After `None`, the next change queues the partition again. May wait for the append lock.
-    pub(crate) fn next_tier_step(&self) -> Option<TierStep> {
-        let tier = self.tier.get()?;
+    pub(crate) fn next_step(&self) -> Option<TierStep> {
+        let tier = self.partition.tier().get()?;
         loop {
             let state = {
                 let mut state = tier.lock();
@@ -182,33 +186,33 @@ impl Partition {
 
     fn step_for(&self, state: TierState) -> Option<TierStep> {
         // A deferred leadership is recorded before the role changes.
-        let _role_stays = self.changing_role.lock();
-        let (log, head) = (self.log(), state.head.unwrap_or_default());
+        let _role_stays = self.partition.lock_role();
+        let (log, head) = (self.partition.log(), state.head.unwrap_or_default());
         if log.is_deleted() || log.quarantine().is_some() || !log.flusher().dir().is_online() {
             return None;
         }
-        if let Some(image) = state.deferred.filter(|image| self.follows_in(image.leader_epoch)) {
+        if let Some(image) = state.deferred.filter(|image| self.partition.follows_in(image.leader_epoch)) {
             let paused = log.pause(Duration::MAX)?;
             return Some(step_before_leading(&log, &paused, &head, image.leader_epoch).unwrap_or(TierStep::Lead));
         }
         // With an older head than the leader's, the follower fetches again and gets the same error.
         let is_behind = !head.is_empty() && log.log_end_offset() < head.end;
-        match state.moved_in.filter(|epoch| is_behind && self.follows_in(*epoch)) {
+        match state.moved_in.filter(|epoch| is_behind && self.partition.follows_in(*epoch)) {
             Some(epoch) => Some(TierStep::RestartAtTieredEnd { epoch, head }),
             None => self.start_to_raise().map(TierStep::RaiseStart),
         }
     }
 
     /// Runs a step, unless the role has changed since it was chosen. Waits for the disk.
-    pub(crate) fn run_tier_step(
-        self: &Arc<Self>,
+    pub(crate) fn run_step(
+        &self,
         view: &Arc<View>,
         step: &TierStep,
         footer: Option<&Footer>,
         now_ms: i64,
     ) -> Result<(), AppendError> {
-        let Some(tier) = self.tier.get() else { return Ok(()) };
-        let (log, topic, partition) = (self.log(), &*self.topic, self.index);
+        let Some(tier) = self.partition.tier().get() else { return Ok(()) };
+        let (log, topic, partition) = (self.partition.log(), &**self.partition.topic(), self.partition.index());
         if let TierStep::RaiseStart(offset) = step {
             let raised = log.follow_log_start(*offset);
             let mut state = tier.lock();
@@ -216,34 +220,34 @@ impl Partition {
                 state.disabled_until = 0;
             }
             drop(state);
-            self.wake_fetches();
-            self.notify_fetcher();
+            self.partition.wake_fetches();
+            self.partition.notify_fetcher();
             return Ok(raised.map(drop)?);
         }
-        let changing = self.changing_role.lock();
+        let changing = self.partition.lock_role();
         let end = log.log_end_offset();
         match (step, footer) {
             (TierStep::Lead, _) => {
                 let deferred = tier.lock().deferred.take();
                 if let Some(image) = deferred {
-                    self.change_role(changing, view, &image, image.leader, Duration::MAX);
+                    self.partition.change_role(changing, view, &image, image.leader, Duration::MAX);
                 }
                 return Ok(());
             }
-            (TierStep::RestartAt { epoch, offset }, _) if self.follows_in(*epoch) => {
+            (TierStep::RestartAt { epoch, offset }, _) if self.partition.follows_in(*epoch) => {
                 log.restart_at(*offset, *offset)?;
                 tracing::info!(topic, partition, end, offset, "restarted the log at the committed log start offset");
             }
-            (TierStep::RestartAtTieredEnd { epoch, head }, Some(footer)) if self.follows_in(*epoch) => {
-                let is_follower = self.leader_and_epoch().0 != PartitionImage::NO_LEADER;
+            (TierStep::RestartAtTieredEnd { epoch, head }, Some(footer)) if self.partition.follows_in(*epoch) => {
+                let is_follower = self.partition.leader_and_epoch().0 != PartitionImage::NO_LEADER;
                 // The leader has counted what a follower fetched meanwhile as replicated.
                 if !is_follower || end < head.end {
                     log.restart_at_tiered(*epoch, head.log_start, &footer.end)?;
-                    report_restart(self, is_follower, end, head);
+                    report_restart(self.partition, is_follower, end, head);
                 }
                 tier.lock().moved_in = None;
             }
-            (TierStep::EndTransactions { epoch, head }, Some(footer)) if self.follows_in(*epoch) => {
+            (TierStep::EndTransactions { epoch, head }, Some(footer)) if self.partition.follows_in(*epoch) => {
                 log.end_tiered_transactions(head.end, &footer.aborted, *epoch, now_ms)?;
                 log.flush()?;
                 tracing::info!(topic, partition, "wrote the missing markers of tiered transactions");
@@ -251,8 +255,8 @@ impl Partition {
             _ => {}
         }
         drop(changing);
-        self.wake_fetches();
-        self.notify_fetcher();
+        self.partition.wake_fetches();
+        self.partition.notify_fetcher();
         Ok(())
     }
 }

@@ -307,12 +307,12 @@ impl View {
         self.has_role_tasks.notify_one();
     }
 
-    pub(super) fn queue_tier_steps(&self, partition: &Arc<Partition>) {
+    pub(crate) fn queue_tier_steps(&self, partition: &Arc<Partition>) {
         self.tier_steps.lock().push(Arc::downgrade(partition));
         self.has_tier_steps.notify_one();
     }
 
-    /// Waits for partitions that need a task for [`Partition::next_tier_step`]. Cancel-safe.
+    /// Waits for partitions that need a task for `TieredReplica::next_step`. Cancel-safe.
     pub(crate) async fn tier_steps(&self) -> Vec<Arc<Partition>> {
         loop {
             let queued = std::mem::take(&mut *self.tier_steps.lock());

@@ -505,7 +505,7 @@ impl Fetcher {
             RoundResult::Truncate(truncation) => self.start_truncation(key, followed, truncation),
             RoundResult::BackOff => self.back_off(key),
             RoundResult::MovedToTieredStorage => {
-                followed.partition.moved_to_tiered_storage(self.broker.topics.view(), followed.epoch);
+                followed.partition.tiered_replica().moved_to_tiered_storage(self.broker.topics.view(), followed.epoch);
                 self.back_off(key);
             }
             RoundResult::Full => {

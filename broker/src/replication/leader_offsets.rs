@@ -18,6 +18,7 @@ use crate::cluster::channel::Channel;
 use crate::partition::Partition;
 use crate::peer::Peer;
 use crate::tiering::reads::TieredReads;
+use crate::tiering::reads::is_remote;
 
 /// The first version with tagged fields.
 const LIST_OFFSETS_VERSION: i16 = 6;
@@ -48,7 +49,7 @@ pub(crate) fn led_here(broker: &Broker, (id, index): (Uuid, i32)) -> Option<Arc<
 pub(crate) fn record_time(partition: &Partition, offset: i64) -> i64 {
     let log = partition.log();
     match log.first_record_from(offset) {
-        _ if partition.is_remote(offset) => UNKNOWN_TIME,
+        _ if is_remote(partition, offset) => UNKNOWN_TIME,
         Ok(found) => found.filter(|it| it.offset < log.high_watermark()).map_or(NO_RECORD, |it| it.timestamp),
         Err(_) => UNKNOWN_TIME,
     }

@@ -149,7 +149,7 @@ impl Round<'_> {
             Err(error) => return self.failed(partition, &error),
         };
         // Tiering may have been disabled meanwhile.
-        partition.check_log_start(self.broker.topics.view());
+        partition.tiered_replica().check_log_start(self.broker.topics.view());
         if dropped.is_empty() {
             return;
         }

@@ -58,34 +58,32 @@ pub(crate) struct TieredReads {
     warns_from: Mutex<Duration>,
 }
 
-impl Partition {
-    /// Whether some records are only in the object store.
-    pub(crate) fn has_remote_records(&self) -> bool {
-        self.is_remote(i64::MIN)
-    }
+/// Whether some records are only in the object store.
+pub(crate) fn has_remote_records(partition: &Partition) -> bool {
+    is_remote(partition, i64::MIN)
+}
 
-    /// Whether the first record from `offset` on is only in the object store.
-    pub(crate) fn is_remote(&self, offset: i64) -> bool {
-        let log = self.log();
-        // In this order, because both offsets rise together in a log without tiering.
-        let local_start = log.local_start_offset();
-        offset.max(log.log_start_offset()) < local_start
-    }
+/// Whether the first record from `offset` on is only in the object store.
+pub(crate) fn is_remote(partition: &Partition, offset: i64) -> bool {
+    let log = partition.log();
+    // In this order, because both offsets rise together in a log without tiering.
+    let local_start = log.local_start_offset();
+    offset.max(log.log_start_offset()) < local_start
+}
 
-    /// The tiered records. They reach at least to the local start offset.
-    fn tiered_view(&self) -> Result<View, Error> {
-        let log = self.log();
-        // Before the head: a replica gets a head before it deletes the segments that this covers.
-        let local_start = log.local_start_offset();
-        let view = self.head().filter(|head| head.end >= local_start).and_then(|head| {
-            Some(View {
-                partition: PartitionId { topic_id: self.topic_id(), partition: self.index() },
-                manifest: head.manifest?.parse().ok()?,
-                start_offset: head.log_start.max(log.log_start_offset()),
-            })
-        });
-        view.ok_or_else(|| Error::Invalid(format!("the metadata has no tiered records up to offset {local_start}")))
-    }
+/// The tiered records. They reach at least to the local start offset.
+fn tiered_view(partition: &Partition) -> Result<View, Error> {
+    let log = partition.log();
+    // Before the head: a replica gets a head before it deletes the segments that this covers.
+    let local_start = log.local_start_offset();
+    let view = partition.tier().head().filter(|head| head.end >= local_start).and_then(|head| {
+        Some(View {
+            partition: PartitionId { topic_id: partition.topic_id(), partition: partition.index() },
+            manifest: head.manifest?.parse().ok()?,
+            start_offset: head.log_start.max(log.log_start_offset()),
+        })
+    });
+    view.ok_or_else(|| Error::Invalid(format!("the metadata has no tiered records up to offset {local_start}")))
 }
 
 impl TieredReads {
@@ -95,7 +93,7 @@ impl TieredReads {
 
     /// Whole batches from the one that holds `offset` on, at least one.
     pub(crate) async fn read(&self, partition: &Partition, offset: i64, max_bytes: usize) -> Result<Records, Error> {
-        let read = async { self.remote()?.read(partition.tiered_view()?, offset, max_bytes, true).await };
+        let read = async { self.remote()?.read(tiered_view(partition)?, offset, max_bytes, true).await };
         read.await.inspect_err(|error| self.warn(partition, error))
     }
 
@@ -107,7 +105,7 @@ impl TieredReads {
         lookup: Lookup,
         local: Option<TimestampOffset>,
     ) -> Result<Option<TimestampOffset>, Error> {
-        if !partition.has_remote_records() || (matches!(lookup, Lookup::WrittenBy(_)) && local.is_some()) {
+        if !has_remote_records(partition) || (matches!(lookup, Lookup::WrittenBy(_)) && local.is_some()) {
             return Ok(local);
         }
         let remote = self.look_up(partition, lookup, local).await.inspect_err(|error| self.warn(partition, error))?;
@@ -124,7 +122,7 @@ impl TieredReads {
         lookup: Lookup,
         local: Option<TimestampOffset>,
     ) -> Result<Option<TimestampOffset>, Error> {
-        let (remote, view) = (self.remote()?, partition.tiered_view()?);
+        let (remote, view) = (self.remote()?, tiered_view(partition)?);
         let local_start = partition.log().local_start_offset();
         let manifest = remote.manifest(view.partition, view.manifest).await?;
         let pages = manifest.pages.iter().map(|page| (page.base_offset, page.max_timestamp));
@@ -150,7 +148,7 @@ impl TieredReads {
     /// The timestamp of the first tiered record from `offset` on; `None` if the store does not return it within
     /// `remote.fetch.max.wait.ms`.
     pub(crate) async fn record_time(&self, partition: &Partition, offset: i64) -> Option<i64> {
-        let first = async { self.remote()?.first_record_from(partition.tiered_view()?, offset).await };
+        let first = async { self.remote()?.first_record_from(tiered_view(partition)?, offset).await };
         Some(timeout(self.max_wait(), first).await.ok()?.ok()??.timestamp)
     }
 

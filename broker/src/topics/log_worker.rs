@@ -89,7 +89,9 @@ impl Hosting {
                     if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
                         partition.update_config(topic.config.clone());
                     }
-                    partition.set_head(&self.view, update.registry.image.tiered.head(topic.id(), index as i32));
+                    partition
+                        .tiered_replica()
+                        .set_head(&self.view, update.registry.image.tiered.head(topic.id(), index as i32));
                     self.update_role(partition, &topic.image.partitions[index]);
                     partition.sync_soon();
                     topic.creating.remove(&index);

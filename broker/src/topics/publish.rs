@@ -72,7 +72,7 @@ impl Hosting {
         // Before the roles: a new leader compares its log with the head.
         for (id, index, head) in image.tiered.changed_since(&before.tiered) {
             if let Some(open) = update.registry.topic_by_id(id).and_then(|topic| topic.partition(index).ok()) {
-                open.set_head(&self.view, Some(head));
+                open.tiered_replica().set_head(&self.view, Some(head));
             }
         }
         let mut opener = Opener {
@@ -169,7 +169,9 @@ impl Opener<'_, '_> {
         if same_config.is_none() {
             for partition in topic.partitions() {
                 partition.update_config(topic.config.clone());
-                partition.set_head(&self.update.hosting.view, self.tiered.head(image.id, partition.index()));
+                partition
+                    .tiered_replica()
+                    .set_head(&self.update.hosting.view, self.tiered.head(image.id, partition.index()));
             }
         }
         let settles_all = same_config.is_none() || self.brokers_changed;
@@ -281,7 +283,7 @@ impl Opener<'_, '_> {
         let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
         let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
         let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
-        open.set_head(&hosting.view, self.tiered.head(topic.id(), index as i32));
+        open.tiered_replica().set_head(&hosting.view, self.tiered.head(topic.id(), index as i32));
         hosting.update_role(&open, &topic.image.partitions[index]);
         if is_new {
             open.sync_soon();

@@ -138,7 +138,7 @@ fn write_one(
 ) -> Result<Outcome<Result<(), ResponseError>>, ResponseError> {
     let partition = broker.topics.find(topic, index).map_err(errors::find)?;
     partition.check_leader(-1).map_err(|error| errors::not_served(&error))?;
-    if partition.is_mirror() {
+    if partition.mirror().is_read_only() {
         // It would take an offset of the source's. The transaction could not write here, so there is nothing to end.
         return Ok(Outcome::Now(Ok(())));
     }

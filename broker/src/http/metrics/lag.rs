@@ -27,6 +27,7 @@ use crate::replication::leader_offsets::{
     ByPartition, Leaders, MAX_RECORD_TIMES, NO_RECORD, led_here, record_time, remote_record_time,
 };
 use crate::share::state::lag::{lag as share_lag, summaries};
+use crate::tiering::reads::is_remote;
 
 /// How long each step waits for other brokers or for a disk. What is missing then is unknown.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -225,7 +226,7 @@ impl LagReader {
         let (mut local, mut tiered, mut remote) = (Vec::new(), Vec::new(), ByPartition::new());
         for (key, mut offsets) in lookups {
             if let Some(partition) = led_here(&self.broker, key) {
-                for offset in offsets.extract_if(.., |offset| partition.is_remote(*offset)) {
+                for offset in offsets.extract_if(.., |offset| is_remote(&partition, *offset)) {
                     let (reads, partition) = (&self.broker.cold_reads.tiered, partition.clone());
                     tiered.push(async move { ((key, offset), remote_record_time(reads, &partition, offset).await) });
                 }

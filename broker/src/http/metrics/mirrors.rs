@@ -9,6 +9,7 @@ use super::controller::reports_for_cluster;
 use crate::broker::Broker;
 use crate::metrics::scrape::{Labels, Scrape};
 use crate::mirror::status::MirrorStatus;
+use crate::partition::mirror::mirror_progress;
 use crate::topics::Registry;
 
 /// A mirror partition that this broker leads.
@@ -32,7 +33,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, hosted: &Registry) {
         for (index, _) in (0..).zip(&topic.partitions).filter(|(_, state)| state.leader == broker.node_id()) {
             let Ok(partition) = local.partition(index) else { continue };
             let row = Led {
-                progress: partition.mirror_progress(now_ms),
+                progress: mirror_progress(partition, now_ms),
                 lost_offsets: mirrored.partition(index).lost_offsets.unwrap_or(0),
                 is_mirroring: mirrored.state == MirrorState::Mirroring,
             };

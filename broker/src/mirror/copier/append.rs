@@ -76,7 +76,7 @@ pub(super) fn position(led: &Led) -> Position {
 pub(super) fn run(led: Arc<Led>, work: Work, now_ms: i64) -> Outcome {
     let mut copied = None;
     let next = match work {
-        Work::Trim(offset) => led.partition.follow_source_start(led.epoch, offset).map(|()| Next::Continue),
+        Work::Trim(offset) => led.leader().follow_source_start(offset).map(|()| Next::Continue),
         Work::Apply { from, .. } if from != led.partition.log().log_end_offset() => Ok(Next::Superseded),
         Work::Apply { reply: Reply::Diverged { epoch, end_offset }, .. } => {
             diverge(&led, truncation_point((epoch, end_offset), led.partition.log().as_ref()))
@@ -128,7 +128,7 @@ fn diverge(led: &Led, offset: i64) -> Result<Next, MirrorError> {
         return Ok(Next::Fail { cause: Cause::Diverged, reason, diverged_at: Some(offset) });
     }
     tracing::warn!(%topic, partition = index, end, offset, "rewinding the mirror: truncating to the offset where the log diverges from the source's");
-    partition.rewind_mirror(led.epoch, offset)?;
+    led.leader().rewind(offset)?;
     Ok(Next::Moved { lost: 0 })
 }
 
@@ -136,8 +136,8 @@ fn diverge(led: &Led, offset: i64) -> Result<Next, MirrorError> {
 fn restart(led: &Led, offset: i64) -> Result<Next, MirrorError> {
     let partition = &led.partition;
     let (topic, index, end) = (partition.topic(), partition.index(), partition.log().log_end_offset());
-    partition.restart_mirror_at(led.epoch, offset)?;
-    let is_new = end == 0 && led.stored.caught_up_ms.or(partition.track_mirror(|it| it.caught_up_ms())).is_none();
+    led.leader().restart_at(offset)?;
+    let is_new = end == 0 && led.stored.caught_up_ms.or(partition.mirror().track(|it| it.caught_up_ms())).is_none();
     if is_new {
         return Ok(Next::Moved { lost: 0 });
     }
@@ -167,7 +167,7 @@ fn append(led: &Led, records: Bytes, source_epoch: i32, copied: &mut Copied, now
         // No log can span this gap, but an empty one can start after it.
         Err(MirrorError::Append(AppendError::NotNext { base_offset, end })) => {
             if partition.log().log_start_offset() == end {
-                return partition.restart_mirror_at(led.epoch, base_offset).map(|()| Next::Moved { lost: 0 });
+                return led.leader().restart_at(base_offset).map(|()| Next::Moved { lost: 0 });
             }
             return Ok(Next::Corrupt(format!("the source's offsets jump from {end} to {base_offset}")));
         }
@@ -195,7 +195,7 @@ fn append_in_steps(
             bytes >= APPEND_BYTES
         };
         let (step, rest) = batches.split_at(batches.iter().position(is_full).map_or(batches.len(), |last| last + 1));
-        end = led.partition.append_mirrored(led.epoch, end, step, now_ms)?;
+        end = led.leader().append(end, step, now_ms)?;
         copied.bytes += bytes as u64;
         copied.records += step.iter().map(|batch| u64::from(batch.header().record_count().unsigned_abs())).sum::<u64>();
         copied.newest_ms = step.last().map(|batch| batch.header().max_timestamp()).filter(|ms| *ms >= 0);
@@ -211,7 +211,7 @@ fn check_tombstones(led: &Led, now_ms: i64) -> Option<Next> {
     // After a failback, all that is known is that the missing records are later than those of this log.
     let newest_ms = || partition.log().max_timestamp().ok().flatten().map_or(0, |newest| newest.timestamp);
     let stored_ms = led.stored.caught_up_ms.or_else(|| led.stored.is_adopted.then(newest_ms));
-    let may_miss = partition.track_mirror(|it| it.may_miss_tombstones(stored_ms, retention_ms, now_ms));
+    let may_miss = partition.mirror().track(|it| it.may_miss_tombstones(stored_ms, retention_ms, now_ms));
     may_miss.then(|| {
         let reason = format!(
             "partition {} lagged for longer than delete.retention.ms ({retention_ms}), and the source has compacted it \

@@ -144,7 +144,7 @@ impl Fetcher {
         if let Some(member) = self.members.remove(&key) {
             self.session.discard(key);
             self.log_starts.remove(&key);
-            member.led.partition.track_mirror(|tracker| tracker.leave_session());
+            member.led.partition.mirror().track(|tracker| tracker.leave_session());
             self.left.insert(key, member.led);
         }
     }

@@ -24,6 +24,7 @@ use crate::control_plane::call::call_controller;
 use crate::partition::{Partition, Records, validation};
 use crate::share;
 use crate::share::leader::partition::LedPartition;
+use crate::tiering::reads::is_remote;
 use crate::topics::Topic;
 
 const GROUP_ENABLE: &str = "errors.deadletterqueue.group.enable";
@@ -77,7 +78,7 @@ async fn write(
     let topic = destination(broker, &name).await?;
     let copies = settings.config.dead_letter_copy_record;
     let mut downloaded = Bytes::new();
-    if let Some(range) = due.first().filter(|range| copies && source.is_remote(range.first)) {
+    if let Some(range) = due.first().filter(|range| copies && is_remote(source, range.first)) {
         let offset = range.first.max(source.log().log_start_offset());
         let records = broker.cold_reads.tiered.read(source, offset, BATCH_BYTES).await;
         downloaded = records.map_err(|error| format!("cannot read offset {offset}: {error}"))?.bytes;

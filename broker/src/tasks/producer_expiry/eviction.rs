@@ -73,7 +73,7 @@ fn scan(broker: &Broker, limit: usize, is_starting: bool) -> Scan {
 
 fn accepts_writes(broker: &Broker, log: &Log) -> bool {
     let partition = broker.topics.find(log.topic(), log.partition());
-    partition.is_ok_and(|partition| partition.check_leader(-1).is_ok() && !partition.is_mirror())
+    partition.is_ok_and(|partition| partition.check_leader(-1).is_ok() && !partition.mirror().is_read_only())
 }
 
 /// The result of [`enforce`], in producers.

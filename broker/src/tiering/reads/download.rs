@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
-use super::TieredReads;
+use super::{TieredReads, tiered_view};
 use crate::partition::Partition;
 use crate::partition::read::{Limit, PartitionRead};
 
@@ -126,7 +126,7 @@ impl TieredReads {
     }
 
     fn cached(&self, partition: &Partition, wanted: Wanted) -> Option<Records> {
-        let (remote, view) = (self.remote.as_ref()?, partition.tiered_view().ok()?);
+        let (remote, view) = (self.remote.as_ref()?, tiered_view(partition).ok()?);
         let Limit { max_bytes, at_least_one, .. } = wanted.limit;
         remote.read(view, wanted.offset, max_bytes.min(wanted.max_bytes), at_least_one).now_or_never()?.ok()
     }

@@ -48,7 +48,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 impl Steps {
     async fn run_all(self: Arc<Self>, partition: Arc<Partition>) {
         let (mut backoff, mut reported) = (BACKOFF, false);
-        while let Some(Some(step)) = self.blocking(&partition, |partition| partition.next_tier_step()).await {
+        while let Some(Some(step)) = self.blocking(&partition, |partition| partition.tiered_replica().next_step()).await
+        {
             let Err(error) = self.run_one(&partition, step).await else {
                 (backoff, reported) = (BACKOFF, false);
                 continue;
@@ -70,8 +71,9 @@ impl Steps {
             None => (None, None),
         };
         let (view, now_ms) = (self.broker.topics.view().clone(), self.broker.clock.now_ms());
-        let done =
-            self.blocking(partition, move |partition| partition.run_tier_step(&view, &step, footer.as_ref(), now_ms));
+        let done = self.blocking(partition, move |partition| {
+            partition.tiered_replica().run_step(&view, &step, footer.as_ref(), now_ms)
+        });
         done.await.ok_or("the step was interrupted")?.map_err(|error| error.to_string())
     }
 

@@ -10,6 +10,7 @@ use jackdaw_storage::{AppendError, Appended, Operation, Origin};
 
 use super::*;
 use crate::partition::NotDurable;
+use crate::partition::mirror::MirrorLeader;
 use crate::testing::{Hang, TestBroker, batch, until};
 
 const ID: Uuid = Uuid::from_u128(1001);
@@ -136,15 +137,16 @@ async fn a_mirror_becomes_writable_only_after_its_hung_append() {
     let mut config = TopicConfig::clone(&partition.topic_config());
     config.mirror = MirrorMode::Following;
     partition.set_config(Arc::new(config));
-    let late = hung((&hang, Operation::Write), &partition, |it| it.append_mirrored(1, 0, &[batch(&[1])], 1)).await;
+    let late =
+        hung((&hang, Operation::Write), &partition, |it| MirrorLeader::new(it, 1).append(0, &[batch(&[1])], 1)).await;
     // The metadata has no mirror, so new settings end that mode.
     let configs = [("retention.ms".to_owned(), "-1".to_owned())].into();
     test.publish(vec![Record::TopicConfigsChanged { id: ID, configs }, led_by(1, 2, &[1, 2])]).await;
-    assert!(partition.is_mirror() && !partition.is_leader());
+    assert!(partition.mirror().is_read_only() && !partition.is_leader());
     hang.resume();
     late.join().unwrap().unwrap();
     until("it leads", || partition.is_leader()).await;
-    assert!(!partition.is_mirror());
+    assert!(!partition.mirror().is_read_only());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,11 +166,15 @@ async fn a_leader_is_not_suspended_within_its_epoch() {
     let mut config = TopicConfig::clone(&partition.topic_config());
     config.mirror = MirrorMode::Following;
     partition.set_config(Arc::new(config));
-    let late = hung((&hang, Operation::Write), &partition, |it| it.append_mirrored(1, 0, &[batch(&[1])], 1)).await;
+    let late =
+        hung((&hang, Operation::Write), &partition, |it| MirrorLeader::new(it, 1).append(0, &[batch(&[1])], 1)).await;
     let configs = [("retention.ms".to_owned(), "-1".to_owned())].into();
     test.publish(vec![Record::TopicConfigsChanged { id: ID, configs }]).await;
-    assert!(partition.is_mirror() && partition.is_leader(), "[DATA_LOSS] it forgot its pending ISR changes");
+    assert!(
+        partition.mirror().is_read_only() && partition.is_leader(),
+        "[DATA_LOSS] it forgot its pending ISR changes"
+    );
     hang.resume();
     late.join().unwrap().unwrap();
-    until("the mode changes", || !partition.is_mirror()).await;
+    until("the mode changes", || !partition.mirror().is_read_only()).await;
 }
