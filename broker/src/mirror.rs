@@ -9,6 +9,7 @@
 //!   Both send `reports` to the controller (`report_request`).
 //! - `tasks`: runs each mirror's `poller`, for the topics that `discovery` finds, and its copier of group `offsets`.
 //! - `promotion`: checks that nothing is left to copy.
+//! - `state`, `replica` (layer 1): the mode of each partition, and its leader's operations on the log.
 //! - `status` (layer 2): what this node reports for each mirror.
 //!
 //! # Copying records
@@ -20,7 +21,7 @@
 //! 1. It reads the batch headers of a response, and sends the next request at once. Responses grow from 1 to 16 MiB
 //!    while the round trip limits the rate.
 //! 2. A blocking thread checks the batches (`broker/core/src/mirroring/batches.rs`, pure) and appends them
-//!    (`partition/mirror.rs`).
+//!    (`mirror/replica.rs`).
 //! 3. Sync and replication follow as for acks=all. With 32 MiB unacknowledged the fetcher waits; a partition that stays
 //!    so leaves the session.
 //!
@@ -50,9 +51,11 @@ mod led;
 mod offsets;
 mod poller;
 pub(crate) mod promotion;
+pub(crate) mod replica;
 pub(crate) mod report_request;
 mod reports;
 pub(crate) mod source;
+pub(crate) mod state;
 pub(crate) mod status;
 mod stop;
 pub(crate) mod tasks;

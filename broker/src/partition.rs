@@ -2,8 +2,6 @@
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
 //!   them to the log. `role_change`: changes of role while a write is in flight.
-//! - `tiered`, `tier_state`: the head, and what a replica does if its log lacks tiered records.
-//! - `mirror`: a leader that appends the batches of another cluster. `mirror_gate`: whether it does.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
@@ -17,6 +15,8 @@
 //! - `new_producers`: the broker's state for producers that their log does not know.
 //! - `traffic`: the bytes, records and requests of a topic, for metrics.
 //! - `view`: the cluster state that partitions read, and the queues for the work that they request.
+//!
+//! The operations of mirrors and tiered storage on a partition are in `mirror/replica.rs` and `tiering/replica.rs`.
 //!
 //! If this broker has the only replica, the high watermark follows the log end offset; otherwise it follows the ISR
 //! (`role`). acks=all always waits for the disk: an append notifies the [`Flusher`], which syncs every log requested
@@ -38,8 +38,6 @@ mod hang_watch;
 mod lag_watch;
 pub mod leader;
 mod location;
-pub(crate) mod mirror;
-mod mirror_gate;
 pub(crate) mod new_producers;
 pub(crate) mod read;
 mod removal;
@@ -48,8 +46,6 @@ mod role;
 mod role_change;
 mod stall;
 pub mod throttle;
-mod tier_state;
-pub(crate) mod tiered;
 pub(crate) mod traffic;
 pub(crate) mod validation;
 mod view;
@@ -78,15 +74,16 @@ use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
-use mirror_gate::MirrorState;
 pub(crate) use removal::{RemovalLimits, resume};
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
 pub(crate) use stall::AppendMutex;
-use tier_state::LazyTierState;
 use traffic::{Flow, Traffic};
 pub use view::{BrokerView, Brokers, IsrRequest, View};
 pub(crate) use workers::Workers;
+
+use crate::mirror::state::MirrorState;
+use crate::tiering::state::LazyTierState;
 
 #[doc(hidden)]
 pub use crate::compat::partition::*;

@@ -1,7 +1,7 @@
 //! Tiered storage, and the broker's handle on it.
 //!
 //! - Layer 1, with partitions. `reads`: reads of the records that only the object store has. `head_check` (pure): compares a
-//!   log with its head.
+//!   log with its head. `state`: what each partition keeps. `replica`: brings its log in line with its head.
 //! - Layer 2, in the handle. `progress`: the pending uploads. `checkpoints`: the state of checkpoints and of the sweeper.
 //! - Layer 4, with the whole broker. `tasks`: uploads, retention and the upkeep of logs and the bucket. `heads`: proposes
 //!   changes of heads to the active controller.
@@ -16,6 +16,8 @@ pub(crate) mod head_check;
 pub(crate) mod heads;
 pub(crate) mod progress;
 pub(crate) mod reads;
+mod replica;
+pub(crate) mod state;
 pub(crate) mod tasks;
 
 use std::sync::Arc;

@@ -20,8 +20,8 @@ use super::errors::Failure;
 use super::shared::group::wire;
 use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
+use crate::mirror::replica::mirror_progress;
 use crate::partition::Partition;
-use crate::partition::mirror::mirror_progress;
 use crate::topics::Registry;
 use status::Gathered;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use jackdaw_broker_core::metadata::mirrors::MirrorPartition;
 use uuid::Uuid;
 
+use crate::mirror::replica::MirrorLeader;
 use crate::partition::Partition;
-use crate::partition::mirror::MirrorLeader;
 
 /// The local topic id and the partition index.
 pub(super) type Key = (Uuid, i32);

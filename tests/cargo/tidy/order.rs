@@ -9,7 +9,16 @@ use crate::tree::sources;
 
 /// The modules of `broker/src`, layer by layer, as in ARCHITECTURE.md. A module that is not listed is in its parent's layer.
 const LAYERS: &[&[&str]] = &[
-    &["partition", "tiering/head_check", "tiering/reads", "topics"],
+    &[
+        "mirror/replica",
+        "mirror/state",
+        "partition",
+        "tiering/head_check",
+        "tiering/reads",
+        "tiering/replica",
+        "tiering/state",
+        "topics",
+    ],
     &[
         "authentication",
         "authorizer",

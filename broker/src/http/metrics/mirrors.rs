@@ -8,8 +8,8 @@ use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 use super::controller::reports_for_cluster;
 use crate::broker::Broker;
 use crate::metrics::scrape::{Labels, Scrape};
+use crate::mirror::replica::mirror_progress;
 use crate::mirror::status::MirrorStatus;
-use crate::partition::mirror::mirror_progress;
 use crate::topics::Registry;
 
 /// A mirror partition that this broker leads.

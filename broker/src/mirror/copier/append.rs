@@ -11,8 +11,8 @@ use jackdaw_storage::AppendError;
 
 use super::request::Reply;
 use crate::mirror::led::Led;
+use crate::mirror::replica::MirrorError;
 use crate::partition::follower::truncation_point;
-use crate::partition::mirror::MirrorError;
 
 /// The most bytes for one append, unless a single batch is larger: the fetches of followers need the log's lock too.
 const APPEND_BYTES: usize = 1 << 20;

@@ -1,4 +1,4 @@
-//! Runs the steps that bring the logs of tiered partitions in line with their heads (`partition/tiered.rs`).
+//! Runs the steps that bring the logs of tiered partitions in line with their heads (`tiering/replica.rs`).
 //!
 //! Each partition with steps has a task, so a failing object delays no other partition.
 
@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 use crate::broker::Broker;
 use crate::partition::Partition;
-use crate::partition::tiered::{Footer, TierStep};
+use crate::tiering::replica::{Footer, TierStep};
 
 /// The footers that are downloaded or held at once.
 const FOOTERS_MAX: usize = 64;

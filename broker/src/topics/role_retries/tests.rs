@@ -9,8 +9,8 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker
 use jackdaw_storage::{AppendError, Appended, Operation, Origin};
 
 use super::*;
+use crate::mirror::replica::MirrorLeader;
 use crate::partition::NotDurable;
-use crate::partition::mirror::MirrorLeader;
 use crate::testing::{Hang, TestBroker, batch, until};
 
 const ID: Uuid = Uuid::from_u128(1001);

@@ -22,7 +22,7 @@ impl MirrorState {
     }
 
     #[inline]
-    pub(crate) fn is(&self, mode: MirrorMode) -> bool {
+    pub(super) fn is(&self, mode: MirrorMode) -> bool {
         self.mode.load(Ordering::Acquire) == mode as u8
     }
 
@@ -39,12 +39,12 @@ impl MirrorState {
     }
 
     /// Reads or changes what is known about the partition at its source.
-    pub(crate) fn track<T>(&self, visit: impl FnOnce(&mut Tracker) -> T) -> T {
+    pub(super) fn track<T>(&self, visit: impl FnOnce(&mut Tracker) -> T) -> T {
         visit(self.tracker.lock().get_or_insert_default())
     }
 
     /// Waits for the operation in flight. The mode does not change while the guard is held.
-    pub(crate) fn lock(&self) -> MutexGuard<'_, ()> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
         self.lock.lock()
     }
 

@@ -21,27 +21,27 @@ impl LazyTierState {
         self.get()?.lock().head.clone()
     }
 
-    pub(crate) fn get(&self) -> Option<&Mutex<TierState>> {
+    pub(super) fn get(&self) -> Option<&Mutex<TierState>> {
         self.0.get().map(Box::as_ref)
     }
 
-    pub(crate) fn get_or_init(&self) -> &Mutex<TierState> {
+    pub(super) fn get_or_init(&self) -> &Mutex<TierState> {
         self.0.get_or_init(Box::default)
     }
 }
 
 /// The head of a partition, and the events that a replica derives its next step from.
 #[derive(Clone, Default)]
-pub(crate) struct TierState {
-    pub(crate) head: Option<Head>,
+pub(super) struct TierState {
+    pub(super) head: Option<Head>,
     /// The metadata in which this broker is the leader, until it takes that role.
-    pub(crate) deferred: Option<PartitionImage>,
+    pub(super) deferred: Option<PartitionImage>,
     /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE.
-    pub(crate) moved_in: Option<i32>,
+    pub(super) moved_in: Option<i32>,
     /// The log's remote part reaches up to this offset, and its objects were deleted when tiering was disabled; else 0.
-    pub(crate) disabled_until: i64,
+    pub(super) disabled_until: i64,
     /// A task is running the steps, or will be.
-    pub(crate) has_task: bool,
+    pub(super) has_task: bool,
     /// Something changed since that task last chose a step.
-    pub(crate) has_changed: bool,
+    pub(super) has_changed: bool,
 }

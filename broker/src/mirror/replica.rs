@@ -12,9 +12,9 @@ use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AppendError, Log, Origin, StorageError, TxnCheck};
 use parking_lot::MutexGuard;
 
-use super::leader::Leader;
-use super::traffic::Flow;
-use super::{Partition, Records, UNKNOWN_BYTES, tend};
+use crate::partition::leader::Leader;
+use crate::partition::traffic::Flow;
+use crate::partition::{Partition, Records, UNKNOWN_BYTES, tend};
 
 /// Why an operation of a mirror did not happen.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -26,9 +26,9 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, PausedLog, Tiering};
 
-use super::tier_state::TierState;
-use super::{Partition, View};
+use crate::partition::{Partition, View};
 use crate::tiering::head_check::{HeadCheck, check_head, missed_disabling};
+use crate::tiering::state::TierState;
 
 /// One step towards the head.
 #[derive(Clone, Debug, PartialEq, Eq)]
