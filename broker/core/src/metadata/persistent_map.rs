@@ -31,12 +31,43 @@ impl<K, V> Summary<K, V> for () {
 /// A sorted map with a [`Summary`] of its entries. It reads and serializes like a [`BTreeMap`].
 ///
 /// Earlier releases had an `Arc<BTreeMap>` in the fields of this type, so it dereferences to one. That copies all entries, once
-/// for each version of the map. The broker uses only the methods below.
+/// for each version of the map. It also has the methods that change a `BTreeMap` in place, such as `entry` and `get_mut`. They
+/// work on that copy, and the next call of a method below copies all entries back. The broker uses only the methods below.
 pub struct PersistentMap<K, V, S> {
+    /// Unset after `copy` was borrowed mutably, until it is needed.
+    shared: OnceLock<Shared<K, V, S>>,
+    copy: OnceLock<Arc<BTreeMap<K, V>>>,
+    /// Set when `shared` is unset. It is a pointer so that reading a map needs no bounds for cloning its entries.
+    rebuild: Option<Rebuild<K, V, S>>,
+}
+
+type Rebuild<K, V, S> = fn(&BTreeMap<K, V>) -> Shared<K, V, S>;
+
+/// The part of a map that its clones share.
+struct Shared<K, V, S> {
     /// A change copies a few nodes, and with them only pointers.
     entries: OrdMap<Arc<K>, Arc<V>>,
     summary: S,
-    copy: OnceLock<Arc<BTreeMap<K, V>>>,
+}
+
+impl<K, V, S> PersistentMap<K, V, S> {
+    fn from_parts(entries: OrdMap<Arc<K>, Arc<V>>, summary: S) -> Self {
+        PersistentMap { shared: Shared { entries, summary }.into(), copy: OnceLock::new(), rebuild: None }
+    }
+
+    fn shared(&self) -> &Shared<K, V, S> {
+        self.shared.get_or_init(|| {
+            let (rebuild, copy) = self.rebuild.zip(self.copy.get()).expect("`as_mut` has set both");
+            rebuild(copy)
+        })
+    }
+
+    /// Discards the copy, which the caller's change would make stale.
+    fn shared_mut(&mut self) -> &mut Shared<K, V, S> {
+        self.shared();
+        self.copy.take();
+        self.shared.get_mut().expect("it was just set")
+    }
 }
 
 /// A borrowed form of a key, such as a `str` for a `String`.
@@ -57,12 +88,12 @@ impl<K: Borrow<Q>, Q: Ord + ?Sized> Comparable<Arc<K>> for Borrowed<'_, Q> {
 impl<K: Ord, V, S> PersistentMap<K, V, S> {
     /// The number of entries.
     pub fn len(&self) -> usize {
-        self.entries.len()
+        self.shared().entries.len()
     }
 
     /// Whether the map has no entry.
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.shared().entries.is_empty()
     }
 
     /// The value of a key.
@@ -70,7 +101,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
     where
         K: Borrow<Q>,
     {
-        self.entries.get(&Borrowed(key)).map(|value| &**value)
+        self.shared().entries.get(&Borrowed(key)).map(|value| &**value)
     }
 
     /// The stored key and its value.
@@ -78,7 +109,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
     where
         K: Borrow<Q>,
     {
-        self.entries.get_key_value(&Borrowed(key)).map(|(key, value)| (&**key, &**value))
+        self.shared().entries.get_key_value(&Borrowed(key)).map(|(key, value)| (&**key, &**value))
     }
 
     /// Whether the key exists.
@@ -91,7 +122,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
 
     /// All entries, sorted by key.
     pub fn iter(&self) -> Iter<'_, K, V> {
-        self.entries.iter().map(|(key, value)| (&**key, &**value))
+        self.shared().entries.iter().map(|(key, value)| (&**key, &**value))
     }
 
     /// All keys, sorted.
@@ -106,7 +137,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
 
     /// The data derived from all entries.
     pub fn summary(&self) -> &S {
-        &self.summary
+        &self.shared().summary
     }
 
     /// The entries that differ from `before`: the key, the old value and the new value. Memory that both maps share is
@@ -115,7 +146,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
     where
         V: Eq,
     {
-        before.entries.diff(&self.entries).map(|change| match change {
+        before.shared().entries.diff(&self.shared().entries).map(|change| match change {
             DiffItem::Add(key, new) => (&**key, None, Some(&**new)),
             DiffItem::Update { old: (key, old), new: (_, new) } => (&**key, Some(&**old), Some(&**new)),
             DiffItem::Remove(key, old) => (&**key, Some(&**old), None),
@@ -139,12 +170,12 @@ impl<K: Ord, V, S: Summary<K, V>> PersistentMap<K, V, S> {
 
     fn put(&mut self, key: K, value: V) -> Option<Arc<V>> {
         let (key, value) = (Arc::new(key), Arc::new(value));
-        self.copy.take();
-        let old = self.entries.insert(key.clone(), value.clone());
+        let Shared { entries, summary } = self.shared_mut();
+        let old = entries.insert(key.clone(), value.clone());
         if let Some(old) = &old {
-            self.summary.remove(&key, old);
+            summary.remove(&key, old);
         }
-        self.summary.add(&key, &value);
+        summary.add(&key, &value);
         old
     }
 
@@ -154,9 +185,9 @@ impl<K: Ord, V, S: Summary<K, V>> PersistentMap<K, V, S> {
         K: Borrow<Q>,
         V: Clone,
     {
-        let (key, old) = self.entries.remove_with_key(&Borrowed(key))?;
-        self.copy.take();
-        self.summary.remove(&key, &old);
+        let Shared { entries, summary } = self.shared_mut();
+        let (key, old) = entries.remove_with_key(&Borrowed(key))?;
+        summary.remove(&key, &old);
         Some(Arc::unwrap_or_clone(old))
     }
 }
@@ -184,6 +215,16 @@ impl<K: Ord + Clone, V: Clone, S> Deref for PersistentMap<K, V, S> {
     }
 }
 
+impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> AsMut<BTreeMap<K, V>> for PersistentMap<K, V, S> {
+    fn as_mut(&mut self) -> &mut BTreeMap<K, V> {
+        // Dereferencing creates the copy.
+        let _: &Arc<BTreeMap<K, V>> = self;
+        self.rebuild = Some(|copy| Self::from(copy.clone()).shared.into_inner().expect("a new map has it"));
+        self.shared.take();
+        Arc::make_mut(self.copy.get_mut().expect("it was just set"))
+    }
+}
+
 impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V, S> Index<&Q> for PersistentMap<K, V, S> {
     type Output = V;
 
@@ -194,13 +235,14 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V, S> Index<&Q> for PersistentMap<K, V
 
 impl<K, V, S: Clone> Clone for PersistentMap<K, V, S> {
     fn clone(&self) -> Self {
-        PersistentMap { entries: self.entries.clone(), summary: self.summary.clone(), copy: OnceLock::new() }
+        let Shared { entries, summary } = self.shared();
+        Self::from_parts(entries.clone(), summary.clone())
     }
 }
 
 impl<K, V, S: Default> Default for PersistentMap<K, V, S> {
     fn default() -> Self {
-        PersistentMap { entries: OrdMap::new(), summary: S::default(), copy: OnceLock::new() }
+        Self::from_parts(OrdMap::new(), S::default())
     }
 }
 
