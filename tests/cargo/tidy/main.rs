@@ -14,6 +14,7 @@ mod layout;
 mod names;
 mod order;
 mod paths;
+mod surface;
 mod tree;
 
 /// Fails with all findings at once.
