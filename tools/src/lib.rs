@@ -16,7 +16,8 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use jackdaw_commands::{
-    acl, broker, client_list, config, doctor, group, mirror, quota, topic, txn, user, zookeeper_bridge,
+    acl, broker, client_list, config, doctor, feature, group, log_dir, mirror, quota, token, topic, txn, user,
+    zookeeper_bridge,
 };
 use jackdaw_console::top;
 use jackdaw_records::{consume, produce};
@@ -44,9 +45,12 @@ enum Command {
     Acl(acl::AclArgs),
     Quota(quota::QuotaArgs),
     User(user::UserArgs),
+    Token(token::TokenArgs),
     Txn(txn::TxnArgs),
     Broker(broker::BrokerArgs),
+    LogDir(log_dir::LogDirArgs),
     Cluster(cluster::ClusterArgs),
+    Feature(feature::FeatureArgs),
     Mirror(mirror::MirrorArgs),
     Client(client_list::ClientArgs),
     Doctor(doctor::DoctorArgs),
@@ -89,9 +93,12 @@ pub fn run() -> ExitCode {
         Command::Acl(args) => acl::run(args),
         Command::Quota(args) => quota::run(args),
         Command::User(args) => user::run(args),
+        Command::Token(args) => token::run(args),
         Command::Txn(args) => txn::run(args),
         Command::Broker(args) => broker::run(args),
+        Command::LogDir(args) => log_dir::run(args),
         Command::Cluster(args) => cluster::run(args),
+        Command::Feature(args) => feature::run(args),
         Command::Mirror(args) => mirror::run(args),
         Command::Client(args) => client_list::run(args),
         Command::Doctor(args) => doctor::run(args),

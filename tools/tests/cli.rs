@@ -4,14 +4,17 @@ mod access;
 mod admin;
 mod consume;
 mod escaping;
+mod features;
 mod group_files;
 mod group_types;
 mod health;
+mod log_dirs;
 mod mirror;
 mod record_tools;
 mod share_groups;
 mod shell;
 mod tiered;
+mod tokens;
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -57,6 +60,22 @@ impl Cli {
         let outcome = self.run(arguments);
         assert_eq!(outcome.code, 0, "{arguments:?}: {}", outcome.err);
         outcome.out
+    }
+
+    /// Runs a command whose arguments contain no spaces.
+    fn line(&self, arguments: &str) -> Ended {
+        self.run(&arguments.split_whitespace().collect::<Vec<_>>())
+    }
+
+    /// The JSON array that a successful command prints.
+    fn entries(&self, arguments: &str) -> Vec<Value> {
+        serde_json::from_str(&self.line(&format!("{arguments} --json")).expect(0).out).unwrap()
+    }
+
+    #[track_caller]
+    fn fails(&self, arguments: &str, code: i32, message: &str) {
+        let ended = self.line(arguments);
+        assert!(ended.code == code && ended.err.contains(message), "{arguments}: {}: {}", ended.code, ended.err);
     }
 
     fn write(&self, arguments: &[&str], input: &str) {

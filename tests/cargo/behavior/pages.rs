@@ -104,6 +104,12 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
 const MEANWHILE: &[(&str, &str, &str)] = &[
     ("README.md", "Kill the broker (`kill -9`", "again jackdaw-data"),
     ("docs/durability.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
+    (
+        "docs/durability.md",
+        "## Several disks",
+        "mount -t tmpfs tmpfs /var/lib; begin jackdaw-data 'jackdaw serve --data-dir /var/lib/jackdaw/disk1,/var/lib/jackdaw/disk2'; \
+         settle; jackdaw topic create orders",
+    ),
     // The page's configuration for each of its three addresses, which exist only in the session's network namespace.
     (
         "docs/deploy.md",
@@ -222,6 +228,10 @@ const ASKING: &[&str] = &[
     "jackdaw topic delete",
     "jackdaw acl remove",
     "jackdaw broker drain",
+    "jackdaw feature disable",
+    "jackdaw feature downgrade",
+    "jackdaw log-dir move",
+    "jackdaw token expire",
     "jackdaw mirror create",
     "jackdaw mirror copy-",
     "jackdaw mirror promote",

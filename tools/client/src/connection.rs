@@ -433,7 +433,8 @@ fn usable<R: Request>() -> RangeInclusive<i16> {
         Ok(ApiKey::JoinGroup) => (5, 9),
         // During an upgrade, a broker may forward it to a controller that lacks version 1.
         Ok(ApiKey::AddRaftVoter) => (0, 0),
-        Ok(ApiKey::ApiVersions) => (0, 3),
+        // Before version 4, the response omits the features that can be disabled.
+        Ok(ApiKey::ApiVersions) => (0, 4),
         _ => (i16::MIN, i16::MAX),
     };
     (*all.start()).max(lowest)..=(*all.end()).min(highest)

@@ -20,11 +20,6 @@ fn with_authorizer() -> Options {
 }
 
 impl Cli {
-    /// Runs `jackdaw` with these space-separated arguments.
-    fn line(&self, arguments: &str) -> Ended {
-        self.run(&arguments.split(' ').collect::<Vec<_>>())
-    }
-
     fn document(&self, arguments: &str) -> Value {
         serde_json::from_str(&self.line(&format!("{arguments} --json")).expect(0).out).unwrap()
     }
