@@ -18,11 +18,9 @@ use std::time::Duration;
 
 use clap::Args;
 use jackdaw_client::consumer::start::Bounds;
-use jackdaw_client::{Client, ClientError, READ_UNCOMMITTED, topic_name};
-use jackdaw_commands::topic;
+use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
+use jackdaw_client::{Client, ClientError, READ_UNCOMMITTED};
 use jackdaw_console::{Console, Options};
-use jackdaw_protocol::messages::CreateTopicsRequest;
-use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
 use jackdaw_terminal::output::{self, CliError};
 
 use self::child::Signals;
@@ -153,17 +151,7 @@ async fn prepare(nodes: &mut Nodes, topics: &[(String, i32)]) -> Result<(), CliE
 }
 
 async fn create_topics(client: &Client, topics: &[(String, i32)]) -> Result<(), ClientError> {
-    let topic = |(name, partitions): &(String, i32)| {
-        CreatableTopic::default()
-            .with_name(topic_name(name))
-            .with_num_partitions(*partitions)
-            .with_replication_factor(-1)
-    };
-    let request = CreateTopicsRequest::default()
-        .with_topics(topics.iter().map(topic).collect())
-        .with_timeout_ms(topic::TIMEOUT_MS);
-    let response = client.controller().await?.send(&request).await?;
-    response.topics.iter().try_for_each(|topic| {
-        ClientError::check(format!("topic {}", topic.name.as_str()), topic.error_code, topic.error_message.as_deref())
-    })
+    let topic = |(name, count): &(String, i32)| NewTopic { partitions: Some(*count), ..NewTopic::named(name) };
+    let topics: Vec<_> = topics.iter().map(topic).collect();
+    client.controller().await?.create_topics(&topics, TIMEOUT_MS, false).await?.iter().try_for_each(check_created)
 }

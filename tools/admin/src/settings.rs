@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use jackdaw_client::{Client, ClientError, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name, text};
-use jackdaw_protocol::messages::DescribeConfigsRequest;
-use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use jackdaw_client::configs::{describe_request, described};
+use jackdaw_client::{Client, ClientError, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name};
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use serde::Serialize;
 
@@ -97,13 +96,6 @@ pub fn source_name(source: i8) -> &'static str {
     }
 }
 
-fn resource(kind: i8, name: &str, keys: Option<&[&str]>) -> DescribeConfigsResource {
-    DescribeConfigsResource::default()
-        .with_resource_type(kind)
-        .with_resource_name(text(name))
-        .with_configuration_keys(keys.map(|keys| keys.iter().map(|key| text(key)).collect()))
-}
-
 /// All configs of a resource, by key.
 pub async fn describe(client: &Client, of: Resource<'_>) -> Result<Vec<Setting>, ClientError> {
     let (kind, name) = match of {
@@ -111,20 +103,15 @@ pub async fn describe(client: &Client, of: Resource<'_>) -> Result<Vec<Setting>,
         Resource::Broker(id) => (RESOURCE_BROKER, id.to_string()),
         Resource::Group(name) => (RESOURCE_GROUP, name.to_owned()),
     };
-    let request = DescribeConfigsRequest::default()
-        .with_resources(vec![resource(kind, &name, None)])
-        .with_include_synonyms(true)
-        .with_include_documentation(true);
+    let request = describe_request(kind, &[&name], None).with_include_synonyms(true).with_include_documentation(true);
     let response = match of {
         // Each broker knows only its own configs.
         Resource::Broker(id) => Survey::new(client).send(id, &request).await?,
         _ => client.ask(&request).await?,
     };
-    let (what, mut settings) = (resource_name(kind, &name), Vec::new());
-    for result in response.results {
-        ClientError::check(&what, result.error_code, result.error_message.as_deref())?;
-        settings.extend(result.configs.into_iter().map(|config| Setting::new(&what, config)));
-    }
+    let what = resource_name(kind, &name);
+    let mut settings: Vec<_> =
+        described(&what, response)?.into_iter().map(|config| Setting::new(&what, config)).collect();
     settings.sort_by(|one, other| one.key.cmp(&other.key));
     Ok(settings)
 }
@@ -141,11 +128,8 @@ impl Values {
 
 /// Some configs of many topics. A topic whose configs are unknown is missing.
 pub(crate) async fn of_topics(survey: &Survey<'_>, names: &[&str], keys: &[&str]) -> BTreeMap<String, Values> {
-    let mut requests = Vec::new();
-    for names in names.chunks(TOPICS_PER_REQUEST) {
-        let resources = names.iter().map(|name| resource(RESOURCE_TOPIC, name, Some(keys))).collect();
-        requests.push(DescribeConfigsRequest::default().with_resources(resources));
-    }
+    let requests: Vec<_> =
+        names.chunks(TOPICS_PER_REQUEST).map(|names| describe_request(RESOURCE_TOPIC, names, Some(keys))).collect();
     let responses = join_all(requests.iter().map(|request| survey.client.ask(request))).await;
     let (mut found, mut errors) = (BTreeMap::new(), Vec::new());
     for response in responses {

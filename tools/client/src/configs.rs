@@ -3,9 +3,9 @@
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use jackdaw_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use jackdaw_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest};
 
-use crate::{Client, ClientError, text};
+use crate::{Client, ClientError, Connection, text};
 
 /// Kafka's config resource types.
 pub const RESOURCE_TOPIC: i8 = 2;
@@ -15,8 +15,8 @@ pub const RESOURCE_CLIENT_METRICS: i8 = 16;
 pub const RESOURCE_GROUP: i8 = 32;
 
 /// The operations of IncrementalAlterConfigs.
-pub const OP_SET: i8 = 0;
-pub const OP_DELETE: i8 = 1;
+const OP_SET: i8 = 0;
+const OP_DELETE: i8 = 1;
 
 /// A config resource in words. The broker without a name holds the defaults of all brokers.
 pub fn resource_name(kind: i8, name: &str) -> String {
@@ -27,6 +27,30 @@ pub fn resource_name(kind: i8, name: &str) -> String {
         _ if name.is_empty() => "all brokers".to_owned(),
         _ => format!("broker {name}"),
     }
+}
+
+/// A request for the configs of resources of one type, all or those with `keys`.
+pub fn describe_request(kind: i8, names: &[&str], keys: Option<&[&str]>) -> DescribeConfigsRequest {
+    let resource = |name: &&str| {
+        DescribeConfigsResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(text(name))
+            .with_configuration_keys(keys.map(|keys| keys.iter().map(|key| text(key)).collect()))
+    };
+    DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect())
+}
+
+/// The configs in the response for one resource. `what` is the subject of an error.
+pub fn described(
+    what: &str,
+    response: DescribeConfigsResponse,
+) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
+    let mut configs = Vec::new();
+    for result in response.results {
+        ClientError::check(what, result.error_code, result.error_message.as_deref())?;
+        configs.extend(result.configs);
+    }
+    Ok(configs)
 }
 
 impl Client {
@@ -46,18 +70,8 @@ impl Client {
         name: &str,
         keys: Option<&[&str]>,
     ) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(text(name))
-            .with_configuration_keys(keys.map(|keys| keys.iter().map(|key| text(key)).collect()));
-        let response = self.ask(&DescribeConfigsRequest::default().with_resources(vec![resource])).await?;
-        let mut configs = Vec::new();
-        for result in response.results {
-            let what = format!("configs of {}", resource_name(kind, name));
-            ClientError::check(what, result.error_code, result.error_message.as_deref())?;
-            configs.extend(result.configs);
-        }
-        Ok(configs)
+        let response = self.ask(&describe_request(kind, &[name], keys)).await?;
+        described(&format!("configs of {}", resource_name(kind, name)), response)
     }
 
     /// Sets some configs of a resource and resets others to their defaults, in one atomic change.
@@ -68,24 +82,37 @@ impl Client {
         delete: &[String],
         validate_only: bool,
     ) -> Result<(), ClientError> {
-        let change = |key: &str, operation, value: Option<&str>| {
-            AlterableConfig::default().with_name(text(key)).with_config_operation(operation).with_value(value.map(text))
-        };
-        let set = set.iter().map(|(key, value)| change(key, OP_SET, Some(value.as_str())));
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(text(name))
-            .with_configs(set.chain(delete.iter().map(|key| change(key, OP_DELETE, None))).collect());
-        let request =
-            IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).with_validate_only(validate_only);
+        let set = set.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
+        let changes: Vec<_> = set.chain(delete.iter().map(|key| (key.as_str(), None))).collect();
         let connection = match name.parse() {
             // A broker validates its own configs.
             Ok(node) if matches!(kind, RESOURCE_BROKER | RESOURCE_BROKER_LOGGER) => self.broker(node).await?,
             _ => self.controller().await?,
         };
-        for result in connection.send(&request).await?.responses {
-            ClientError::check(resource_name(kind, name), result.error_code, result.error_message.as_deref())?;
-        }
-        Ok(())
+        connection.alter_configs((kind, name), &changes, validate_only).await
+    }
+}
+
+impl Connection {
+    /// Changes the configs of a resource atomically, through this broker. A key without a value is reset to its default.
+    pub async fn alter_configs(
+        &self,
+        (kind, name): (i8, &str),
+        changes: &[(&str, Option<&str>)],
+        validate_only: bool,
+    ) -> Result<(), ClientError> {
+        let change = |&(key, value): &(&str, Option<&str>)| {
+            let operation = if value.is_some() { OP_SET } else { OP_DELETE };
+            AlterableConfig::default().with_name(text(key)).with_config_operation(operation).with_value(value.map(text))
+        };
+        let resource = AlterConfigsResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(text(name))
+            .with_configs(changes.iter().map(change).collect());
+        let request =
+            IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).with_validate_only(validate_only);
+        let result = self.send(&request).await?.responses.pop();
+        let result = result.ok_or_else(|| self.missing_result::<IncrementalAlterConfigsRequest>())?;
+        ClientError::check(resource_name(kind, name), result.error_code, result.error_message.as_deref())
     }
 }

@@ -285,6 +285,15 @@ impl Connection {
         Ok(expected)
     }
 
+    /// The error for a response that omits the one resource of its request.
+    pub fn missing_result<R: Request>(&self) -> ClientError {
+        ClientError::Garbled {
+            address: self.address.clone(),
+            api: api_name(R::KEY),
+            reason: "it has no result".to_owned(),
+        }
+    }
+
     fn closed<R: Request>(&self, reason: String) -> ClientError {
         ClientError::Closed { address: self.address.clone(), api: Some(api_name(R::KEY)), reason }
     }

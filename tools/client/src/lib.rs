@@ -1,7 +1,7 @@
 //! A small async client of Kafka's protocol: bootstrap, versions, leaders, coordinators, clear errors.
 //!
 //! Reading order: `connection` (one broker), `security` and `authentication` (TLS and SASL), [`Client`] (the cluster), `error`;
-//! then the calls: `configs`, `offsets`, `consumer`, `share`, `partitioner`. `properties` reads a client's settings, and
+//! then the calls: `topics`, `configs`, `offsets`, `consumer`, `share`, `partitioner`. `properties` reads a client's settings, and
 //! `escape`, `human` and `pattern` format and parse text.
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
@@ -11,7 +11,7 @@
 
 mod authentication;
 mod committed;
-mod configs;
+pub mod configs;
 mod connection;
 pub mod consumer;
 mod coordinator;
@@ -25,6 +25,7 @@ mod properties;
 mod security;
 pub mod share;
 mod share_offsets;
+pub mod topics;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap};
@@ -41,8 +42,7 @@ use tokio::time::Instant;
 
 pub use committed::Committed;
 pub use configs::{
-    OP_DELETE, OP_SET, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
-    RESOURCE_TOPIC, resource_name,
+    RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name,
 };
 pub use connection::{ANSWER_TIMEOUT, Connection};
 pub use coordinator::retry_while_loading;

@@ -8,12 +8,10 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use jackdaw_admin::topics::id_text;
-use jackdaw_client::{Client, ClientError, RESOURCE_TOPIC, human, pattern, text, topic_name};
+use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
+use jackdaw_client::{Client, ClientError, RESOURCE_TOPIC, human, pattern, topic_name};
 use jackdaw_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ResponseError,
-    create_partitions_request::CreatePartitionsTopic,
-    create_topics_request::{CreatableTopic, CreatableTopicConfig},
-    delete_topics_request::DeleteTopicState,
+    CreatePartitionsRequest, ResponseError, create_partitions_request::CreatePartitionsTopic,
 };
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
 use jackdaw_terminal::report::Report;
@@ -23,7 +21,6 @@ use serde_json::json;
 
 use crate::cluster;
 
-pub const TIMEOUT_MS: i32 = 30_000;
 /// Kafka's number for a value set on the topic itself.
 pub(crate) const SOURCE_TOPIC: i8 = 1;
 
@@ -147,24 +144,14 @@ async fn execute(args: TopicArgs) -> Result<(), CliError> {
 }
 
 async fn create(client: &Client, args: &CreateArgs, report: &mut Report) -> Result<(), CliError> {
-    let configs: Vec<CreatableTopicConfig> = args
-        .configs
-        .iter()
-        .map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))))
-        .collect();
-    let topic = |name: &String| {
-        CreatableTopic::default()
-            .with_name(topic_name(name))
-            .with_num_partitions(args.partitions.unwrap_or(-1))
-            .with_replication_factor(args.replication_factor.unwrap_or(-1))
-            .with_configs(configs.clone())
+    let topic = |name: &String| NewTopic {
+        partitions: args.partitions,
+        replication_factor: args.replication_factor,
+        configs: args.configs.clone(),
+        ..NewTopic::named(name)
     };
-    let request = CreateTopicsRequest::default()
-        .with_topics(args.names.iter().map(topic).collect())
-        .with_timeout_ms(TIMEOUT_MS)
-        .with_validate_only(args.dry_run);
-    let answer = client.controller().await?.send(&request).await?;
-    for topic in &answer.topics {
+    let topics: Vec<_> = args.names.iter().map(topic).collect();
+    for topic in client.controller().await?.create_topics(&topics, TIMEOUT_MS, args.dry_run).await? {
         let name = topic.name.to_string();
         let exists = topic.error_code == ResponseError::TopicAlreadyExists.code();
         if exists && args.if_not_exists {
@@ -172,9 +159,8 @@ async fn create(client: &Client, args: &CreateArgs, report: &mut Report) -> Resu
         } else if exists {
             // The broker's message says no more than the code; ours says what to do.
             report.failed(&ClientError::kafka(format!("topic {name}"), topic.error_code, None));
-        } else if topic.error_code != 0 {
-            let message = topic.error_message.as_deref();
-            report.failed(&ClientError::kafka(format!("topic {name}"), topic.error_code, message));
+        } else if let Err(error) = check_created(&topic) {
+            report.failed(&error);
         } else {
             let (partitions, factor) = (topic.num_partitions, topic.replication_factor);
             let result = if args.dry_run { "would create" } else { "created" };
@@ -310,32 +296,11 @@ async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Resu
 }
 
 async fn delete_named(client: &Client, names: &[&str], report: &mut Report) -> Result<(), CliError> {
-    for (name, result) in delete_topics(client, names).await? {
+    for (name, result) in client.controller().await?.delete_topics(names, TIMEOUT_MS).await? {
         match result {
             Ok(()) => report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?,
             Err(error) => report.failed(&error),
         }
     }
     Ok(())
-}
-
-/// Deletes topics, and returns the result for each.
-pub async fn delete_topics(
-    client: &Client,
-    names: &[&str],
-) -> Result<Vec<(String, Result<(), ClientError>)>, ClientError> {
-    let controller = client.controller().await?;
-    let request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS);
-    let request = if controller.version::<DeleteTopicsRequest>()? >= 6 {
-        let state = |name: &&str| DeleteTopicState::default().with_name(Some(topic_name(name)));
-        request.with_topics(names.iter().map(state).collect())
-    } else {
-        request.with_topic_names(names.iter().map(|name| topic_name(name)).collect())
-    };
-    let results = controller.send(&request).await?.responses.into_iter().map(|it| {
-        let name = it.name.map(|name| name.to_string()).unwrap_or_default();
-        let result = ClientError::check(format!("topic {name}"), it.error_code, it.error_message.as_deref());
-        (name, result)
-    });
-    Ok(results.collect())
 }

@@ -6,13 +6,10 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use jackdaw_admin::topics::id_text;
-use jackdaw_client::{Client, ClientError, Topic, text, topic_name};
-use jackdaw_commands::topic::{TIMEOUT_MS, delete_topics};
+use jackdaw_client::topics::{NewTopic, TIMEOUT_MS};
+use jackdaw_client::{Client, ClientError, Topic, topic_name};
 use jackdaw_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
-use jackdaw_protocol::messages::create_topics_request::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
-};
-use jackdaw_protocol::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest, ResponseError};
+use jackdaw_protocol::messages::{BrokerId, CreatePartitionsRequest, ResponseError};
 use jackdaw_terminal::output::CliError;
 
 use crate::options::{CONNECTION, Flag, Options, Syntax, usage};
@@ -113,7 +110,8 @@ async fn execute(options: &Options, action: &str) -> Result<(), CliError> {
         "alter" => alter(&client, options, &topics).await,
         _ => {
             let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
-            Ok(delete_topics(&client, &names).await?.into_iter().try_for_each(|(_, result)| result)?)
+            let results = client.controller().await?.delete_topics(&names, TIMEOUT_MS).await?;
+            Ok(results.into_iter().try_for_each(|(_, result)| result)?)
         }
     }
 }
@@ -149,7 +147,7 @@ async fn create(client: &Client, options: &Options) -> Result<(), CliError> {
     let mut configs = Vec::new();
     for pair in options.values("config") {
         let (key, value) = pair.split_once('=').ok_or_else(|| usage(format!("--config {pair} is not KEY=VALUE")))?;
-        configs.push(CreatableTopicConfig::default().with_name(text(key.trim())).with_value(Some(text(value.trim()))));
+        configs.push((key.trim().to_owned(), value.trim().to_owned()));
     }
     if name.contains(['.', '_']) {
         print(
@@ -157,36 +155,29 @@ async fn create(client: &Client, options: &Options) -> Result<(), CliError> {
              To avoid issues it is best to use either, but not both.",
         )?;
     }
-    let factor = match factor.map(i16::try_from) {
-        None => -1,
-        Some(Ok(factor @ 1..)) => factor,
+    let replication_factor = match factor.map(i16::try_from) {
+        None => None,
+        Some(Ok(factor @ 1..)) => Some(factor),
         Some(_) => return Err(CliError::Failed("The replication factor must be between 1 and 32767 inclusive".into())),
     };
     if partitions.is_some_and(|count| count < 1) {
         return Err(CliError::Failed("The partitions must be greater than 0".to_owned()));
     }
-    let assigned =
-        |(index, brokers)| CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(brokers);
-    let topic = CreatableTopic::default()
-        .with_name(topic_name(name))
-        .with_num_partitions(partitions.unwrap_or(-1))
-        .with_replication_factor(factor)
-        .with_assignments((0..).zip(assignment(options)?.unwrap_or_default()).map(assigned).collect())
-        .with_configs(configs);
-    let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
-    for result in client.controller().await?.send(&request).await?.topics {
-        if result.error_code == ResponseError::TopicAlreadyExists.code() && options.has("if-not-exists") {
-            return Ok(());
-        }
-        ClientError::check(format!("topic {name}"), result.error_code, result.error_message.as_deref())?;
+    let assignment = assignment(options)?.unwrap_or_default();
+    let topic = NewTopic { name: name.to_owned(), partitions, replication_factor, assignment, configs };
+    match client.controller().await?.create_topic(&topic, TIMEOUT_MS).await {
+        Ok(()) => print(&format!("Created topic {name}.")),
+        Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) && options.has("if-not-exists") => Ok(()),
+        Err(error) => Err(error.into()),
     }
-    print(&format!("Created topic {name}."))
 }
 
 async fn alter(client: &Client, options: &Options, topics: &[Topic]) -> Result<(), CliError> {
     let (count, assignment) = (options.parsed::<i32>("partitions")?.unwrap_or_default(), assignment(options)?);
     let grown = |topic: &Topic| {
-        let assigned = |brokers: &Vec<BrokerId>| CreatePartitionsAssignment::default().with_broker_ids(brokers.clone());
+        let assigned = |brokers: &Vec<i32>| {
+            CreatePartitionsAssignment::default().with_broker_ids(brokers.iter().copied().map(BrokerId).collect())
+        };
         // The flag also lists the existing partitions.
         let added = assignment.as_ref().map(|all| all.iter().skip(topic.partitions.len()).map(assigned).collect());
         CreatePartitionsTopic::default().with_name(topic_name(&topic.name)).with_count(count).with_assignments(added)
@@ -201,11 +192,11 @@ async fn alter(client: &Client, options: &Options, topics: &[Topic]) -> Result<(
 }
 
 /// The brokers of each partition in `--replica-assignment`.
-fn assignment(options: &Options) -> Result<Option<Vec<Vec<BrokerId>>>, CliError> {
+fn assignment(options: &Options) -> Result<Option<Vec<Vec<i32>>>, CliError> {
     let partition = |list: &str| {
         let ids: Result<Vec<i32>, _> = list.split(':').map(|id| id.trim().parse()).collect();
         match ids {
-            Ok(ids) if BTreeSet::from_iter(&ids).len() == ids.len() => Ok(ids.into_iter().map(BrokerId).collect()),
+            Ok(ids) if BTreeSet::from_iter(&ids).len() == ids.len() => Ok(ids),
             _ => {
                 Err(usage(format!("{list} in --replica-assignment is not a list of distinct broker ids, such as 1:2")))
             }

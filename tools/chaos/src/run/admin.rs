@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use jackdaw_client::topics::NewTopic;
 use jackdaw_client::{ClientError, LATEST, READ_COMMITTED, Topic, text, topic_name};
 use jackdaw_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
-use jackdaw_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use jackdaw_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use jackdaw_protocol::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_protocol::messages::{
-    AddRaftVoterRequest, AlterPartitionReassignmentsRequest, BrokerId, CreateTopicsRequest, DescribeQuorumRequest,
-    DescribeTopicPartitionsRequest, ElectLeadersRequest, RemoveRaftVoterRequest, StrBytes, add_raft_voter_request,
+    AddRaftVoterRequest, AlterPartitionReassignmentsRequest, BrokerId, DescribeQuorumRequest,
+    DescribeTopicPartitionsRequest, ElectLeadersRequest, RemoveRaftVoterRequest, ResponseError, StrBytes,
+    add_raft_voter_request,
 };
 use uuid::Uuid;
 
@@ -109,20 +110,17 @@ impl Admin {
         configs: &[(String, String)],
         patience: Duration,
     ) -> Result<(), ClientError> {
-        let configs = configs
-            .iter()
-            .map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))));
-        let topic = CreatableTopic::default()
-            .with_name(topic_name(name))
-            .with_num_partitions(partitions)
-            .with_replication_factor(replicas)
-            .with_configs(configs.collect());
-        let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(3_000);
+        let topic = NewTopic {
+            partitions: Some(partitions),
+            replication_factor: Some(replicas),
+            configs: configs.to_vec(),
+            ..NewTopic::named(name)
+        };
         self.insist(patience, async |client| {
-            let answer = client.get().await?.controller().await?.send(&request).await?;
-            let made =
-                answer.topics.first().map_or((-1, None), |topic| (topic.error_code, topic.error_message.clone()));
-            if made.0 == 36 { Ok(()) } else { ClientError::check(format!("topic {name}"), made.0, made.1.as_deref()) }
+            match client.get().await?.controller().await?.create_topic(&topic, 3_000).await {
+                Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => Ok(()),
+                result => result,
+            }
         })
         .await
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use jackdaw_client::topics::TIMEOUT_MS;
 use jackdaw_client::{Client, ClientError, topic_name};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::{DeleteRecordsRequest, ResponseError};
@@ -10,7 +11,6 @@ use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
 use serde::Serialize;
 
-use super::TIMEOUT_MS;
 use crate::position::{self, Place};
 
 #[derive(Debug, Args)]

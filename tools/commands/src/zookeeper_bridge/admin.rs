@@ -3,18 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use jackdaw_client::{ClientError, OP_DELETE, OP_SET, RESOURCE_TOPIC, is_retriable, text, topic_name};
+use jackdaw_client::configs::describe_request;
+use jackdaw_client::topics::{NewTopic, TIMEOUT_MS};
+use jackdaw_client::{ClientError, Connection, RESOURCE_TOPIC, is_retriable, topic_name};
 use jackdaw_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
-use jackdaw_protocol::messages::create_topics_request::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
-};
-use jackdaw_protocol::messages::delete_topics_request::DeleteTopicState;
-use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use jackdaw_protocol::messages::{
-    BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
-    IncrementalAlterConfigsRequest, ResponseError, StrBytes,
-};
+use jackdaw_protocol::messages::{BrokerId, CreatePartitionsRequest, ResponseError};
 use jackdaw_terminal::output::visible;
 use tracing::{error, info, warn};
 use uuid::Uuid;
@@ -23,7 +16,7 @@ use super::poller::Poller;
 use super::requests::{self, Request};
 use super::tree::Tree;
 use super::znodes::Configs;
-use crate::topic::{SOURCE_TOPIC, TIMEOUT_MS};
+use crate::topic::SOURCE_TOPIC;
 
 /// Metadata does not reveal a change of configs, so those of all topics are read this often.
 const CONFIG_INTERVAL: Duration = Duration::from_secs(30);
@@ -80,14 +73,10 @@ impl Admin {
         let topics = &poller.view().topics;
         self.configs.retain(|name, _| topics.contains_key(name));
         let due = topics.iter().filter(|(name, topic)| self.described.get(*name) != Some(&topic.id));
-        let due: Vec<&String> = due.map(|(name, _)| name).collect();
+        let due: Vec<&str> = due.map(|(name, _)| name.as_str()).collect();
         let mut changed = false;
         for names in due.chunks(TOPICS_PER_DESCRIBE) {
-            let resource = |name: &&String| {
-                let resource = DescribeConfigsResource::default().with_resource_type(RESOURCE_TOPIC);
-                resource.with_resource_name(text(name)).with_configuration_keys(None)
-            };
-            let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+            let request = describe_request(RESOURCE_TOPIC, names, None);
             let (results, mut failure) = match poller.send(&request).await {
                 Ok(response) => (response.results, None),
                 Err(error) => {
@@ -159,41 +148,40 @@ impl Admin {
             Request::Invalid(reason) => return Err(Failure::Rejected(reason.clone())),
             Request::Delete(_) if !self.permissions.delete => return needs("--allow-delete"),
             Request::AlterConfigs(_) if !self.permissions.alter_configs => return needs("--allow-alter-configs"),
-            Request::Create { assignment, configs } => create(poller, name, assignment, configs).await?,
-            Request::AddPartitions { total, assignment } => add_partitions(poller, name, *total, assignment).await?,
-            Request::AlterConfigs(changes) => alter_configs(poller, name, changes).await?,
-            Request::Delete(id) => delete(poller, *id).await?,
+            Request::Create { assignment, configs } => {
+                let (assignment, configs) = (assignment.clone(), configs.clone().into_iter().collect());
+                let topic = NewTopic { assignment, configs, ..NewTopic::named(name) };
+                poller.connection()?.create_topic(&topic, TIMEOUT_MS).await
+            }
+            Request::AddPartitions { total, assignment } => {
+                add_partitions(poller.connection()?, name, *total, assignment).await
+            }
+            Request::AlterConfigs(changes) => {
+                let changes: Vec<_> = changes.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
+                poller.connection()?.alter_configs((RESOURCE_TOPIC, name), &changes, false).await
+            }
+            Request::Delete(id) => poller.connection()?.delete_topic_by_id(*id, TIMEOUT_MS).await,
         };
-        let (code, message) = result.ok_or_else(|| Failure::Rejected("the response has no result".to_owned()))?;
-        Ok(ClientError::check("the cluster responded", code, message.as_deref())?)
+        result.map_err(|error| match error {
+            // The log line already names the topic.
+            ClientError::Kafka { code, message, .. } => {
+                ClientError::kafka("the cluster responded", code, message.as_deref()).into()
+            }
+            other => other.into(),
+        })
     }
 }
-
-/// The error code and message of the one topic in a response.
-type Outcome = Result<Option<(i16, Option<StrBytes>)>, ClientError>;
 
 fn broker_ids(replicas: &[i32]) -> Vec<BrokerId> {
     replicas.iter().copied().map(BrokerId).collect()
 }
 
-async fn create(poller: &Poller, name: &str, assignment: &[Vec<i32>], configs: &Configs) -> Outcome {
-    let assignments = assignment.iter().zip(0..).map(|(replicas, index)| {
-        CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(broker_ids(replicas))
-    });
-    let configs = configs
-        .iter()
-        .map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))));
-    let topic = CreatableTopic::default()
-        .with_name(topic_name(name))
-        .with_num_partitions(-1)
-        .with_replication_factor(-1)
-        .with_assignments(assignments.collect())
-        .with_configs(configs.collect());
-    let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
-    Ok(poller.send(&request).await?.topics.pop().map(|result| (result.error_code, result.error_message)))
-}
-
-async fn add_partitions(poller: &Poller, name: &str, total: usize, assignment: &[Vec<i32>]) -> Outcome {
+async fn add_partitions(
+    connection: &Connection,
+    name: &str,
+    total: usize,
+    assignment: &[Vec<i32>],
+) -> Result<(), ClientError> {
     let assignments =
         assignment.iter().map(|replicas| CreatePartitionsAssignment::default().with_broker_ids(broker_ids(replicas)));
     let topic = CreatePartitionsTopic::default()
@@ -201,27 +189,7 @@ async fn add_partitions(poller: &Poller, name: &str, total: usize, assignment: &
         .with_count(i32::try_from(total).unwrap_or(i32::MAX))
         .with_assignments(Some(assignments.collect()));
     let request = CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
-    Ok(poller.send(&request).await?.results.pop().map(|result| (result.error_code, result.error_message)))
-}
-
-async fn alter_configs(poller: &Poller, name: &str, changes: &BTreeMap<String, Option<String>>) -> Outcome {
-    let configs = changes.iter().map(|(key, value)| {
-        AlterableConfig::default()
-            .with_name(text(key))
-            .with_config_operation(if value.is_some() { OP_SET } else { OP_DELETE })
-            .with_value(value.as_deref().map(text))
-    });
-    let resource = AlterConfigsResource::default()
-        .with_resource_type(RESOURCE_TOPIC)
-        .with_resource_name(text(name))
-        .with_configs(configs.collect());
-    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    Ok(poller.send(&request).await?.responses.pop().map(|result| (result.error_code, result.error_message)))
-}
-
-/// Deletes by id, so that a topic that was recreated meanwhile is kept.
-async fn delete(poller: &Poller, id: Uuid) -> Outcome {
-    let topic = DeleteTopicState::default().with_name(None).with_topic_id(id);
-    let request = DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
-    Ok(poller.send(&request).await?.responses.pop().map(|result| (result.error_code, result.error_message)))
+    let result = connection.send(&request).await?.results.pop();
+    let result = result.ok_or_else(|| connection.missing_result::<CreatePartitionsRequest>())?;
+    ClientError::check(format!("topic {name}"), result.error_code, result.error_message.as_deref())
 }

@@ -59,10 +59,15 @@ impl Poller {
 
     /// Sends a request to the controller, or else to a broker that forwards it.
     pub(super) async fn send<R: Request>(&self, request: &R) -> Result<R::Response, ClientError> {
+        self.connection()?.send(request).await
+    }
+
+    /// The connection to the controller, or else to another live broker.
+    pub(super) fn connection(&self) -> Result<&Connection, ClientError> {
         let brokers = self.view.brokers.get(&self.view.controller).into_iter().chain(self.view.brokers.values());
         let responder = brokers.map(Broker::address).find_map(|address| self.responders.get(&address));
         let (connection, _) = responder.ok_or_else(no_live_broker)?;
-        connection.send(request).await
+        Ok(connection)
     }
 
     /// Makes the next poll query all brokers, so that it sees a change that one of them has acknowledged.

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use jackdaw_admin::groups;
 use jackdaw_admin::settings::source_name;
+use jackdaw_client::configs::{describe_request, described};
 use jackdaw_client::{
     Client, ClientError, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP,
-    RESOURCE_TOPIC, text,
+    RESOURCE_TOPIC,
 };
-use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use jackdaw_protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest, ResponseError};
+use jackdaw_protocol::messages::{ListConfigResourcesRequest, ResponseError};
 use jackdaw_terminal::output::CliError;
 
 use super::{Entity, singular};
@@ -107,22 +107,14 @@ fn cannot_list(error: &ClientError) -> bool {
 async fn configs(client: &Client, code: i8, name: &str) -> Result<Vec<DescribeConfigsResourceResult>, CliError> {
     /// A broker that has just started is missing from the metadata until it is unfenced.
     const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
-    let resource = DescribeConfigsResource::default()
-        .with_resource_type(code)
-        .with_resource_name(text(name))
-        .with_configuration_keys(None);
-    let request = DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true);
+    let request = describe_request(code, &[name], None).with_include_synonyms(true);
     let response = match name.parse() {
         Ok(node) if matches!(code, RESOURCE_BROKER | RESOURCE_BROKER_LOGGER) => {
             retry(Some(BROKER_TIMEOUT), async || Ok(client.broker(node).await?)).await?.send(&request).await?
         }
         _ => client.ask(&request).await?,
     };
-    let mut configs = Vec::new();
-    for result in response.results {
-        ClientError::check(format!("configs of {name}"), result.error_code, result.error_message.as_deref())?;
-        configs.extend(result.configs);
-    }
+    let mut configs = described(&format!("configs of {name}"), response)?;
     configs.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
     Ok(configs)
 }

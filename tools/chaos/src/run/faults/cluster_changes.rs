@@ -4,16 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jackdaw_client::{Client, ClientError, RESOURCE_GROUP, RESOURCE_TOPIC, text, topic_name};
-use jackdaw_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
-use jackdaw_protocol::messages::delete_topics_request::DeleteTopicState;
+use jackdaw_client::topics::NewTopic;
+use jackdaw_client::{Client, ClientError, RESOURCE_GROUP, RESOURCE_TOPIC, topic_name};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use jackdaw_protocol::messages::{
-    BrokerId, CreateTopicsRequest, DeleteTopicsRequest, FetchRequest, IncrementalAlterConfigsRequest, ProduceRequest,
-    ResponseError, UnregisterBrokerRequest,
-};
+use jackdaw_protocol::messages::{BrokerId, FetchRequest, ProduceRequest, ResponseError, UnregisterBrokerRequest};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 
 use crate::run::admin::Admin;
@@ -25,8 +20,6 @@ const RESOURCE_BROKER: i8 = 4;
 const SOURCE_TOPIC: i8 = 1;
 /// Of one batch, decompressed.
 pub(crate) const BATCH_MAX: usize = 16 << 20;
-const OP_SET: i8 = 0;
-const OP_DELETE: i8 = 1;
 
 /// Whose settings are changed.
 #[derive(Debug, Clone)]
@@ -44,26 +37,14 @@ impl Admin {
         settings: &[(&str, Option<String>)],
         patience: Duration,
     ) -> Result<(), ClientError> {
-        let setting = |(key, value): &(&str, Option<String>)| {
-            AlterableConfig::default()
-                .with_name(text(key))
-                .with_config_operation(if value.is_some() { OP_SET } else { OP_DELETE })
-                .with_value(value.as_deref().map(text))
-        };
+        let changes: Vec<_> = settings.iter().map(|(key, value)| (*key, value.as_deref())).collect();
         let (kind, name) = match whose {
             Whose::Topic(name) => (RESOURCE_TOPIC, name.as_str()),
             Whose::Group(name) => (RESOURCE_GROUP, *name),
             Whose::AllBrokers => (RESOURCE_BROKER, ""),
         };
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(text(name))
-            .with_configs(settings.iter().map(setting).collect());
-        let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         self.insist(patience, async |client| {
-            let answer = client.get().await?.controller().await?.send(&request).await?;
-            let mut results = answer.responses.iter();
-            results.try_for_each(|one| ClientError::check("settings", one.error_code, one.error_message.as_deref()))
+            client.get().await?.controller().await?.alter_configs((kind, name), &changes, false).await
         })
         .await
     }
@@ -90,23 +71,10 @@ impl Admin {
         name: &str,
         partitions: &[Vec<usize>],
     ) -> Result<(), ClientError> {
-        let assignment = |(index, replicas): (i32, &Vec<usize>)| {
-            let ids = replicas.iter().filter_map(|id| i32::try_from(*id).ok()).map(BrokerId);
-            CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(ids.collect())
-        };
-        let topic = CreatableTopic::default()
-            .with_name(topic_name(name))
-            .with_num_partitions(-1)
-            .with_replication_factor(-1)
-            .with_assignments((0..).zip(partitions).map(assignment).collect());
-        let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(3_000);
+        let ids = |replicas: &Vec<usize>| replicas.iter().filter_map(|id| i32::try_from(*id).ok()).collect();
+        let topic = NewTopic { assignment: partitions.iter().map(ids).collect(), ..NewTopic::named(name) };
         let client = &mut self.each[node - 1];
-        let made = attempt(async {
-            let answer = client.get().await?.any().await?.send(&request).await?;
-            let mut topics = answer.topics.iter();
-            topics.try_for_each(|one| ClientError::check("topic", one.error_code, one.error_message.as_deref()))
-        });
-        let made = made.await;
+        let made = attempt(async { client.get().await?.any().await?.create_topic(&topic, 3_000).await }).await;
         match made.as_ref().err().map(ClientError::code) {
             None => Ok(()),
             // An answer was lost.
@@ -120,14 +88,11 @@ impl Admin {
 
     /// Deletes topics; those that are not there are fine.
     pub(crate) async fn delete(&mut self, names: &[String], patience: Duration) -> Result<(), ClientError> {
-        let topic = |name: &String| DeleteTopicState::default().with_name(Some(topic_name(name)));
-        let request =
-            DeleteTopicsRequest::default().with_topics(names.iter().map(topic).collect()).with_timeout_ms(3_000);
-        let unknown = ResponseError::UnknownTopicOrPartition.code();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
         self.insist(patience, async |client| {
-            let answer = client.get().await?.controller().await?.send(&request).await?;
-            let mut results = answer.responses.iter().filter(|one| one.error_code != unknown);
-            results.try_for_each(|one| ClientError::check("deletion", one.error_code, one.error_message.as_deref()))
+            let results = client.get().await?.controller().await?.delete_topics(&names, 3_000).await?;
+            let mut errors = results.into_iter().filter_map(|(_, result)| result.err());
+            errors.find(|error| !error.is_unknown_topic()).map_or(Ok(()), Err)
         })
         .await
     }

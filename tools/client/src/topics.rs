@@ -1,0 +1,104 @@
+//! Creates and deletes topics. The caller selects the connection, usually `Client::controller`.
+
+use jackdaw_protocol::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
+use jackdaw_protocol::messages::create_topics_response::CreatableTopicResult;
+use jackdaw_protocol::messages::delete_topics_request::DeleteTopicState;
+use jackdaw_protocol::messages::{BrokerId, CreateTopicsRequest, DeleteTopicsRequest};
+use uuid::Uuid;
+
+use crate::{ClientError, Connection, text, topic_name};
+
+/// The usual time that a controller gets for a change to a topic.
+pub const TIMEOUT_MS: i32 = 30_000;
+
+/// A topic to create. What is not set comes from the assignment, or else from the broker's defaults.
+#[derive(Debug, Clone, Default)]
+pub struct NewTopic {
+    pub name: String,
+    pub partitions: Option<i32>,
+    pub replication_factor: Option<i16>,
+    /// The replicas of each partition, with the preferred leader first.
+    pub assignment: Vec<Vec<i32>>,
+    pub configs: Vec<(String, String)>,
+}
+
+impl NewTopic {
+    pub fn named(name: &str) -> NewTopic {
+        NewTopic { name: name.to_owned(), ..NewTopic::default() }
+    }
+
+    fn to_request(&self) -> CreatableTopic {
+        let assignments = (0..).zip(&self.assignment).map(|(index, replicas)| {
+            let replicas = replicas.iter().copied().map(BrokerId).collect();
+            CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(replicas)
+        });
+        let config = |(key, value): &(String, String)| {
+            CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value)))
+        };
+        CreatableTopic::default()
+            .with_name(topic_name(&self.name))
+            .with_num_partitions(self.partitions.unwrap_or(-1))
+            .with_replication_factor(self.replication_factor.unwrap_or(-1))
+            .with_assignments(assignments.collect())
+            .with_configs(self.configs.iter().map(config).collect())
+    }
+}
+
+/// The error of one topic of [`Connection::create_topics`], if it has one.
+pub fn check_created(result: &CreatableTopicResult) -> Result<(), ClientError> {
+    ClientError::check(format!("topic {}", result.name.as_str()), result.error_code, result.error_message.as_deref())
+}
+
+impl Connection {
+    /// Creates topics, and returns the result for each.
+    pub async fn create_topics(
+        &self,
+        topics: &[NewTopic],
+        timeout_ms: i32,
+        validate_only: bool,
+    ) -> Result<Vec<CreatableTopicResult>, ClientError> {
+        let request = CreateTopicsRequest::default()
+            .with_topics(topics.iter().map(NewTopic::to_request).collect())
+            .with_timeout_ms(timeout_ms)
+            .with_validate_only(validate_only);
+        Ok(self.send(&request).await?.topics)
+    }
+
+    /// Creates one topic. It is an error if the topic exists.
+    pub async fn create_topic(&self, topic: &NewTopic, timeout_ms: i32) -> Result<(), ClientError> {
+        let results = self.create_topics(std::slice::from_ref(topic), timeout_ms, false).await?;
+        check_created(results.first().ok_or_else(|| self.missing_result::<CreateTopicsRequest>())?)
+    }
+
+    /// Deletes topics, and returns the result for each.
+    pub async fn delete_topics(
+        &self,
+        names: &[&str],
+        timeout_ms: i32,
+    ) -> Result<Vec<(String, Result<(), ClientError>)>, ClientError> {
+        let request = DeleteTopicsRequest::default().with_timeout_ms(timeout_ms);
+        let request = if self.version::<DeleteTopicsRequest>()? >= 6 {
+            let state = |name: &&str| DeleteTopicState::default().with_name(Some(topic_name(name)));
+            request.with_topics(names.iter().map(state).collect())
+        } else {
+            request.with_topic_names(names.iter().map(|name| topic_name(name)).collect())
+        };
+        let results = self.send(&request).await?.responses.into_iter().map(|it| {
+            let name = it.name.map(|name| name.to_string()).unwrap_or_default();
+            let result = ClientError::check(format!("topic {name}"), it.error_code, it.error_message.as_deref());
+            (name, result)
+        });
+        Ok(results.collect())
+    }
+
+    /// Deletes a topic by its id, so that a topic that was recreated meanwhile is kept.
+    pub async fn delete_topic_by_id(&self, id: Uuid, timeout_ms: i32) -> Result<(), ClientError> {
+        let topic = DeleteTopicState::default().with_name(None).with_topic_id(id);
+        let request = DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(timeout_ms);
+        let result = self.send(&request).await?.responses.pop();
+        let result = result.ok_or_else(|| self.missing_result::<DeleteTopicsRequest>())?;
+        ClientError::check(format!("topic with id {id}"), result.error_code, result.error_message.as_deref())
+    }
+}
