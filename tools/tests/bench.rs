@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
+use jackdaw_protocol::messages::ApiKey;
 use jackdaw_test_support::commands::{self, Ended};
+use jackdaw_test_support::fake::{FakeBroker, Reply};
 use jackdaw_test_support::{Broker, ClusterOptions};
 use serde_json::Value;
 
@@ -92,5 +94,32 @@ fn a_terminal_shows_the_progress_of_each_phase() {
         commands::run(script.args(["-qec", &line, "/dev/null"]).env("TERM", "xterm").env_remove("NO_COLOR"), "");
     for text in ["warm-up", "round trip", "end to end", "20/20 requests"] {
         assert!(shown.out.contains(text), "{text}: {shown:?}");
+    }
+}
+
+#[test]
+fn a_malformed_response_fails_the_run_with_an_error() {
+    // Each follows the correlation id, and ends in an array that claims 2^32 - 2 entries.
+    let after_zeros = |zeros: usize| [&vec![0; zeros][..], b"\xff\xff\xff\xff\x0f"].concat();
+    let broker = Broker::shared();
+    for (api, body, arguments) in [
+        (ApiKey::Metadata, after_zeros(5), "produce --requests 1"),
+        (ApiKey::CreateTopics, after_zeros(5), "produce --requests 1"),
+        (ApiKey::ListOffsets, after_zeros(5), "produce --requests 1"),
+        (ApiKey::DeleteTopics, after_zeros(5), "produce --requests 1"),
+        (ApiKey::Produce, after_zeros(1), "produce --requests 1"),
+        (ApiKey::Produce, after_zeros(1), "latency --records 1 --warmup 1"),
+        (ApiKey::Fetch, after_zeros(11), "latency --records 1 --warmup 1"),
+        (ApiKey::Fetch, after_zeros(11), "consume --fill 16KiB --bytes 32KiB"),
+    ] {
+        let (proxy, real) = (FakeBroker::listen(), broker.address());
+        let mut command = Command::new(jackdaw_test_support::broker::binary());
+        command.arg("bench").args(arguments.split(' ')).arg("--bootstrap-server").arg(proxy.address().to_string());
+        proxy.answer(move |request| match request.forward(real) {
+            Reply::Frame(frame) if request.api == api => Reply::Frame([&frame[..4], &body].concat().into()),
+            reply => reply,
+        });
+        let ended = commands::run(&mut command, "").expect(1);
+        assert!(ended.err.contains(&format!("{api:?} response")), "{arguments}: {ended:?}");
     }
 }

@@ -8,12 +8,14 @@ use jackdaw_protocol::records::{Header, verify_stored};
 use serde_json::json;
 
 use crate::args::{BatchShape, Drive, Observe, Target, bytes};
+use crate::control::Control;
 use crate::frames::{FetchTemplate, Outgoing, Template, fetched};
 use crate::load::{self, Traffic};
 use crate::phase::Plan;
 use crate::produce::{Load, ProduceTraffic, drive_json, report_of};
 use crate::reporter::Reporter;
-use crate::wire::{Client, Topic, refuse};
+use crate::topic::Topic;
+use crate::wire::refuse;
 use crate::{BenchError, batch};
 
 #[derive(Debug, clap::Args)]
@@ -65,8 +67,8 @@ pub(crate) fn run(args: &ConsumeArgs, html: Option<&Path>) -> Result<(), BenchEr
     let (topic, version) = if args.target.bare {
         (Topic::imagined(&args.target), args.fetch_version.unwrap_or(11))
     } else {
-        let client = control.insert(Client::connect(address)?);
-        let version = client.api_versions()?.choose::<FetchRequest>(args.fetch_version)?;
+        let client = control.insert(Control::connect(address)?);
+        let version = client.version::<FetchRequest>(args.fetch_version)?;
         let topic = Topic::create(client, &args.target, "consume")?;
         if !args.target.existing {
             fill(client, &args.target, &args.batch, &topic, |batch_bytes, _| args.fill.div_ceil(batch_bytes))?;
@@ -79,8 +81,8 @@ pub(crate) fn run(args: &ConsumeArgs, html: Option<&Path>) -> Result<(), BenchEr
         load::run(address, &args.drive, plan, Some(&reporter), args.observe.broker_pid, |thread, connections| {
             FetchTraffic::new(&reading, thread, connections, args.drive.depth)
         });
-    if let Some(client) = control.as_mut().filter(|_| !args.target.keeps()) {
-        topic.remove(client)?;
+    if let Some(client) = control.filter(|_| !args.target.keeps()) {
+        client.delete_topic(&topic.name)?;
     }
     let settings = json!({
         "partitions": topic.partitions,
@@ -98,7 +100,7 @@ pub(crate) fn run(args: &ConsumeArgs, html: Option<&Path>) -> Result<(), BenchEr
 /// Produces the data that is read afterwards, and returns the number of records. `batches` computes the number of
 /// batches from the bytes and the records of one.
 pub(crate) fn fill(
-    client: &mut Client,
+    client: &Control,
     target: &Target,
     shape: &BatchShape,
     topic: &Topic,
@@ -106,7 +108,7 @@ pub(crate) fn fill(
 ) -> Result<u64, BenchError> {
     let shape = BatchShape { batch_size: shape.batch_size.or(Some(16 << 10)), ..shape.clone() };
     let (batch, records) = batch::build(&shape)?;
-    let version = client.api_versions()?.choose::<ProduceRequest>(None)?;
+    let version = client.version::<ProduceRequest>(None)?;
     let load = Load { topic, batch: &batch, acks: 1, version };
     let drive = Drive { connections: 1, depth: 4, threads: 1, rate: None, warmup: 0 };
     let requests = batches(batch.len() as u64, records).max(topic.partitions.unsigned_abs().into());
@@ -215,12 +217,15 @@ fn whole_batches(records: &[u8], asked: i64, verify: Verify) -> Result<Whole, Be
         if verify == Verify::Crc {
             verify_stored(batch).map_err(|error| damaged(base, &error))?;
         }
-        next = Some(last + 1);
+        let out_of_range = || damaged(base, &"its last offset is out of range");
+        let end = last.checked_add(1).filter(|end| base >= 0 && *end > base).ok_or_else(out_of_range)?;
+        next = Some(end);
         rest = after;
         if verify == Verify::Nothing && rest.len() > batch.len() {
             // Equal batches, as this program writes them: the last whole one tells the next offset.
             let skip = (rest.len() / batch.len()).saturating_sub(1);
-            next = Some(last + 1 + (last + 1 - base) * i64::try_from(skip).unwrap_or(0));
+            let skipped = (end - base).saturating_mul(i64::try_from(skip).unwrap_or(0));
+            next = Some(end.checked_add(skipped).ok_or_else(out_of_range)?);
             rest = &rest[skip * batch.len()..];
         }
     }

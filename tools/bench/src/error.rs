@@ -14,7 +14,7 @@ pub(crate) enum BenchError {
     #[error("connection to the broker: {0}")]
     Connection(#[from] io::Error),
     #[error(transparent)]
-    Entrance(#[from] ClientError),
+    Client(#[from] ClientError),
     #[error("the broker closed the connection after {answered} responses")]
     Closed { answered: u64 },
     #[error("{what} failed with error code {code}{detail}")]

@@ -11,7 +11,8 @@ use jackdaw_protocol::messages::{
 use jackdaw_protocol::wire::{Reader, WireError};
 
 use crate::BenchError;
-use crate::wire::{Topic, encode};
+use crate::topic::Topic;
+use crate::wire::{encode, refuse};
 
 /// Where the correlation id stands in a request on the wire: after its length, API key and version.
 const CORRELATION_AT: usize = 8;
@@ -147,6 +148,16 @@ pub(crate) fn produce_error_at(topic: &Topic, version: i16) -> Result<usize, Ben
         Ok::<_, BenchError>(out)
     };
     first_difference(&encode_with(0)?, &encode_with(-1)?, "the generated Produce response")
+}
+
+/// Checks the error code of a Produce response, at the position from [`produce_error_at`].
+pub(crate) fn check_produced(response: &[u8], error_at: usize) -> Result<(), BenchError> {
+    let code = response.get(error_at..).and_then(|rest| rest.first_chunk::<2>());
+    let code = code.ok_or_else(|| BenchError::Malformed {
+        what: "Produce response",
+        why: format!("it has {} bytes, too few for an error code", response.len()),
+    })?;
+    refuse("Produce", i16::from_be_bytes(*code), None)
 }
 
 fn first_difference(one: &[u8], other: &[u8], what: &'static str) -> Result<usize, BenchError> {

@@ -15,12 +15,14 @@ use jackdaw_protocol::records::Header;
 use serde_json::{Value, json};
 
 use crate::args::{BatchShape, Observe, Target};
-use crate::frames::{FetchTemplate, Outgoing, Template, fetched, produce_error_at};
+use crate::control::Control;
+use crate::frames::{FetchTemplate, Outgoing, Template, check_produced, fetched, produce_error_at};
 use crate::phase::{Phase, Plan, Recorder};
 use crate::process::Watch;
 use crate::reporter::Reporter;
 use crate::timeline::Sample;
-use crate::wire::{Client, Topic, connect, read_frame, refuse};
+use crate::topic::Topic;
+use crate::wire::{connect, read_frame, refuse};
 use crate::{BenchError, batch, report};
 
 #[derive(Debug, clap::Args)]
@@ -98,11 +100,7 @@ impl Producer {
     }
 
     fn receive(&mut self) -> Result<(), BenchError> {
-        let error_at = self.error_at;
-        let answer = self.line.receive()?;
-        let code =
-            answer.get(error_at..).and_then(|rest| rest.first_chunk::<2>()).map_or(0, |c| i16::from_be_bytes(*c));
-        refuse("Produce", code, None)
+        check_produced(self.line.receive()?, self.error_at)
     }
 }
 
@@ -136,7 +134,7 @@ impl Consumer {
         if header.base_offset() != offset {
             return Err(damaged(format!("received offset {} instead", header.base_offset())));
         }
-        self.offset = header.last_offset() + 1;
+        self.offset = header.last_offset().wrapping_add(1);
         Ok(true)
     }
 }
@@ -148,11 +146,11 @@ pub(crate) fn run(args: &LatencyArgs, html: Option<&Path>) -> Result<(), BenchEr
     let topic = if args.target.bare {
         Topic::imagined(&args.target)
     } else {
-        Topic::create(control.insert(Client::connect(address)?), &args.target, "latency")?
+        Topic::create(control.insert(Control::connect(address)?), &args.target, "latency")?
     };
-    let report = measure(args, address, control.as_mut(), &topic, &reporter);
-    if let Some(client) = control.as_mut().filter(|_| !args.target.keeps()) {
-        topic.remove(client)?;
+    let report = measure(args, address, control.as_ref(), &topic, &reporter);
+    if let Some(client) = control.filter(|_| !args.target.keeps()) {
+        client.delete_topic(&topic.name)?;
     }
     reporter.finish(&report?)
 }
@@ -160,15 +158,14 @@ pub(crate) fn run(args: &LatencyArgs, html: Option<&Path>) -> Result<(), BenchEr
 fn measure(
     args: &LatencyArgs,
     address: SocketAddr,
-    control: Option<&mut Client>,
+    control: Option<&Control>,
     topic: &Topic,
     reporter: &Reporter<'_>,
 ) -> Result<Value, BenchError> {
     let (batch, records) = batch::build(&args.batch)?;
     let acks = if args.acks == "1" { 1 } else { -1 };
-    let versions = control.map(Client::api_versions).transpose()?;
-    let produce_version = match &versions {
-        Some(versions) => versions.choose::<ProduceRequest>(args.produce_version)?,
+    let produce_version = match control {
+        Some(control) => control.version::<ProduceRequest>(args.produce_version)?,
         None => args.produce_version.unwrap_or(7),
     };
     let mut producer = Producer {
@@ -194,8 +191,8 @@ fn measure(
         report["broker"] = watch.stop()?.to_json(args.records, args.records * records, 0);
     }
     report["round_trip_us"] = report::latency(&trips);
-    if let Some(versions) = versions {
-        let version = versions.choose::<FetchRequest>(None)?;
+    if let Some(control) = control {
+        let version = control.version::<FetchRequest>(None)?;
         let sent = i64::try_from((args.warmup + args.records) * records).unwrap_or(i64::MAX);
         let mut consumer = Consumer {
             line: Line::open(address)?,

@@ -4,7 +4,8 @@
 //! id, answers are checked at fixed places, and every ready answer of a connection is handled in one go. Latency is
 //! counted from the moment a request was *due*, so a stall of the broker is seen by every request that it delayed.
 //!
-//! Reading order: [`args`] (units and shared options), [`relay`] (the way through TLS and logins), [`wire`] (control connection), [`frames`] (templates of the hot
+//! Reading order: [`args`] (units and shared options), [`relay`] (the way through TLS and logins), [`control`] and [`topic`]
+//! (the setup of a run), [`wire`] (sockets), [`frames`] (templates of the hot
 //! requests), [`load`] (the event loop), [`produce`], [`consume`], [`share`], [`latency`], [`connect`], [`start`], then [`limit`] and
 //! [`sendfile`]: small programs that do only the unavoidable part of a broker's work. Results take this way: [`phase`] (progress and
 //! samples), [`timeline`], [`reporter`], and then [`report`] (table and JSON) or [`html`].
@@ -21,6 +22,7 @@ mod args;
 mod batch;
 mod connect;
 mod consume;
+mod control;
 mod error;
 mod frames;
 mod html;
@@ -38,6 +40,7 @@ mod share;
 mod start;
 mod store;
 mod timeline;
+mod topic;
 mod wire;
 
 use std::path::PathBuf;

@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 use jackdaw_protocol::messages::ProduceRequest;
 
 use crate::args::{BatchShape, Drive, Observe, Target, bytes};
-use crate::frames::{Outgoing, Template, produce_error_at};
+use crate::control::Control;
+use crate::frames::{Outgoing, Template, check_produced, produce_error_at};
 use crate::load::{self, Measured, Traffic};
 use crate::phase::Plan;
 use crate::reporter::Reporter;
-use crate::wire::{Client, Topic, refuse};
+use crate::topic::Topic;
 use crate::{BenchError, batch, report};
 
 #[derive(Debug, clap::Args)]
@@ -85,8 +86,8 @@ pub(crate) fn run(args: &ProduceArgs, html: Option<&Path>) -> Result<(), BenchEr
     let (topic, version) = if args.target.bare {
         (Topic::imagined(&args.target), args.produce_version.unwrap_or(7))
     } else {
-        let client = control.insert(Client::connect(address)?);
-        let version = client.api_versions()?.choose::<ProduceRequest>(args.produce_version)?;
+        let client = control.insert(Control::connect(address)?);
+        let version = client.version::<ProduceRequest>(args.produce_version)?;
         (Topic::create(client, &args.target, "produce")?, version)
     };
     let load = Load { topic: &topic, batch: &batch, acks, version };
@@ -95,8 +96,8 @@ pub(crate) fn run(args: &ProduceArgs, html: Option<&Path>) -> Result<(), BenchEr
         load::run(address, &args.drive, plan, Some(&reporter), args.observe.broker_pid, |thread, connections| {
             ProduceTraffic::new(&load, thread, connections)
         });
-    if let Some(client) = control.as_mut().filter(|_| !args.target.keeps()) {
-        topic.remove(client)?;
+    if let Some(client) = control.filter(|_| !args.target.keeps()) {
+        client.delete_topic(&topic.name)?;
     }
     let settings = json!({
         "partitions": topic.partitions,
@@ -191,12 +192,7 @@ impl Traffic for ProduceTraffic {
     }
 
     fn answer(&mut self, _connection: usize, answer: &[u8]) -> Result<u64, BenchError> {
-        let code = answer.get(self.error_at..).and_then(|rest| rest.first_chunk::<2>());
-        let code = code.ok_or_else(|| BenchError::Malformed {
-            what: "Produce response",
-            why: format!("it has {} bytes, too few for an error code", answer.len()),
-        })?;
-        refuse("Produce", i16::from_be_bytes(*code), None)?;
+        check_produced(answer, self.error_at)?;
         Ok(self.batch_bytes)
     }
 

@@ -14,12 +14,14 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use crate::args::{BatchShape, Observe, Target};
+use crate::control::Control;
 use crate::load::Measured;
 use crate::phase::{Phase, Plan, Recorder};
 use crate::process::{Watch, own_cpu_seconds};
 use crate::reporter::Reporter;
 use crate::timeline::Sample;
-use crate::{BenchError, consume, produce, report, wire};
+use crate::topic::Topic;
+use crate::{BenchError, consume, produce, report};
 
 /// How long joining may take, and how long a run may go without a new record.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -58,22 +60,22 @@ pub(crate) struct ShareArgs {
 
 pub(crate) fn run(args: &ShareArgs, html: Option<&Path>) -> Result<(), BenchError> {
     let reporter = Reporter::new(&args.target.bootstrap_server, &args.observe, html)?;
-    let mut control = wire::Client::connect(args.target.address()?)?;
-    control.api_versions()?.choose::<ShareGroupDescribeRequest>(None).map_err(|_| {
+    let control = Control::connect(args.target.address()?)?;
+    control.version::<ShareGroupDescribeRequest>(None).map_err(|_| {
         BenchError::Arguments(format!("{} does not support share groups", args.target.bootstrap_server))
     })?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(args.threads.into()).enable_all().build()?;
-    let topic = wire::Topic::create(&mut control, &args.target, "share")?;
+    let topic = Topic::create(&control, &args.target, "share")?;
     let produced = match args.records {
-        Some(records) => consume::fill(&mut control, &args.target, &args.batch, &topic, |_, per_batch| {
+        Some(records) => consume::fill(&control, &args.target, &args.batch, &topic, |_, per_batch| {
             records.saturating_add(args.warmup).div_ceil(per_batch)
         }),
         None => Ok(0),
     };
     let report = produced.and_then(|produced| runtime.block_on(run_group(args, &topic, produced, &reporter)));
     if !args.target.keeps() {
-        topic.remove(&mut control)?;
+        control.delete_topic(&topic.name)?;
     }
     reporter.finish(&report?)
 }
@@ -81,7 +83,7 @@ pub(crate) fn run(args: &ShareArgs, html: Option<&Path>) -> Result<(), BenchErro
 /// Configures a new group, measures it, and deletes it.
 async fn run_group(
     args: &ShareArgs,
-    topic: &wire::Topic,
+    topic: &Topic,
     produced: u64,
     reporter: &Reporter<'_>,
 ) -> Result<Value, BenchError> {

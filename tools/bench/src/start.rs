@@ -10,8 +10,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use crate::args::{Observe, resolve};
+use crate::control::Control;
 use crate::process::{Usage, Wakeups};
-use crate::wire::Client;
 use crate::{BenchError, relay, report};
 
 /// Between two attempts to reach the broker.
@@ -88,15 +88,13 @@ fn observe(args: &StartArgs, address: SocketAddr, child: &mut Child, started: In
     if args.idle_alone > 0 {
         drop(client);
         report["idle_alone"] = idle(pid, args.idle_alone)?;
-        client = Client::connect(address)?;
+        client = Control::connect(address)?;
     }
     if args.idle_connections > 0 {
         let before = Usage::of(pid)?;
         let mut clients = Vec::new();
         for _ in 0..args.idle_connections {
-            let mut client = Client::connect(address)?;
-            client.api_versions()?;
-            clients.push(client);
+            clients.push(Control::connect(address)?);
         }
         let after = Usage::of(pid)?;
         let each = |now: u64, then: u64| now.saturating_sub(then) as f64 * 1024.0 / args.idle_connections as f64;
@@ -106,7 +104,7 @@ fn observe(args: &StartArgs, address: SocketAddr, child: &mut Child, started: In
             "anonymous_bytes_each": each(after.anonymous_kib, before.anonymous_kib),
         });
     }
-    client.api_versions()?;
+    client.ping()?;
     Ok(report)
 }
 
@@ -138,12 +136,10 @@ fn first_answer(
     address: SocketAddr,
     child: &mut Child,
     started: Instant,
-) -> Result<Client, BenchError> {
+) -> Result<Control, BenchError> {
     let within = Duration::from_secs(args.within);
     loop {
-        if let Ok(mut client) = Client::connect(address)
-            && client.api_versions().is_ok()
-        {
+        if let Ok(client) = Control::connect(address) {
             return Ok(client);
         }
         if started.elapsed() > within || child.try_wait()?.is_some() {

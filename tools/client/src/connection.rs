@@ -114,7 +114,8 @@ impl Connection {
         Ok(connection)
     }
 
-    async fn negotiate(&mut self) -> Result<(), ClientError> {
+    /// Requests the versions that the broker supports.
+    pub async fn negotiate(&mut self) -> Result<(), ClientError> {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("jackdaw"))
             .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
@@ -160,10 +161,15 @@ impl Connection {
         reason
     }
 
+    /// The versions of `R` that the broker supports.
+    pub fn supported_versions<R: Request>(&self) -> Option<&RangeInclusive<i16>> {
+        self.versions.get(&R::KEY)
+    }
+
     /// The version in which `R` is sent here.
     pub fn version<R: Request>(&self) -> Result<i16, ClientError> {
         let ours = usable::<R>();
-        let theirs = self.versions.get(&R::KEY);
+        let theirs = self.supported_versions::<R>();
         let best = theirs.map(|range| (*range.start()).max(*ours.start())..=(*range.end()).min(*ours.end()));
         match best {
             Some(both) if !both.is_empty() => Ok(*both.end()),

@@ -48,6 +48,10 @@ pub async fn enter(address: &str, client_id: &str, entrance: &Entrance) -> Resul
 async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), ClientError> {
     let failed = |error: io::Error| ClientError::connect(address, &error);
     let stream = TcpStream::connect(address).await.map_err(failed)?;
+    if stream.local_addr().is_ok_and(|local| stream.peer_addr().is_ok_and(|peer| peer == local)) {
+        // Nothing listens there, and the kernel chose that port for this end, so the socket is connected to itself.
+        return Err(failed(io::ErrorKind::ConnectionRefused.into()));
+    }
     stream.set_nodelay(true).map_err(failed)?;
     let Some(tls) = &entrance.tls else {
         let (read, write) = stream.into_split();

@@ -46,3 +46,11 @@ fn a_changed_byte_a_gap_and_an_empty_answer_are_found() {
     assert!(whole_batches(&bytes, 0, Verify::Headers).is_ok());
     assert!(whole_batches(&bytes, 0, Verify::Crc).unwrap_err().to_string().contains("is corrupt"));
 }
+
+#[test]
+fn a_batch_that_ends_at_the_largest_offset_is_corrupt() {
+    let mut bytes = log(1);
+    let base = i64::MAX - Header::parse(&bytes).unwrap().last_offset();
+    bytes[..8].copy_from_slice(&base.to_be_bytes());
+    assert!(whole_batches(&bytes, base, Verify::Headers).unwrap_err().to_string().contains("out of range"));
+}
