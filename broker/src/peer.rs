@@ -336,7 +336,7 @@ impl Door {
         Ok(link)
     }
 
-    /// A connection on which this node has logged in, and for how long that holds.
+    /// An authenticated connection, and the delay before its session is renewed.
     async fn dial(&self) -> Result<(Stream, Option<Duration>), PeerError> {
         let mut stream = self.dial_alone().await?;
         let Some(login) = &self.config.login else { return Ok((stream, None)) };

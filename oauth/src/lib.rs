@@ -2,10 +2,13 @@
 //!
 //! - `http`: the HTTP client; [`fetch`] downloads signing keys.
 //! - `tokens`: [`token`] obtains, caches and refreshes access tokens.
+//! - `sasl`: authenticates a connection to a broker, with such a token or with other credentials.
 //!
 //! `jackdaw_security::sasl::client_credentials` has the settings and the message formats.
 
 mod http;
+#[doc(hidden)]
+pub mod sasl;
 mod tokens;
 
 pub use http::fetch;

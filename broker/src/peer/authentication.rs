@@ -4,51 +4,19 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use jackdaw_broker_core::config::read_named_file;
 use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::limits;
-use jackdaw_protocol::login::{self, Ask, Login, Step};
-use jackdaw_security::sasl::client::{Credentials, Next};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use jackdaw_oauth::sasl::{self, NewConnection, SaslError, Transport};
+use jackdaw_protocol::login::Ask;
+use jackdaw_security::client::Login;
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::connection::{Exclusive, Link};
 
-/// Of the time that a login holds, this part may pass before the next.
-const RENEW_AT: f64 = 0.8;
-/// A login that holds for less is renewed no sooner: the other side would refuse it.
-const LEAST: Duration = Duration::from_millis(1100);
-
-/// Sends a request, and returns the body of its answer.
-trait Way {
-    async fn ask(&mut self, ask: Ask) -> Result<Bytes, String>;
-}
-
-/// A connection on which nothing else happens yet.
-struct Fresh<'a, S> {
-    stream: &'a mut S,
-    client_id: &'a str,
-    input: BytesMut,
-    asked: i32,
-}
-
-impl<S: AsyncRead + AsyncWrite + Unpin> Way for Fresh<'_, S> {
-    async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
-        let gone = |error: std::io::Error| format!("the connection ended during authentication: {error}");
-        self.asked += 1;
-        self.stream.write_all(&ask.frame(self.asked, self.client_id)).await.map_err(gone)?;
-        self.stream.flush().await.map_err(gone)?;
-        loop {
-            let answer = login::answer(&mut self.input, limits::LOGIN_BYTES, self.asked);
-            if let Some(answer) = answer.map_err(|error| error.to_string())? {
-                return Ok(answer);
-            }
-            if self.stream.read_buf(&mut self.input).await.map_err(gone)? == 0 {
-                return Err("the peer closed the connection during authentication".to_owned());
-            }
-        }
-    }
-}
+/// A broker rejects re-authentications that are less than a second apart.
+const MIN_INTERVAL: Duration = Duration::from_millis(1100);
 
 /// A connection that is in use. Apache Kafka closes it if another request arrives within the SASL exchange.
 struct InUse<'a> {
@@ -57,55 +25,44 @@ struct InUse<'a> {
     exclusive: Option<Exclusive<'a>>,
 }
 
-impl Way for InUse<'_> {
-    async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
+impl Transport for InUse<'_> {
+    async fn send(&mut self, request: Ask) -> Result<Bytes, SaslError> {
         let exclusive = match self.exclusive.take() {
             Some(exclusive) => exclusive,
             None => self.link.exclusive().await,
         };
-        self.exclusive.insert(exclusive).call(ask.key, ask.version, ask.body).await.map_err(|error| error.to_string())
+        let response = self.exclusive.insert(exclusive).call(request.key, request.version, request.body).await;
+        response.map_err(|error| SaslError::NoResponse(error.to_string()))
     }
 }
 
-/// Authenticates, and returns the lifetime of the session; none if it does not expire.
-async fn log_in(way: &mut impl Way, login: &NodeLogin) -> Result<Option<Duration>, String> {
-    let NodeLogin::ClientCredentials(endpoint) = login else { return authenticate(way, &login.credentials()?).await };
-    let token = jackdaw_oauth::token(endpoint, read_named_file).await?;
-    authenticate(way, &endpoint.credentials(token)).await.inspect_err(|_| jackdaw_oauth::discard(endpoint))
+/// Authenticates, and returns the delay before the re-authentication; none if the session does not expire.
+async fn authenticate(transport: &mut impl Transport, login: &NodeLogin) -> Result<Option<Duration>, String> {
+    let login = match login {
+        NodeLogin::ClientCredentials(endpoint) => Login::ClientCredentials(endpoint.clone()),
+        local => Login::With(local.credentials()?),
+    };
+    let delay = sasl::authenticate(transport, &login, read_named_file).await.map_err(|error| error.to_string())?;
+    Ok(delay.map(|delay| delay.max(MIN_INTERVAL)))
 }
 
-async fn authenticate(way: &mut impl Way, credentials: &Credentials) -> Result<Option<Duration>, String> {
-    let (mut exchange, first) = credentials.begin();
-    let mut take = |message: &[u8]| exchange.take(message).map(Next::message);
-    let begun = Login::begin(credentials.mechanism().name(), first);
-    let (mut login, mut ask) = begun.map_err(|error| error.to_string())?;
-    loop {
-        let answer = way.ask(ask).await?;
-        match login.take(answer, &mut take).map_err(|error| error.to_string())? {
-            Step::Ask(next) => ask = next,
-            Step::Done(session_ms) => return Ok(session_ms.map(Duration::from_millis)),
-        }
-    }
-}
-
-/// Logs in on a connection that was just made.
-pub(crate) async fn first<S: AsyncRead + AsyncWrite + Unpin>(
+/// Authenticates a new connection, and returns the delay for [`renew`].
+pub(crate) async fn first<S: AsyncRead + AsyncWrite + Send + Unpin>(
     stream: &mut S,
     login: &NodeLogin,
     client_id: &str,
 ) -> Result<Option<Duration>, String> {
-    let mut fresh = Fresh { stream, client_id, input: BytesMut::new(), asked: 0 };
-    log_in(&mut fresh, login).await
+    authenticate(&mut NewConnection::new(stream, client_id, limits::LOGIN_BYTES), login).await
 }
 
 /// Re-authenticates before each session expires, until the connection ends.
-pub(crate) async fn renew(link: Weak<Link>, login: NodeLogin, mut session: Duration) {
+pub(crate) async fn renew(link: Weak<Link>, login: NodeLogin, mut delay: Duration) {
     loop {
-        tokio::time::sleep(session.mul_f64(RENEW_AT).max(LEAST)).await;
+        tokio::time::sleep(delay).await;
         let Some(link) = link.upgrade().filter(|link| link.is_open()) else { return };
         let mut in_use = InUse { link: &link, exclusive: None };
-        match log_in(&mut in_use, &login).await {
-            Ok(Some(next)) => session = next,
+        match authenticate(&mut in_use, &login).await {
+            Ok(Some(next)) => delay = next,
             Ok(None) => return,
             Err(error) => {
                 tracing::debug!(error, "re-authentication with another node failed; reconnecting");

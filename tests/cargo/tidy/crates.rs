@@ -104,7 +104,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ("tiered", &["jackdaw-protocol", "jackdaw-storage"], &["clap", "memmap2", "kafka-protocol"]),
     ("quorum", &[], &["mio", "socket2", "clap", "kafka-protocol"]),
     ("security", &[], &["tokio", "mio", "socket2", "clap", "kafka-protocol"]),
-    ("oauth", &["jackdaw-security"], &["mio", "socket2", "clap", "kafka-protocol"]),
+    ("oauth", &["jackdaw-protocol", "jackdaw-security"], &["mio", "socket2", "clap", "kafka-protocol"]),
     // A judge that shares no code with what it judges.
     ("tools/checker", &[], &["tokio", "mio", "socket2", "rustix", "tracing", "clap", "kafka-protocol"]),
 ];

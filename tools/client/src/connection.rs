@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
+use jackdaw_oauth::sasl::{SaslError, Transport};
 use jackdaw_protocol::frame::{Next, Splitter};
 use jackdaw_protocol::guard;
 use jackdaw_protocol::login::Ask;
@@ -22,9 +23,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::authentication::{self, Way};
 use crate::error::ClientError;
-use crate::security::{Entered, Reader, Writer, enter, explain};
+use crate::security::{Entered, Reader, Writer, authenticate, enter, explain, sasl_failure};
 
 /// How long the way in may take, and each answer of a later login. A connection on which nothing comes for longer may
 /// be dead.
@@ -275,14 +275,12 @@ impl Connection {
         }
         if let Some(login) = self.login.as_ref().filter(|_| sending.renew_at.is_some_and(|at| at <= Instant::now())) {
             sending.is_halfway = true;
-            let mut again = Again { connection: self, write: &mut sending.write, is_lost: false };
-            let renewed = authentication::log_in(&mut again, login).await;
-            let is_lost = again.is_lost;
+            let mut in_use = InUse { connection: self, write: &mut sending.write };
+            let renewed = authenticate(&mut in_use, login).await;
             sending.is_halfway = false;
-            sending.renew_at = renewed.map_err(|reason| match is_lost {
-                // That is no refusal: the next connection tells whether there is one.
-                true => self.closed::<R>(reason),
-                false => ClientError::NoEntry { address: self.address.clone(), reason },
+            sending.renew_at = renewed.map_err(|error| match error {
+                SaslError::NoResponse(reason) => self.closed::<R>(reason),
+                other => sasl_failure(&self.address, other),
             })?;
         }
         let expected = expect().map_err(|reason| self.closed::<R>(reason))?;
@@ -306,30 +304,25 @@ impl Connection {
 }
 
 /// A connection on which the client logs in again: other requests wait, answers still come.
-struct Again<'a> {
+struct InUse<'a> {
     connection: &'a Connection,
     write: &'a mut Writer,
-    /// There was no answer to the last question.
-    is_lost: bool,
 }
 
-impl Way for Again<'_> {
-    async fn ask(&mut self, ask: Ask) -> Result<Bytes, String> {
+impl Transport for InUse<'_> {
+    async fn send(&mut self, request: Ask) -> Result<Bytes, SaslError> {
         let connection = self.connection;
         let id = connection.next_id.fetch_add(1, Ordering::Relaxed);
-        self.is_lost = true;
-        let answer = connection.expect(id)?;
-        let frame = ask.frame(id, &connection.client_id);
+        let response = connection.expect(id).map_err(SaslError::NoResponse)?;
+        let frame = request.frame(id, &connection.client_id);
         // Until its end, the login counts as halfway in any case.
-        write_parts(self.write, &[frame], &mut false).await.map_err(|error| explain(&error))?;
-        let answer = match tokio::time::timeout(PATIENCE, answer).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => return Err("the connection ended during re-authentication".to_owned()),
-            Err(_) => return Err(connection.close("re-authentication timed out".to_owned())),
-        };
-        self.is_lost = false;
-        // Behind the correlation id.
-        Ok(answer.slice(4..))
+        write_parts(self.write, &[frame], &mut false).await.map_err(|error| SaslError::NoResponse(explain(&error)))?;
+        match tokio::time::timeout(PATIENCE, response).await {
+            // The body follows the correlation id.
+            Ok(Ok(response)) => Ok(response.slice(4..)),
+            Ok(Err(_)) => Err(SaslError::NoResponse("the connection ended during re-authentication".to_owned())),
+            Err(_) => Err(SaslError::NoResponse(connection.close("re-authentication timed out".to_owned()))),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! A small async client of Kafka's protocol: bootstrap, versions, leaders, coordinators, clear errors.
 //!
-//! Reading order: `connection` (one broker), `security` and `authentication` (TLS and SASL), [`Client`] (the cluster), `error`;
+//! Reading order: `connection` (one broker), `security` (TLS and SASL), [`Client`] (the cluster), `error`;
 //! then the calls: `topics`, `configs`, `offsets`, `consumer`, `share`, `partitioner`. `properties` reads a client's settings, and
 //! `escape`, `human` and `pattern` format and parse text.
 //!
@@ -9,7 +9,6 @@
 #![doc(hidden)]
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
-mod authentication;
 mod committed;
 pub mod configs;
 mod connection;

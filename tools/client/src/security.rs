@@ -2,7 +2,9 @@
 
 use std::io;
 
-use jackdaw_security::client::Entrance;
+use jackdaw_oauth::sasl::{self, NewConnection, SaslError, Transport};
+use jackdaw_protocol::login::LoginError;
+use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::tls;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -10,9 +12,10 @@ use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::{self, AlertDescription, pki_types::ServerName};
 
-use crate::authentication::{Fresh, log_in};
-use crate::error::ClientError;
+use crate::error::{ClientError, code_name};
+use crate::properties::read_file;
 
+const MAX_SASL_RESPONSE: usize = 1 << 20;
 const NO_TLS_HINT: &str = "if the listener does not use TLS, set security.protocol to PLAINTEXT or SASL_PLAINTEXT";
 
 /// The two ends of a connection.
@@ -32,17 +35,49 @@ pub async fn enter(address: &str, client_id: &str, entrance: &Entrance) -> Resul
     let (mut read, mut write) = dial(address, entrance).await?;
     let mut renew_at = None;
     if let Some(login) = &entrance.login {
-        let mut fresh = Fresh::new(&mut read, &mut write, client_id);
-        let entered = log_in(&mut fresh, login).await;
-        let address = address.to_owned();
-        renew_at = entered.map_err(|reason| match fresh.lost {
-            Some(error) if is_disconnect(&error) => ClientError::Closed { address, api: None, reason },
-            // With TLS 1.3, the alert about a rejected client certificate arrives after the handshake.
-            Some(error) => ClientError::NoEntry { address, reason: explain(&error) },
-            None => ClientError::NoEntry { address, reason },
-        })?;
+        let mut connection = NewConnection::new(tokio::io::join(&mut read, &mut write), client_id, MAX_SASL_RESPONSE);
+        renew_at = authenticate(&mut connection, login).await.map_err(|error| sasl_failure(address, error))?;
     }
     Ok(Entered { read, write, renew_at })
+}
+
+/// Authenticates, and returns when to re-authenticate; none if the session does not expire.
+pub(crate) async fn authenticate(transport: &mut impl Transport, login: &Login) -> Result<Option<Instant>, SaslError> {
+    let started = Instant::now();
+    Ok(sasl::authenticate(transport, login, read_file).await?.map(|delay| started + delay))
+}
+
+/// A lost connection is retriable, and a rejection is not.
+pub(crate) fn sasl_failure(address: &str, error: SaslError) -> ClientError {
+    let address = address.to_owned();
+    match error {
+        SaslError::Io(error) if is_disconnect(&error) => {
+            let reason = format!(
+                "authentication was interrupted ({error}); check that security.protocol matches the listener's"
+            );
+            ClientError::Closed { address, api: None, reason }
+        }
+        SaslError::NoResponse(reason) => ClientError::Closed { address, api: None, reason },
+        // With TLS 1.3, the alert about a rejected client certificate arrives after the handshake.
+        SaslError::Io(error) => ClientError::NoEntry { address, reason: explain(&error) },
+        SaslError::Exchange(error) => ClientError::NoEntry { address, reason: explain_rejection(error) },
+        SaslError::Credentials(reason) => ClientError::NoEntry { address, reason },
+    }
+}
+
+/// Why a login failed, and what the client's settings can do about it.
+fn explain_rejection(error: LoginError) -> String {
+    match error {
+        LoginError::Mechanism { asked, served } => {
+            format!("SASL mechanism {asked} is not enabled: set sasl.mechanism to one of {}", served.join(", "))
+        }
+        LoginError::Handshake(code) => {
+            let code = code_name(code);
+            format!("{code}: the listener may not use SASL; if so, set security.protocol to PLAINTEXT or SSL")
+        }
+        LoginError::Refused { code, message } => format!("{}: {message}", code_name(code)),
+        LoginError::Answer(why) => why,
+    }
 }
 
 async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), ClientError> {
