@@ -402,9 +402,18 @@ impl Catalog {
             given if given <= 0 => return Err(CreateTopicError::InvalidPartitions),
             given => given,
         };
-        let start = self.image.partition_count() + batch.partitions;
+        let start = self.first_turn(rules, batch);
         batch.count(partitions as usize)?;
         Ok(place(rules, &[], start, partitions as usize, factor as usize)?)
+    }
+
+    /// Where the round robin over the brokers continues. It skips a broker now and then: otherwise topics of one size could
+    /// all have the partition of one index on the same few brokers.
+    fn first_turn(&self, rules: &Rules<'_>, batch: &Batch) -> usize {
+        // A multiple of the brokers, so that topics of one size are balanced at each skip.
+        let topics_per_skip = 3 * rules.brokers.len().max(1);
+        let skips = (self.image.topics().len() + batch.names.len()) / topics_per_skip;
+        self.image.partition_count() + batch.partitions + skips
     }
 
     /// The records that add these partitions, or why not, one by one.
@@ -449,7 +458,7 @@ impl Catalog {
         }
         let added = command.count - current;
         let factor = topic.partitions.first().map_or(1, PartitionImage::replication_factor);
-        let start = self.image.partition_count() + batch.partitions;
+        let start = self.first_turn(rules, batch);
         batch.count(added as usize)?;
         let assignments = match &command.assignments {
             None => place(rules, &topic.partitions, start, added as usize, factor)?,

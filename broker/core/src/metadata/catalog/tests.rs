@@ -385,3 +385,14 @@ fn added_partitions_are_spread_over_the_brokers_and_avoid_the_leaders_of_their_t
     }
     assert_eq!(leader_counts(&world, &names, 1), [10, 10, 10]);
 }
+
+#[test]
+fn partitions_of_one_index_are_spread_when_each_topic_grows_right_after_its_creation() {
+    let mut world = World::new();
+    let names: Vec<String> = (0..27).map(|number| format!("t{number}")).collect();
+    for name in &names {
+        world.create(CreateTopic { partitions: 2, ..named(name) }).unwrap();
+        world.add(name, 3, None).unwrap();
+    }
+    assert_eq!([0, 1, 2].map(|index| leader_counts(&world, &names, index)), [[9; 3]; 3]);
+}
