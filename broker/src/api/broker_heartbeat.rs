@@ -4,7 +4,7 @@
 //! itself; here they are in a tagged field of our own, 20 bytes each, and in another one those on disks that are full. Two more say
 //! how far a broker that does not vote has come in the log of the metadata, and whether all its log directories are cordoned, which
 //! Kafka's brokers tell by id. One names brokers that do not answer, and one says where the controller in the same
-//! process is.
+//! process is. Another names the offline partitions whose disk only hangs.
 
 use jackdaw_broker_core::controller::registration::Beat;
 use jackdaw_protocol::extensions::{
@@ -14,6 +14,7 @@ use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
+use crate::control_plane::lifecycle::stalls::HUNG_TAG;
 use crate::control_plane::members;
 
 impl Handler for BrokerHeartbeatRequest {
@@ -44,7 +45,8 @@ impl Handler for BrokerHeartbeatRequest {
                 _ => members::learns(ctx.broker, said.broker, Some(address)),
             }
         }
-        let failure = match members::beat(ctx.broker, &said, connection) {
+        let hung = self.unknown_tagged_fields.get(&HUNG_TAG).map_or_else(Vec::new, read_partitions);
+        let failure = match members::beat_with_hung(ctx.broker, &said, &hung, connection) {
             Ok(Ok(reply)) => {
                 let end = self.unknown_tagged_fields.get(&END_TAG).and_then(|bytes| bytes.first_chunk().copied());
                 if let Some(end) = end.map(i64::from_be_bytes) {

@@ -311,6 +311,10 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
     if !offline.is_empty() {
         request = request.with_unknown_tagged_field(OFFLINE_TAG, write_partitions(offline));
     }
+    let hung = stalls::hung_among(broker, offline);
+    if !hung.is_empty() {
+        request = request.with_unknown_tagged_field(stalls::HUNG_TAG, write_partitions(&hung));
+    }
     let missed = broker.topics.view().missed();
     if !missed.is_empty() {
         request = request.with_unknown_tagged_field(MISSED_TAG, write_brokers(&missed));

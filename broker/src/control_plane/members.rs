@@ -114,11 +114,21 @@ pub fn beat(
     said: &Beat,
     connection: Option<u64>,
 ) -> Result<Result<HeartbeatReply, BrokerEpochError>, ChangeError> {
+    beat_with_hung(broker, said, &[], connection)
+}
+
+/// [`beat`], for a broker that names the offline partitions whose disk only hangs.
+pub(crate) fn beat_with_hung(
+    broker: &Broker,
+    said: &Beat,
+    hung: &[(Uuid, i32)],
+    connection: Option<u64>,
+) -> Result<Result<HeartbeatReply, BrokerEpochError>, ChangeError> {
     let (store, members) = (broker.topics.store(), &broker.members);
     let defaults = election_defaults(&broker.config());
     let decide = |offline: &mut Offline, catalog: &Catalog| {
         let mut full = members.full.lock();
-        let reply = registration::beat_among(catalog.image(), offline, &full, said, defaults)?;
+        let reply = registration::beat_with_hung(catalog.image(), offline, &full, said, hung, defaults)?;
         offline.heard(catalog.image(), said.broker, said.epoch, &said.offline);
         full.said(broker.clock.monotonic(), said.broker, &said.full);
         Ok::<_, BrokerEpochError>(reply)

@@ -64,24 +64,36 @@ impl Full {
 /// How many partitions one heartbeat moves away; the next one takes the rest.
 const MOVED_AT_ONCE: usize = 1000;
 
-/// Partitions on a disk that failed leave their broker, if others can go on with them.
+/// Partitions on a disk that failed leave their broker, if others can go on with them. The logs among them that are only `hung`
+/// are intact, so they stay eligible.
 pub(super) fn offline_records(
     image: &Image,
     offline: &Offline,
     broker: i32,
     partitions: &[(Uuid, i32)],
+    hung: &[(Uuid, i32)],
     defaults: ElectionDefaults,
 ) -> Vec<Record> {
+    let hung: BTreeSet<_> = hung.iter().copied().collect();
     let record = |(id, index): &(Uuid, i32)| {
+        let replica = OfflineReplica { broker, is_intact: hung.contains(&(*id, *index)) };
         let topic = image.topic_by_id(*id)?;
         let index = usize::try_from(*index).ok()?;
         let election = match rules(topic, &image.cluster_configs, defaults).unclean {
             true => Election::Unclean,
             false => Election::Online,
         };
-        go_on_without(image, offline, topic, index, broker, election, defaults)
+        go_on_without(image, offline, topic, index, replica, election, defaults)
     };
     partitions.iter().filter_map(record).take(MOVED_AT_ONCE).collect()
+}
+
+/// A replica that its broker cannot serve.
+#[derive(Clone, Copy)]
+pub(super) struct OfflineReplica {
+    pub(super) broker: i32,
+    /// Its log has lost nothing.
+    pub(super) is_intact: bool,
 }
 
 /// The partition without the replica of a broker that cannot serve it. None where nobody else can go on with it: that disk has
@@ -91,7 +103,7 @@ pub(super) fn go_on_without(
     offline: &Offline,
     topic: &TopicImage,
     index: usize,
-    broker: i32,
+    OfflineReplica { broker, is_intact }: OfflineReplica,
     election: Election,
     defaults: ElectionDefaults,
 ) -> Option<Record> {
@@ -116,8 +128,8 @@ pub(super) fn go_on_without(
         return None;
     }
     let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
-    let lost = [broker];
-    let goal = Goal { isr: Some(&others), lost: &lost, ..Goal::elect(election, min_isr) };
+    let lost = (!is_intact).then_some(broker);
+    let goal = Goal { isr: Some(&others), lost: lost.as_slice(), ..Goal::elect(election, min_isr) };
     let state = settle(partition, &goal, &may_lead)?.state();
     Some(Record::PartitionChanged { id: topic.id, partition: number, state })
 }

@@ -1,6 +1,6 @@
 //! Elections that were asked for, and those that fall due by themselves. Pure.
 
-use super::disks::go_on_without;
+use super::disks::{OfflineReplica, go_on_without};
 use crate::metadata::election::{Election, Goal, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, Record};
@@ -51,7 +51,8 @@ pub fn elect(
     let index = usize::try_from(partition).map_err(|_| unknown())?;
     let before = image_of.partitions.get(index).ok_or_else(unknown)?;
     if wanted == Wanted::Unclean && offline.contains(image, before.leader, image_of.id, partition) {
-        let record = go_on_without(image, offline, image_of, index, before.leader, Election::Unclean, defaults);
+        let leader = OfflineReplica { broker: before.leader, is_intact: false };
+        let record = go_on_without(image, offline, image_of, index, leader, Election::Unclean, defaults);
         return record.ok_or(ElectError::NobodyEligible);
     }
     if is_settled(before, wanted) {

@@ -395,6 +395,22 @@ pub fn beat_among(
     beat: &Beat,
     defaults: ElectionDefaults,
 ) -> Result<HeartbeatReply, BrokerEpochError> {
+    beat_with_hung(image, offline, full, beat, &[], defaults)
+}
+
+/// [`beat_among`], for a heartbeat that names the offline partitions whose logs are intact, on a disk that hangs. Internal.
+///
+/// # Errors
+/// As [`beat`].
+#[doc(hidden)]
+pub fn beat_with_hung(
+    image: &Image,
+    offline: &Offline,
+    full: &Full,
+    beat: &Beat,
+    hung: &[(Uuid, i32)],
+    defaults: ElectionDefaults,
+) -> Result<HeartbeatReply, BrokerEpochError> {
     let Beat { broker, epoch, .. } = *beat;
     check_epoch(image, broker, epoch)?;
     let known = image.brokers.get(&broker).ok_or(BrokerEpochError::NotRegistered { broker })?;
@@ -426,7 +442,7 @@ pub fn beat_among(
     if let Some(cordoned) = beat.cordoned.filter(|cordoned| *cordoned != known.cordoned) {
         reply.records.push(Record::BrokerCordoned { broker, epoch, cordoned });
     }
-    reply.records.extend(offline_records(image, offline, broker, &beat.offline, defaults));
+    reply.records.extend(offline_records(image, offline, broker, &beat.offline, hung, defaults));
     reply.records.extend(full_records(image, full, broker, &beat.full, defaults));
     Ok(reply)
 }

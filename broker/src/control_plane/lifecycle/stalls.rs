@@ -1,13 +1,19 @@
 //! Notices a log directory that hangs, and metadata that is no longer applied. The heartbeat task runs these checks, because
 //! nothing blocks it, and reports their results: the partitions of the directory as offline, and a request to be fenced.
 //!
-//! Both states end by themselves. No operation has failed, so the logs are intact when the disk responds again.
+//! Both states end by themselves. No operation has failed, so the logs are intact when the disk responds again, and their
+//! replicas stay eligible.
 
 use std::time::Duration;
 
 use jackdaw_broker_core::stall::MetadataWatch;
+use jackdaw_protocol::extensions::CONTROLLER_TAG;
+use uuid::Uuid;
 
 use crate::broker::Broker;
+
+/// BrokerHeartbeat: those of the offline partitions whose disk only hangs. A controller of an earlier release ignores it.
+pub(crate) const HUNG_TAG: i32 = CONTROLLER_TAG + 1;
 
 const DEFAULT_TIMEOUT_MS: u64 = 30_000;
 
@@ -19,6 +25,18 @@ fn timeout(broker: &Broker, setting: &str) -> Duration {
 pub(crate) fn check_dirs(broker: &Broker) {
     let timeout = timeout(broker, "log.dir.io.timeout.ms");
     broker.flushers().iter().for_each(|flusher| flusher.check_for_hang(timeout));
+}
+
+/// Those of the `offline` partitions for which nothing has failed. Never blocks.
+pub(super) fn hung_among(broker: &Broker, offline: &[(Uuid, i32)]) -> Vec<(Uuid, i32)> {
+    let registry = broker.topics.registry();
+    let is_intact = |&(id, index): &(Uuid, i32)| {
+        registry.topic_by_id(id).is_some_and(|topic| match topic.partition(index) {
+            Ok(open) => open.flusher().dir().is_online() && open.log().quarantine().is_none(),
+            Err(_) => topic.is_creating(index as usize),
+        })
+    };
+    offline.iter().copied().filter(is_intact).collect()
 }
 
 /// Updates whether the broker's metadata is stalled, after a heartbeat that returned the controller's version or none.

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, mpsc};
 
-use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::record::{Endpoint, Record, Registration};
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_storage::{Operation, Origin};
@@ -100,4 +100,24 @@ async fn a_broker_that_applies_no_metadata_is_fenced_and_serves_no_client_until_
     drop(resume);
     until("the broker is unfenced", || !is_fenced()).await;
     assert!(is_served().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_whose_disk_hung_stays_eligible_and_leads_when_its_successor_is_fenced() {
+    let (test, hang) = start().await;
+    let topics = &test.broker().topics;
+    let configs = [("min.insync.replicas".to_owned(), "2".to_owned())].into();
+    let (name, id, assignments) = ("t".to_owned(), Uuid::new_v4(), vec![vec![1, 2]]);
+    test.publish(vec![Record::TopicCreated { name, id, assignments, configs }]).await;
+    until("the log exists", || topics.find("t", 0).is_ok()).await;
+    let partition = topics.find("t", 0).unwrap();
+    hang.begin(Operation::Write, "t-0/00000000000000000000.log");
+    let append = std::thread::spawn(move || {
+        partition.append(&[batch(&[1])], Origin::Client, 1, &mut Vec::new());
+    });
+    until("the partition has a new leader", || leader(&test, "t", 0) == 2).await;
+    hang.resume();
+    append.join().unwrap();
+    test.publish(vec![Record::BrokerFenced { broker: 2, epoch: far_epoch(2), defaults: DEFAULTS }]).await;
+    until("broker 1 leads again", || leader(&test, "t", 0) == 1).await;
 }
