@@ -53,7 +53,7 @@ fn tell_of_orphans(image: &Image, broker: i32) {
             topic,
             partitions,
             broker,
-            "partitions have no leader: this broker was the last ISR member and restarted without its data. If its \
+            "partitions have no leader: this broker may have had the best log, and restarted without its data. If its \
              old disk is available, stop the broker and restore the disk; otherwise elect an out-of-sync replica, \
              which can lose records: kafka-leader-election --election-type unclean"
         );

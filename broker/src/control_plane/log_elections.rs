@@ -139,7 +139,7 @@ fn log_wait(overview: &Overview, now: Duration, logged: &mut Option<(Duration, B
         partitions = waiting,
         brokers = ?awaited,
         remaining_ms,
-        "leader elections wait for the logs of these brokers: start them. `jackdaw topic elect --unclean` elects without \
-         them, and loses the records that only they have"
+        "leader elections wait for the logs of these brokers: start them, with their disks mounted. `jackdaw topic elect \
+         --unclean` elects without them, and loses the records that only they have"
     );
 }

@@ -37,7 +37,7 @@ const LISTED: usize = 20;
 /// 3. Run it on that controller only, and start that node. It is now the only voter.
 /// 4. On each other controller, delete quorum/ in the data directory, start it, and run `jackdaw cluster add-voter`.
 /// 5. Start the brokers.
-/// 6. If a broker is lost for good, run `jackdaw topic elect --unclean` once all others are running.
+/// 6. If a broker or its disk is lost for good, run `jackdaw topic elect --unclean` once all others are running.
 ///
 /// Metadata changes that had not reached the chosen controller are lost. Each partition stays offline until its replicas
 /// have reported their logs, or for recovery.leader.election.wait.ms. Then the replica with the best log leads.

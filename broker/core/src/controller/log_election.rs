@@ -294,7 +294,7 @@ impl<'a> Case<'a> {
             }
         };
         let replicas = partition.replicas.iter().map(|&broker| Replica { broker, state: state(broker) }).collect();
-        let choice = Choice::new(partition, replicas, rules.unclean, settings);
+        let choice = Choice::new(partition, replicas, rules, settings);
         Some(Case { topic, index: id.1, partition, min_insync_replicas: rules.min_insync_replicas, choice })
     }
 
@@ -315,7 +315,8 @@ impl<'a> Case<'a> {
         let after = settle(self.partition, &goal, &|replica| replica == leader).filter(|it| it.leader == leader)?;
         let is_eligible = self.partition.isr.iter().chain(self.partition.elr()).any(|replica| *replica == leader);
         let is_unclean = !is_eligible && !self.choice.loses_nothing(leader);
-        let state = PartitionState { recovering: is_unclean, ..after.state() };
+        // With a leader, the last known ELR would name brokers that lack a disk (`registration::suspects`).
+        let state = PartitionState { recovering: is_unclean, last_known_elr: Vec::new(), ..after.state() };
         let record = Record::PartitionChanged { id: self.topic.id, partition: self.index, state };
         Some(Elected { record, leader, is_unclean, status: self.status() })
     }

@@ -64,6 +64,12 @@ fn one_survivor_forms_a_new_quorum_with_all_records() {
     add_voter(&mut cluster, 2);
     add_voter(&mut cluster, 3);
     assert!(Producer::new(&cluster).0 > producer.0 + 1_000_000, "the lost quorum may have allocated more ids");
+    let shown = cluster.wait_for("all logs", |cluster| {
+        let shown = cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--dry-run"]).ok()?;
+        (shown.matches("the log was missing").count() == 6).then_some(shown)
+    });
+    assert!(shown.contains("wait for the logs of broker 2, broker 3"), "their disks may be unmounted: {shown}");
+    cluster.jackdaw(&["topic", "elect", "--unclean", "--yes"]);
     (0..3).for_each(|index| cluster.wait_isr("orders", index, &[1, 2, 3]));
     // The new voters are a majority without the survivor.
     cluster.kill(1);

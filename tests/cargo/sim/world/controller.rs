@@ -81,6 +81,8 @@ impl World {
         match registration::register(self.catalog.image(), CLUSTER, presence, &wish, DEFAULTS) {
             Ok(granted) => {
                 let removals = suspects::removals(self.catalog.image(), &wish, reported, DEFAULTS);
+                // Without lost logs they only note missing disks, and would change the histories of the kept seeds.
+                let removals = if self.loses_logs { removals } else { Vec::new() };
                 removals.into_iter().chain(granted.records).try_for_each(|record| self.commit(record))?;
                 self.liveness.heard(self.now, wish.broker, granted.epoch, Some(wish.incarnation.as_u128() as u64));
                 Ok(())

@@ -7,7 +7,9 @@ use serde::{Serialize, Serializer};
 use super::report::{LogEnd, ReplicaState};
 use super::{OverrideError, Settings};
 use crate::controller::leaders::ElectError;
+use crate::metadata::election::is_enough;
 use crate::metadata::image::PartitionImage;
+use crate::metadata::record::ElectionDefaults;
 
 /// When a partition without an active eligible replica gets a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -97,12 +99,13 @@ impl Choice {
     pub(super) fn new(
         partition: &PartitionImage,
         replicas: Vec<Replica>,
-        allows_unclean: bool,
+        rules: ElectionDefaults,
         settings: &Settings,
     ) -> Choice {
+        let allows_unclean = rules.unclean;
         let policy = Policy::of(partition, allows_unclean);
         let best = best(&replicas, partition.last_known_elr());
-        let awaited: Vec<i32> = replicas.iter().filter(|it| policy.awaits(it.state)).map(|it| it.broker).collect();
+        let awaited = awaited(policy, partition, &replicas, rules.min_insync_replicas);
         let wait = best.and_then(|best| match policy {
             Policy::Operator => None,
             _ if matches!(best.state, ReplicaState::Corrupt(_)) => None,
@@ -146,6 +149,19 @@ impl Choice {
             Policy::Unclean | Policy::Operator => false,
         }
     }
+}
+
+/// The replicas that may yet turn out to have the best log.
+fn awaited(policy: Policy, partition: &PartitionImage, replicas: &[Replica], min_isr: i32) -> Vec<i32> {
+    // A recreated log leaves the last known ELR, and is reported as an empty one after its broker's next restart.
+    let may_be_unmounted = |it: &Replica| {
+        it.state == ReplicaState::Recreated || (is_empty(it.state) && !partition.last_known_elr().contains(&it.broker))
+    };
+    // Fewer of them cannot have acknowledged a record by themselves.
+    let unmounted = replicas.iter().filter(|it| may_be_unmounted(it)).count();
+    let awaits_disks = policy == Policy::Recovery && is_enough(unmounted, min_isr, replicas.len());
+    let is_awaited = |it: &&Replica| policy.awaits(it.state) || (awaits_disks && may_be_unmounted(it));
+    replicas.iter().filter(is_awaited).map(|it| it.broker).collect()
 }
 
 fn is_empty(state: ReplicaState) -> bool {

@@ -118,12 +118,14 @@ fn the_latest_epoch_and_then_the_largest_end_offset_leads() {
         ([EMPTY, EMPTY, Recreated], 1),
     ] {
         let mut scene = Scene::recovered(&[1, 2, 3]);
+        scene.cluster.configure("t", "min.insync.replicas", "2");
         for (broker, state) in (1..).zip(logs) {
             assert_eq!(scene.leader_at(0), None);
             scene.start(broker, state);
         }
         assert_eq!(scene.leader_at(0), Some(leader), "[DATA_LOSS] {logs:?}");
         assert!(!scene.partition().is_recovering(), "it is not counted as an unclean election");
+        assert!(scene.partition().last_known_elr().is_empty());
     }
 }
 
@@ -327,4 +329,20 @@ fn an_operator_gets_the_best_active_replica_or_the_named_one() {
     assert_eq!((scene.elect_now(None), scene.elect_now(Some(2))), (Ok(3), Ok(2)));
     assert_eq!(scene.elect_now(Some(1)), Err(OverrideError::CannotLead(1, ReplicaState::Absent)));
     assert_eq!(scene.elect_now(Some(7)), Err(OverrideError::NotAReplica(7)));
+}
+
+#[test]
+fn after_a_recovery_empty_disks_are_awaited_if_they_could_have_acknowledged_alone() {
+    let mut scene = Scene::recovered(&[1, 2, 3]);
+    scene.cluster.configure("t", "min.insync.replicas", "2");
+    [(1, log(0, 5)), (2, Recreated), (3, Recreated)].into_iter().for_each(|(broker, state)| scene.start(broker, state));
+    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+    scene.commit(&registered(2, registration(2, 50)));
+    scene.report(2, EMPTY);
+    assert_eq!(scene.leader_at(1), None, "[DATA_LOSS] after another restart");
+    let late = scene.elections.due(scene.cluster.image(), SETTINGS.recovery_wait, &SETTINGS);
+    assert_eq!((late[0].leader, late[0].is_unclean), (1, true));
+    scene.commit(&registered(3, registration(3, 51)));
+    scene.report(3, log(1, 100));
+    assert_eq!((scene.leader_at(2), scene.partition().is_recovering()), (Some(3), false));
 }

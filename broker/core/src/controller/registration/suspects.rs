@@ -2,13 +2,17 @@
 //!
 //! A broker reports the replicas whose logs it found missing or incomplete. After an unclean shutdown, the replicas of topics
 //! with `write.caching=true` are suspect too, and so are all replicas on an older copy of the broker's disks. Internal to Jackdaw.
+//!
+//! A disk that a broker returns without may only need to be mounted, so no comparison of logs elects without it. The last known
+//! ELR records this. While a replica is eligible, it lists the brokers that returned without a disk, and no suspect replica.
+//! Once none is eligible, it lists all the others, and the best log is elected automatically only if that is every replica.
 
 use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
 use crate::metadata::brokers::is_cached;
-use crate::metadata::election::{Election, Goal, least, rules, settle};
+use crate::metadata::election::{Election, Goal, is_enough, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 
@@ -16,6 +20,8 @@ use super::Application;
 
 /// The most replicas that one registration reports. A broker with more repeats its registration.
 pub const REPORTED_AT_ONCE: usize = 10_000;
+/// The most records of each kind that only maintain the last known ELR, so that a registration fits into one command.
+const LISTINGS_MAX: usize = 10_000;
 /// The generation from which brokers report their logs for a comparison.
 const COMPARES_SINCE: u16 = 5;
 
@@ -24,8 +30,8 @@ pub fn is_counted_on(partition: &PartitionImage, broker: i32) -> bool {
     partition.replicas.len() > 1 && (partition.isr.contains(&broker) || partition.elr().contains(&broker))
 }
 
-/// The records that remove the suspect replicas of a registering broker from the ISR and the ELR. They precede the records of
-/// its registration, and every release can apply them.
+/// The records that remove the suspect replicas of a registering broker from the ISR and the ELR, and note its missing disks.
+/// They precede the records of its registration, and every release can apply them.
 pub fn removals(
     image: &Image,
     application: &Application,
@@ -34,11 +40,14 @@ pub fn removals(
 ) -> Vec<Record> {
     let broker = application.broker;
     let Some(known) = image.brokers.get(&broker).map(|known| &known.registration) else { return Vec::new() };
+    let defaults = least(image, defaults).with_min_isr(application.extras.min_insync_replicas);
     // With none of its former disks, the registration itself removes every replica. The operator may still have those disks,
     // so no election follows by itself.
     let is_former = |dir: &Uuid| known.dirs.contains(&dir.to_string());
-    if !known.dirs.is_empty() && !application.dirs.iter().any(is_former) {
-        return Vec::new();
+    let kept_disks = application.dirs.iter().filter(|dir| is_former(dir)).count();
+    let lacks_disk = kept_disks < known.dirs.len();
+    if lacks_disk && kept_disks == 0 {
+        return missing_disk_records(image, broker, defaults, |_, _| true);
     }
     let mut suspects: BTreeSet<(Uuid, i32)> = reported.iter().take(REPORTED_AT_ONCE).copied().collect();
     let is_restart = known.incarnation != application.incarnation;
@@ -60,17 +69,74 @@ pub fn removals(
             partition.isr.iter().chain(partition.elr()).eq([&broker])
                 && partition.replicas.iter().filter_map(reads).all(|reads| reads >= COMPARES_SINCE)
         };
+        // It would add a member of the ELR to the last known ELR, like one without its disk.
+        let would_be_listed =
+            |partition: &PartitionImage| partition.elr().contains(&broker) && has_other_eligible(partition, broker);
+        let mut listed = Vec::new();
         for topic in image.topics().filter(|topic| is_cached(image, topic, broker, by_its_file)) {
             let last = (0..).zip(&topic.partitions).filter(|(_, partition)| is_suspect(partition));
             suspects.extend(last.map(|(index, _)| (topic.id, index)));
+            let others = (0..).zip(&topic.partitions).filter(|(_, partition)| would_be_listed(partition));
+            listed.extend(others.map(|(index, _)| (topic.id, index)));
         }
+        suspects.extend(listed.into_iter().take(LISTINGS_MAX));
     }
-    let defaults = least(image, defaults).with_min_isr(application.extras.min_insync_replicas);
     let removal = |(id, partition): (Uuid, i32)| {
-        let state = without(image, image.topic_by_id(id)?, usize::try_from(partition).ok()?, broker, defaults)?;
+        let state =
+            without(image, image.topic_by_id(id)?, usize::try_from(partition).ok()?, broker, lacks_disk, defaults)?;
         Some(Record::PartitionChanged { id, partition, state })
     };
-    suspects.into_iter().filter_map(removal).collect()
+    let mut records: Vec<Record> = suspects.iter().copied().filter_map(removal).collect();
+    if lacks_disk {
+        // Without another eligible replica, the broker creates no log in place of a missing one, and that one is awaited.
+        records.extend(missing_disk_records(image, broker, defaults, |id, partition| {
+            has_other_eligible(partition, broker) && !(suspects.contains(&id) && is_counted_on(partition, broker))
+        }));
+    }
+    records
+}
+
+fn has_other_eligible(partition: &PartitionImage, broker: i32) -> bool {
+    partition.isr.iter().chain(partition.elr()).any(|replica| *replica != broker)
+}
+
+/// Notes the broker's missing disk in the last known ELR of the selected partitions, where its registration does not.
+fn missing_disk_records(
+    image: &Image,
+    broker: i32,
+    defaults: ElectionDefaults,
+    is_selected: impl Fn((Uuid, i32), &PartitionImage) -> bool,
+) -> Vec<Record> {
+    let mut records = Vec::new();
+    for topic in image.topics() {
+        let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
+        for (index, partition) in (0..).zip(&topic.partitions) {
+            if records.len() < LISTINGS_MAX
+                && partition.replicas.contains(&broker)
+                && is_selected((topic.id, index), partition)
+                && let Some(last_known_elr) = with_missing_disk(partition, broker, min_isr)
+            {
+                let partition_epoch = partition.partition_epoch + 1;
+                let state = PartitionState { last_known_elr, partition_epoch, ..partition.state() };
+                records.push(Record::PartitionChanged { id: topic.id, partition: index, state });
+            }
+        }
+    }
+    records
+}
+
+/// The last known ELR after the broker has returned without a disk; none if it needs no record.
+fn with_missing_disk(partition: &PartitionImage, broker: i32, min_isr: i32) -> Option<Vec<i32>> {
+    let listed = partition.last_known_elr();
+    if has_other_eligible(partition, broker) {
+        let others = partition.isr.iter().filter(|replica| **replica != broker).count();
+        let is_noted = listed.contains(&broker) || partition.elr().contains(&broker);
+        (!is_noted && !is_enough(others, min_isr, partition.replicas.len())).then(|| [listed, &[broker]].concat())
+    } else {
+        // After a recovery, the broker reports the log as recreated instead.
+        let others = listed.iter().copied().filter(|replica| *replica != broker);
+        (listed.contains(&broker) && !partition.is_recovering()).then(|| others.collect())
+    }
 }
 
 fn without(
@@ -78,6 +144,7 @@ fn without(
     topic: &TopicImage,
     index: usize,
     broker: i32,
+    lacks_disk: bool,
     defaults: ElectionDefaults,
 ) -> Option<PartitionState> {
     let partition = topic.partitions.get(index).filter(|partition| is_counted_on(partition, broker))?;
@@ -88,7 +155,11 @@ fn without(
     if state.isr.is_empty() && state.elr.is_empty() {
         // Any replica may have the best log. With all of them listed, the controller elects it once all have reported.
         state.last_known_elr = state.replicas.clone();
+        state.last_known_elr.retain(|replica| !partition.last_known_elr().contains(replica));
         state.recovering = false;
+    } else {
+        state.last_known_elr.retain(|replica| *replica != broker);
+        state.last_known_elr.extend(lacks_disk.then_some(broker));
     }
     Some(state)
 }

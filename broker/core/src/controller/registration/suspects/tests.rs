@@ -123,3 +123,52 @@ fn all_replicas_on_an_older_copy_of_the_disk_are_suspect() {
     removals(cluster.image(), &older, &[], DEFAULTS).iter().for_each(|record| cluster.apply(record));
     assert_eq!(cluster.partition("t", 0).elr(), [2], "[DATA_LOSS]");
 }
+
+/// The broker registers with these disks after a crash, and reports its replica of `t` if that is suspect.
+fn restart_with(cluster: &mut Cluster, broker: i32, disks: &[u128], is_suspect: bool) {
+    let dirs: Vec<Uuid> = disks.iter().copied().map(Uuid::from_u128).collect();
+    let (epoch, defaults) = (i64::from(broker), DEFAULTS);
+    let registration = Registration { dirs: dirs.iter().map(Uuid::to_string).collect(), ..registration(broker, epoch) };
+    let reported = is_suspect.then(|| (cluster.image().topic("t").unwrap().id, 0));
+    let mut records =
+        removals(cluster.image(), &Application { dirs, ..application(broker) }, reported.as_slice(), defaults);
+    records.push(Record::BrokerRegistered { broker, registration, unclean: true, defaults });
+    records.push(Record::BrokerUnfenced { broker, epoch, defaults });
+    records.iter().for_each(|record| cluster.apply(record));
+}
+
+#[test]
+fn broker_without_its_disk_prevents_an_automatic_election_in_any_order() {
+    const BOTH: &[u128] = &[1000, 1001];
+    let (suspect, other) = ((1, BOTH, true), (2, BOTH, true));
+    let (unmounted, half_mounted) = ((1, &[2000][..], true), (1, &BOTH[..1], false));
+    let orders = [
+        vec![unmounted, other],
+        vec![other, unmounted],
+        vec![half_mounted, other],
+        vec![suspect, unmounted, other],
+        vec![suspect, other, unmounted],
+    ];
+    for (order, is_fenced) in orders.iter().flat_map(|order| [(order, true), (order, false)]) {
+        let mut cluster = cluster();
+        restart_with(&mut cluster, 1, BOTH, false);
+        cluster.isr("t", 0, &[1, 2]);
+        if is_fenced {
+            fence_all(&mut cluster);
+        }
+        order.iter().for_each(|&(broker, disks, is_suspect)| restart_with(&mut cluster, broker, disks, is_suspect));
+        let partition = cluster.partition("t", 0);
+        assert_eq!(partition.leader, PartitionImage::NO_LEADER);
+        assert_eq!(partition.last_known_elr(), [2, 3], "[DATA_LOSS] {order:?}, fenced: {is_fenced}");
+    }
+}
+
+#[test]
+fn logs_decide_after_several_eligible_replicas_with_write_caching_have_crashed() {
+    let mut cluster = cluster();
+    let configs = [("log.write.caching".to_owned(), "true".to_owned())].into();
+    cluster.apply(&Record::BrokerConfigsChanged { broker: None, configs });
+    fence_all(&mut cluster);
+    (1..=3).for_each(|broker| restart_with(&mut cluster, broker, &[], false));
+    assert_eq!(cluster.partition("t", 0).last_known_elr(), [1, 2, 3]);
+}
