@@ -11,7 +11,7 @@ use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_storage::discard::{Entry, Reason};
 use jackdaw_storage::{Log, StorageError};
 
-use super::found_logs::FoundLogs;
+use super::found_logs::{FoundLogs, is_held_without};
 use super::hosting::Hosting;
 use super::registry::Topic;
 
@@ -85,8 +85,11 @@ impl Hosting {
     pub(super) fn new_log(&self, dir: usize, topic: &Topic, index: i32) -> Result<Arc<Log>, StorageError> {
         let (here, config) = (self.dirs[dir].dir(), topic.config.shared_log());
         let partition = &topic.image.partitions[index as usize];
-        if partition.isr.iter().chain(partition.elr()).any(|replica| *replica != self.node_id) {
+        if is_held_without(self.node_id, partition) {
             self.supersede_strays(&topic.image, index)?;
+        } else if partition.isr.iter().chain(partition.elr()).any(|replica| *replica != self.node_id) {
+            // An ISR with this new replica is that of a new partition, so its other members have no records either.
+            self.check_no_stray(&topic.image, index)?;
         } else if let Some((_, path)) = self.latest_stray(&topic.image, index, dir..dir + 1)? {
             let stray = (path, topic.name().clone(), index);
             if let Some(log) = here.take_back(std::slice::from_ref(&stray), &config)?.pop() {

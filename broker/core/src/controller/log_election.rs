@@ -7,7 +7,9 @@
 //! - `report`: what a broker reports. `leaderless`: the partitions that have no leader.
 //! - `choice`: which log is the best, and which replicas are awaited.
 //! - `deferral`: keeps other records from electing a replica without this comparison.
+//! - `added`: partitions that are added after a recovery start with this comparison.
 
+mod added;
 mod choice;
 mod deferral;
 mod leaderless;

@@ -166,6 +166,16 @@ fn replica_that_is_reassigned_back_takes_its_stray_only_if_no_replica_is_eligibl
 }
 
 #[test]
+fn stray_is_not_superseded_by_the_isr_of_a_new_partition() {
+    let node = Node::start(|_| {}, changed(&[2], &[2], 1));
+    node.commit(&[changed(&[1, 2], &[1, 2], 2)]);
+    assert_eq!(node.log_end(), None, "[DATA_LOSS]");
+    node.commit(&[changed(&[1, 2], &[1], 3)]);
+    node.topics.make_missing_logs();
+    assert_eq!(node.log_end(), Some(1), "[DATA_LOSS]");
+}
+
+#[test]
 fn stray_replaces_an_empty_log_that_an_earlier_release_created_beside_it() {
     let create_empty = |root: &Path| {
         make_stray(root);

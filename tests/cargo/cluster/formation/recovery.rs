@@ -262,3 +262,33 @@ fn a_whole_cluster_is_restored_from_a_backup() {
     let group = cluster.wait_for("the group", |cluster| cluster.try_jackdaw(&["group", "describe", "billing"]).ok());
     assert!(group.lines().any(|line| line.contains("orders") && line.contains(" 7 ")), "{group}");
 }
+
+#[test]
+fn a_partition_that_a_recovery_forgot_has_its_records_when_it_is_added_again() {
+    let (mut cluster, backup) = (ClusterOptions::nodes(1).and_brokers(1).start(), tempfile::tempdir().unwrap());
+    cluster.start_node(2);
+    cluster.create_topic("orders", 1, 2, &[("min.insync.replicas", "1")]);
+    let grow = |cluster: &Cluster, count: &str| {
+        cluster.wait_isr("orders", 0, &[1, 2]);
+        cluster.jackdaw(&["topic", "alter", "orders", "--partitions", count]);
+        cluster.wait_isr("orders", 1, &[1, 2]);
+    };
+    cluster.kill(1);
+    let quorum = cluster.data_dir(1).join("quorum");
+    copy(&quorum, backup.path());
+    cluster.start_node(1);
+    grow(&cluster, "2");
+    cluster.produce("orders", 1, &numbered(0, 5));
+    cluster.kill(2);
+    cluster.wait_isr("orders", 1, &[1]);
+    cluster.produce("orders", 1, &numbered(5, 45));
+    cluster.kill(1);
+
+    std::fs::remove_dir_all(&quorum).unwrap();
+    copy(backup.path(), &quorum);
+    recover(&cluster, 1, "--yes").unwrap();
+    (1..=2).for_each(|id| cluster.start_node(id));
+    grow(&cluster, "3");
+    assert_eq!(texts(&cluster.read_all("orders", 1)), expected(50), "[DATA_LOSS]");
+    assert_eq!(cluster.produce("orders", 2, &numbered(0, 1)), 0);
+}

@@ -21,6 +21,8 @@ pub enum Policy {
     Unclean,
     /// Every eligible replica may have lost records in a crash: when all replicas have reported.
     AllReplicas,
+    /// Added after a recovery: when the active replicas have reported empty logs, and otherwise when all have reported.
+    Added,
     /// When an eligible replica returns, or an operator requests it.
     Operator,
 }
@@ -64,6 +66,8 @@ impl Policy {
         let is_known = |replica| partition.last_known_elr().contains(replica) || partition.adding().contains(replica);
         if awaits_recovery(partition) {
             Policy::Recovery
+        } else if has_no_eligible(partition) && partition.partition_epoch == 0 {
+            Policy::Added
         } else if allows_unclean {
             Policy::Unclean
         } else if has_no_eligible(partition) && partition.replicas.iter().all(is_known) {
@@ -117,7 +121,7 @@ impl Choice {
             // Its log cannot be compared with one that is reported later.
             Policy::Unclean if best.state == ReplicaState::EarlierRelease => Some(Duration::ZERO),
             Policy::Unclean => Some(settings.unclean_wait),
-            Policy::AllReplicas => None,
+            Policy::AllReplicas | Policy::Added => None,
         });
         Choice { policy, best: best.map(|best| best.broker), replicas, awaited, wait }
     }
@@ -144,7 +148,7 @@ impl Choice {
     pub(super) fn loses_nothing(&self, leader: i32) -> bool {
         let is_complete = self.awaited.is_empty() && self.wait.is_some() && self.best == Some(leader);
         match self.policy {
-            Policy::Recovery => is_complete,
+            Policy::Recovery | Policy::Added => is_complete,
             Policy::AllReplicas => is_complete && self.replicas.iter().all(|it| is_empty(it.state)),
             Policy::Unclean | Policy::Operator => false,
         }
@@ -153,6 +157,9 @@ impl Choice {
 
 /// The replicas that may yet turn out to have the best log.
 fn awaited(policy: Policy, partition: &PartitionImage, replicas: &[Replica], min_isr: i32) -> Vec<i32> {
+    if policy == Policy::Added && replicas.iter().all(|it| is_empty(it.state) || it.state == ReplicaState::Absent) {
+        return Vec::new();
+    }
     // A recreated log leaves the last known ELR, and is reported as an empty one after its broker's next restart.
     let may_be_unmounted = |it: &Replica| {
         it.state == ReplicaState::Recreated || (is_empty(it.state) && !partition.last_known_elr().contains(&it.broker))

@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use super::added::initial_states;
 use super::choice::awaits_recovery;
 use super::locate;
 use crate::metadata::catalog::Catalog;
@@ -15,7 +16,7 @@ use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 
 const UNCLEAN: &str = "unclean.leader.election.enable";
 
-/// The most bytes that are added to a command, for each of the two purposes. The quorum accepts 10 MiB, and fencing must
+/// The most bytes that are added to a command, for each purpose. The quorum accepts 10 MiB, and fencing must
 /// not fail because of its size.
 const ADDED_BYTES_MAX: usize = 4 << 20;
 
@@ -27,6 +28,10 @@ pub fn defer_unclean_elections<'a>(catalog: &Catalog, records: &'a [Record]) -> 
         if let Some(corrected) = corrected(image, &records[at]) {
             records.to_mut()[at] = corrected;
         }
+    }
+    let added: Vec<Record> = records.iter().flat_map(|it| initial_states(image, it)).take_while(size_limit()).collect();
+    if !added.is_empty() {
+        records.to_mut().extend(added);
     }
     let Some(defaults) = records.iter().filter_map(defaults_of).max_by_key(|it| it.unclean) else { return records };
     let is_concerned = |topic: &TopicImage| {

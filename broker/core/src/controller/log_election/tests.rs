@@ -346,3 +346,21 @@ fn after_a_recovery_empty_disks_are_awaited_if_they_could_have_acknowledged_alon
     scene.report(3, log(1, 100));
     assert_eq!((scene.leader_at(2), scene.partition().is_recovering()), (Some(3), false));
 }
+
+#[test]
+fn a_partition_added_after_a_recovery_awaits_an_absent_replica_only_if_it_has_records() {
+    for (found, expected) in [(EMPTY, vec![(1, false)]), (log(3, 50), vec![])] {
+        let mut scene = Scene::recovered(&[1, 2, 3]);
+        (1..=2).for_each(|broker| scene.start(broker, log(0, 1)));
+        let (id, leader_epoch) = (scene.id().0, scene.partition().leader_epoch);
+        scene.commit(&[Record::PartitionsAdded { id, assignments: vec![vec![1, 2, 3], vec![2]] }]);
+        let added = [1, 2].map(|index| scene.cluster.partition("t", index)).map(|it| (it.leader, it.leader_epoch));
+        assert_eq!(added, [(PartitionImage::NO_LEADER, leader_epoch), (2, leader_epoch)], "[DATA_LOSS]");
+        for (broker, state) in [(1, EMPTY), (2, found)] {
+            let report = Report { partition: (id, 1), leader_epoch, state };
+            scene.elections.report(scene.cluster.image(), broker, broker.into(), &[report]).unwrap();
+        }
+        let due = scene.elections.due(scene.cluster.image(), Duration::ZERO, &SETTINGS);
+        assert_eq!(due.iter().map(|it| (it.leader, it.is_unclean)).collect::<Vec<_>>(), expected);
+    }
+}
