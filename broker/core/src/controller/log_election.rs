@@ -8,10 +8,12 @@
 //! - `choice`: which log is the best, and which replicas are awaited.
 //! - `deferral`: keeps other records from electing a replica without this comparison.
 //! - `added`: partitions that are added after a recovery start with this comparison.
+//! - `deposal`: removes a leader whose log is offline, for an operator's election.
 
 mod added;
 mod choice;
 mod deferral;
+mod deposal;
 mod leaderless;
 mod report;
 
@@ -22,6 +24,7 @@ use serde::Serialize;
 
 pub use choice::{Policy, Replica, awaits_recovery};
 pub use deferral::defer_unclean_elections;
+pub use deposal::{depose, reinstate};
 pub use leaderless::{Leaderless, PartitionId};
 pub use report::{LogEnd, ReplicaState, Report, decode_reports, encode_reports};
 
@@ -124,6 +127,9 @@ pub enum OverrideError {
     /// The named replica cannot serve the partition.
     #[error("Replica {0} cannot lead: {1}.")]
     CannotLead(i32, ReplicaState),
+    /// A change of the brokers elected the deposed leader again.
+    #[error("Broker {0}, whose log was offline, became the leader again during the election. Retry.")]
+    Reinstated(i32),
 }
 
 /// What the controller has learned about a partition in its current leader epoch.

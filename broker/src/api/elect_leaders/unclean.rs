@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::leaders::{ElectError, Wanted, elect};
-use jackdaw_broker_core::controller::log_election::{OverrideError, Settings};
+use jackdaw_broker_core::controller::leaders::ElectError;
+use jackdaw_broker_core::controller::log_election::{OverrideError, Settings, depose, reinstate};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_protocol::messages::StrBytes;
 
@@ -29,45 +29,54 @@ pub(super) fn run(
     let needed: Vec<Name> = results.iter().filter(|(_, result)| result.is_ok()).map(|(name, _)| name.clone()).collect();
     wait_for_reports(broker, &needed, named, &settings);
     let elected = broker.topics.change(|catalog| {
-        let (mut elections, mut elected) = (log_elections::lock(broker), Vec::new());
+        let (image, mut elections) = (catalog.image(), log_elections::lock(broker));
+        let (mut records, mut elected) = (Vec::new(), Vec::new());
         for name in needed {
-            match elections.elect_now(catalog.image(), (&name.0, name.1), named, &settings) {
-                Ok(election) => elected.push(election),
-                // It got a leader while this request waited.
-                Err(OverrideError::Elect(ElectError::NotNeeded))
-                    if named.is_none() || partition(catalog.image(), &name).map(|it| it.leader) == named => {}
-                Err(error) => drop(results.insert(name, Err(error))),
+            let leader = partition(image, &name).map_or(PartitionImage::NO_LEADER, |it| it.leader);
+            let error = match elections.elect_now(image, (&name.0, name.1), named, &settings) {
+                Ok(election) => {
+                    records.push(election.record.clone());
+                    elected.push(election);
+                    continue;
+                }
+                // It got a leader while this request waited, which may be the deposed one.
+                Err(OverrideError::Elect(ElectError::NotNeeded)) if results[&name] == Ok(leader) => {
+                    OverrideError::Reinstated(leader)
+                }
+                Err(OverrideError::Elect(ElectError::NotNeeded)) if named.is_none_or(|named| named == leader) => {
+                    continue;
+                }
+                Err(error) => error,
+            };
+            if results[&name] != Ok(PartitionImage::NO_LEADER) {
+                records.extend(reinstate(image, (&name.0, name.1), settings.defaults));
             }
+            results.insert(name, Err(error));
         }
-        (elected.iter().map(|it| it.record.clone()).collect(), elected)
+        (records, elected)
     })?;
     elected.iter().for_each(log_elected);
-    Ok(results)
+    Ok(results.into_iter().map(|(name, result)| (name, result.map(drop))).collect())
 }
 
-/// Removes the leaders whose logs are offline. The result is `Ok` for these partitions, and for those without a leader.
+/// Removes the leaders whose logs are offline. The result is the former leader for these partitions, and `NO_LEADER` for those
+/// that had none.
 fn depose_offline_leaders(
     broker: &Broker,
     partitions: &BTreeSet<Name>,
     named: Option<i32>,
     settings: &Settings,
-) -> Result<BTreeMap<Name, Result<(), OverrideError>>, ChangeError> {
+) -> Result<BTreeMap<Name, Result<i32, OverrideError>>, ChangeError> {
     broker.topics.change(|catalog| {
         let (image, offline, mut records) = (catalog.image(), broker.members.offline(), Vec::new());
-        let mut depose = |name: &Name| -> Result<(), OverrideError> {
-            let before = partition(image, name);
-            if before.is_some_and(|it| it.leader == PartitionImage::NO_LEADER) {
-                return Ok(());
+        let mut depose_leader = |name: &Name| -> Result<i32, OverrideError> {
+            let leader = partition(image, name).map_or(PartitionImage::NO_LEADER, |it| it.leader);
+            if leader != PartitionImage::NO_LEADER {
+                records.push(depose(image, &offline, (&name.0, name.1), named, settings.defaults)?);
             }
-            // The metadata store commits this record without its unclean successor.
-            let record = elect(image, &offline, &name.0, name.1, Wanted::Unclean, settings.defaults)?;
-            if let Some(named) = named.filter(|named| before.is_some_and(|it| !it.replicas.contains(named))) {
-                return Err(OverrideError::NotAReplica(named));
-            }
-            records.push(record);
-            Ok(())
+            Ok(leader)
         };
-        let results = partitions.iter().map(|name| (name.clone(), depose(name))).collect();
+        let results = partitions.iter().map(|name| (name.clone(), depose_leader(name))).collect();
         (records, results)
     })
 }

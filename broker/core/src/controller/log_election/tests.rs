@@ -364,3 +364,19 @@ fn a_partition_added_after_a_recovery_awaits_an_absent_replica_only_if_it_has_re
         assert_eq!(due.iter().map(|it| (it.leader, it.is_unclean)).collect::<Vec<_>>(), expected);
     }
 }
+
+#[test]
+fn an_election_that_fails_leaves_the_partition_to_its_offline_leader() {
+    let (mut scene, mut offline) = (Scene::with_isr(&[1]), disks::Offline::default());
+    scene.cluster.fence(3);
+    offline.said(1, 1, &[scene.id()]);
+    let deposal = |named| depose(scene.cluster.image(), &offline, ("t", 0), Some(named), DEFAULTS);
+    assert_eq!(deposal(3), Err(OverrideError::CannotLead(3, ReplicaState::Absent)));
+    assert_eq!(deposal(1), Err(OverrideError::CannotLead(1, Offline)));
+    assert_eq!(deposal(7), Err(OverrideError::NotAReplica(7)));
+    let deposed = deposal(2).unwrap();
+    scene.commit(&[deposed]);
+    assert_eq!(scene.elect_now(Some(2)), Err(OverrideError::NotReported(2)));
+    scene.commit(&[reinstate(scene.cluster.image(), ("t", 0), DEFAULTS).unwrap()]);
+    assert_eq!((scene.partition().leader, scene.partition().is_recovering()), (1, false));
+}
