@@ -17,6 +17,7 @@ mod lost_logs;
 mod mirror;
 mod monitoring;
 mod moves;
+mod offline_leader;
 mod old_versions;
 mod reading;
 mod replication;

@@ -1,5 +1,7 @@
 //! The elections that the active controller has not decided yet, with the logs that the replicas have reported.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use jackdaw_client::{Client, ClientError, human, topic_name};
 use jackdaw_protocol::extensions::ELECTIONS_TAG;
 use jackdaw_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
@@ -18,6 +20,15 @@ pub struct Overview {
     remaining_ms: Option<u64>,
     /// The first partitions, including those that need an operator.
     pub listed: Vec<Status>,
+    #[serde(default)]
+    offline_leaders: BTreeMap<String, BTreeSet<i32>>,
+}
+
+impl Overview {
+    /// Whether the log of the partition's leader is offline. The metadata of other brokers does not show that.
+    pub fn has_offline_leader(&self, topic: &str, partition: i32) -> bool {
+        self.offline_leaders.get(topic).is_some_and(|partitions| partitions.contains(&partition))
+    }
 }
 
 /// The election of one partition.

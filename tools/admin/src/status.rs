@@ -141,9 +141,11 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
     );
     let mut adding = Adding::new();
     match controller {
-        Ok((quorum, found, election_wait)) => {
+        Ok((quorum, found, overview)) => {
             (status.quorum, status.moving, adding) = (quorum, Some(found.len()), found);
-            status.election_wait = election_wait;
+            if let Some(overview) = overview {
+                add_elections(&mut status, &overview);
+            }
         }
         Err(error) => {
             if error.is_retriable() {
@@ -174,10 +176,21 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
     Ok((status, topics))
 }
 
+/// Adds the awaited brokers, and counts a partition whose leader's log is offline as one without a leader.
+fn add_elections(status: &mut Status, overview: &elections::Overview) {
+    status.election_wait = elections::describe_wait(overview);
+    for it in &mut status.troubled {
+        if it.leader >= 0 && overview.has_offline_leader(&it.topic, it.partition) {
+            it.leader = -1;
+            status.without_leader += 1;
+        }
+    }
+}
+
 /// The partitions that are being reassigned, and the replicas that they gain.
 type Adding = BTreeMap<(String, i32), Vec<i32>>;
 
-async fn of_controller(client: &Client) -> Result<(Option<Quorum>, Adding, Option<String>), ClientError> {
+async fn of_controller(client: &Client) -> Result<(Option<Quorum>, Adding, Option<elections::Overview>), ClientError> {
     let quorum = quorum::describe_if_any(client).await?;
     let mut adding = Adding::new();
     let (reassignments, overview) = elections::with_reassignments(client, None).await?;
@@ -187,7 +200,7 @@ async fn of_controller(client: &Client) -> Result<(Option<Quorum>, Adding, Optio
             adding.insert((topic.name.to_string(), partition.partition_index), replicas);
         }
     }
-    Ok((quorum, adding, overview.as_ref().and_then(elections::describe_wait)))
+    Ok((quorum, adding, overview))
 }
 
 /// The part of the status that follows from the metadata.

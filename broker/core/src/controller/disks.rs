@@ -33,6 +33,12 @@ impl Offline {
         self.said(broker, epoch, partitions);
     }
 
+    /// Each broker, as it is registered now, with each partition that it cannot serve.
+    pub(super) fn replicas<'a>(&'a self, image: &'a Image) -> impl Iterator<Item = (i32, (Uuid, i32))> + 'a {
+        let current = self.0.iter().filter(|(broker, epoch, ..)| image.broker_of_epoch(*broker, *epoch).is_some());
+        current.map(|&(broker, _, topic, index)| (broker, (topic, index)))
+    }
+
     /// Whether the broker, as it is registered now, cannot serve this one.
     pub(super) fn contains(&self, image: &Image, broker: i32, topic: Uuid, partition: i32) -> bool {
         let known = image.brokers.get(&broker);

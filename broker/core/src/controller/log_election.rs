@@ -17,7 +17,7 @@ mod deposal;
 mod leaderless;
 mod report;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -94,6 +94,8 @@ pub struct Overview {
     pub remaining_ms: Option<u64>,
     /// The first partitions, including those that need an operator.
     pub listed: Vec<Status>,
+    /// The partitions whose leader's log is offline, by topic. Only that broker's metadata shows them without a leader.
+    pub offline_leaders: BTreeMap<String, BTreeSet<i32>>,
 }
 
 /// A decided election.
@@ -263,6 +265,14 @@ impl LogElections {
             }
             if overview.listed.len() < limit {
                 overview.listed.push(Status { remaining_ms, ..case.status() });
+            }
+        }
+        for (broker, id) in self.offline.replicas(image) {
+            if let Some((topic, partition)) = locate(image, id)
+                && partition.leader == broker
+                && is_wanted(&topic.name, id.1)
+            {
+                overview.offline_leaders.entry(topic.name.to_string()).or_default().insert(id.1);
             }
         }
         overview

@@ -122,15 +122,16 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
     let topics = client.topics().await?;
     let chosen = choose(&args.names, &topics)?;
     let named = topics.values().filter(|topic| args.names.is_empty() || chosen.contains(&*topic.name));
-    let due: Vec<(String, i32)> = named
+    let mut due: Vec<(String, i32)> = named
         .flat_map(|topic| topic.partitions.iter().map(move |(index, partition)| (topic, *index, partition)))
         .filter(|(_, index, _)| args.partitions.is_empty() || args.partitions.contains(index))
         .filter(|(_, _, partition)| match args.unclean {
-            true => partition.leader < 0,
+            true => partition.leader < 0 || (partition.replicas.len() > 1 && partition.in_sync == [partition.leader]),
             false => partition.replicas.first() != Some(&partition.leader),
         })
         .map(|(topic, index, _)| (topic.name.clone(), index))
         .collect();
+    let overview = if args.unclean && !due.is_empty() { keep_offline(client, &topics, &mut due).await } else { None };
     if due.is_empty() {
         let why = if args.unclean {
             "every partition has a leader"
@@ -140,13 +141,8 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         return report.say(format!("{why}: there is nothing to elect"));
     }
     let entry = |(topic, index): &(String, i32), result| json!({"topic": topic, "partition": index, "result": result});
-    // Listing the logs needs another permission than electing, so the election does not depend on it.
-    let overview = match args.unclean {
-        true => elections::with_reassignments(client, Some(&due)).await.ok().and_then(|(_, overview)| overview),
-        false => None,
-    };
     if let Some(overview) = &overview {
-        show_logs(overview, due.len(), args.replica, report)?;
+        show_logs(overview, &due, args.replica, report)?;
     }
     if args.dry_run {
         let listed = overview.iter().flat_map(|overview| &overview.listed);
@@ -175,8 +171,23 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
     report.say(format!("elected leaders of {} of {} partitions", changed.len(), due.len()))
 }
 
-/// Shows the log of each replica, and which of them an unclean election of `count` partitions would choose.
-fn show_logs(overview: &Overview, count: usize, named: Option<i32>, report: &Report) -> Result<(), CliError> {
+/// Keeps the partitions that have no leader, or one whose log the controller knows to be offline. Returns their elections.
+async fn keep_offline(
+    client: &Client,
+    topics: &BTreeMap<String, Topic>,
+    partitions: &mut Vec<(String, i32)>,
+) -> Option<Overview> {
+    // Listing needs another permission than electing. Without the list, the election itself skips those that need none.
+    let (_, overview) = elections::with_reassignments(client, Some(partitions)).await.ok()?;
+    partitions.retain(|(topic, index)| {
+        topics[topic].partitions[index].leader < 0
+            || overview.as_ref().is_some_and(|it| it.has_offline_leader(topic, *index))
+    });
+    overview
+}
+
+/// Shows the log of each replica, and which of them an unclean election of the `due` partitions would choose.
+fn show_logs(overview: &Overview, due: &[(String, i32)], named: Option<i32>, report: &Report) -> Result<(), CliError> {
     let mut rows = Vec::new();
     for Status { topic, partition, replicas, best, .. } in overview.listed.iter().take(LISTED) {
         for replica in replicas {
@@ -185,9 +196,15 @@ fn show_logs(overview: &Overview, count: usize, named: Option<i32>, report: &Rep
             rows.push(row.map(str::to_owned).to_vec());
         }
     }
-    report.table(&["TOPIC", "PARTITION", "REPLICA", "ELECT", "LOG"], &rows)?;
-    if count > LISTED {
-        report.say(format!("and {} more partitions", count - LISTED))?;
+    if !rows.is_empty() {
+        report.table(&["TOPIC", "PARTITION", "REPLICA", "ELECT", "LOG"], &rows)?;
+    }
+    let offline = due.iter().filter(|(topic, index)| overview.has_offline_leader(topic, *index));
+    for (topic, index) in offline.take(LISTED.saturating_sub(overview.listed.len())) {
+        report.say(format!("{topic}[{index}]: the leader's log is offline; the election compares the other logs"))?;
+    }
+    if due.len() > LISTED {
+        report.say(format!("and {} more partitions", due.len() - LISTED))?;
     }
     elections::describe_wait(overview).map_or(Ok(()), |wait| {
         report.say(format!("warning: {wait}. Electing now loses the records that only those brokers have."))
