@@ -153,8 +153,8 @@ pub(crate) struct Disk {
     /// One sync of the file system may stand for those of many files.
     syncs_together: bool,
     syncs: SyncQueue,
-    /// Changes and syncs of one file.
-    pub(crate) operations: InFlight,
+    /// Reads, changes and syncs of one file.
+    pub(crate) operations: Arc<InFlight>,
     /// Those of a whole directory or file system.
     pub(crate) bulk_operations: InFlight,
     /// Cleared when the file system turns out not to know `fallocate`.
@@ -187,7 +187,7 @@ impl Disk {
             root: root.to_path_buf(),
             syncs_together: system.sync_all_tells(&root_file),
             syncs: SyncQueue::default(),
-            operations: InFlight::default(),
+            operations: Arc::default(),
             bulk_operations: InFlight::default(),
             root_file,
             system,
@@ -286,16 +286,18 @@ impl Disk {
     pub(crate) fn open_data(&self, path: &Path, new: bool) -> Result<DataFile, StorageError> {
         let mode = if new { OpenMode::New } else { OpenMode::Existing };
         let file = self.change(Operation::Create, path, || self.system.open(path, mode))?;
-        Ok(DataFile::new(file, path, Arc::clone(&self.system)))
+        Ok(DataFile::new(file, path, Arc::clone(&self.system), Arc::clone(&self.operations)))
     }
 
     pub(crate) fn open_read(&self, path: &Path) -> Result<DataFile, StorageError> {
+        let _running = self.operations.begin();
         let file = fs::File::open(path).map_err(|e| StorageError::io("open", path, e))?;
-        Ok(DataFile::new(file, path, Arc::clone(&self.system)))
+        Ok(DataFile::new(file, path, Arc::clone(&self.system), Arc::clone(&self.operations)))
     }
 
     /// The whole of a small file; `None` if there is no such file.
     pub(crate) fn read_file(&self, path: &Path) -> Result<Option<Vec<u8>>, StorageError> {
+        let _running = self.operations.begin();
         match self.system.read_file(path) {
             Ok(bytes) => Ok(Some(bytes)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -302,6 +302,7 @@ impl Segment {
         if self.disk.failure().is_some() {
             return self.read_unmapped(offset, max_bytes, at_least_one, upper_bound);
         }
+        let _running = self.disk.operations.begin(); // a page fault may wait for the disk
         let found = self.read_mapped(offset, max_bytes, at_least_one, upper_bound);
         // The zeros of a failed map are neither corruption nor the end of the segment.
         self.disk.check_maps()?;

@@ -141,3 +141,35 @@ fn an_offline_directory_returns_the_same_batches_without_its_maps() {
     assert_eq!(log.read(0, 1 << 20, true, 100).unwrap().bytes.len(), 3 * online[1].1.len());
     assert!(log.read(20, 1000, true, 100).is_err());
 }
+
+/// Holds the first `pread` after it was armed between two waits at its barrier.
+struct HangingRead {
+    is_armed: AtomicBool,
+    barrier: std::sync::Barrier,
+}
+
+impl jackdaw_storage::FileSystem for HangingRead {
+    fn read_at(&self, file: &std::fs::File, _: &Path, buffer: &mut [u8], position: u64) -> std::io::Result<usize> {
+        if self.is_armed.swap(false, Ordering::SeqCst) {
+            self.barrier.wait();
+            self.barrier.wait();
+        }
+        std::os::unix::fs::FileExt::read_at(file, buffer, position)
+    }
+}
+
+#[test]
+fn read_that_hangs_counts_as_an_operation_in_flight() {
+    let (temp, config) = (fast_temp(), LogConfig::default());
+    let disk = Arc::new(HangingRead { is_armed: AtomicBool::new(false), barrier: std::sync::Barrier::new(2) });
+    let dir = crate::support::open_with(temp.path(), &config, |options| options.faults = Some(disk.clone()));
+    let log = create(&dir, &config);
+    append(&log, &batch(&["record"])).unwrap();
+    disk.is_armed.store(true, Ordering::SeqCst);
+    let reader = std::thread::spawn(move || log.first_record_from(0).unwrap());
+    disk.barrier.wait();
+    let polls = [dir.poll_operations(), dir.poll_operations()];
+    disk.barrier.wait();
+    reader.join().unwrap();
+    assert_eq!((polls, dir.poll_operations()), ([true, false], true));
+}

@@ -3,7 +3,7 @@
 use super::LogDir;
 
 impl LogDir {
-    /// Internal to Jackdaw. Whether every write, sync, creation, rename and removal of one file has ended that began before
+    /// Internal to Jackdaw. Whether every read, write, sync, creation, rename and removal of one file has ended that began before
     /// the last call that returned true. Never blocks. For one caller at a time.
     #[doc(hidden)]
     pub fn poll_operations(&self) -> bool {

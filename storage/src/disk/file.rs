@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use rustix::io::Errno;
 
-use super::{Disk, FileSystem, Operation};
+use super::{Disk, FileSystem, InFlight, Operation};
 use crate::error::StorageError;
 
 /// An open file and its name. Closed when dropped.
@@ -17,11 +17,13 @@ pub(crate) struct DataFile {
     file: File,
     path: Arc<Path>,
     system: Arc<dyn FileSystem>,
+    /// Those of its directory, among which its reads count.
+    operations: Arc<InFlight>,
 }
 
 impl DataFile {
-    pub(super) fn new(file: File, path: &Path, system: Arc<dyn FileSystem>) -> DataFile {
-        DataFile { file, path: Arc::from(path), system }
+    pub(super) fn new(file: File, path: &Path, system: Arc<dyn FileSystem>, operations: Arc<InFlight>) -> DataFile {
+        DataFile { file, path: Arc::from(path), system, operations }
     }
 
     pub(crate) fn path(&self) -> &Arc<Path> {
@@ -69,6 +71,7 @@ impl DataFile {
 
     /// Fills as much of `buffer` as the file has bytes at `position`; returns how much.
     pub(crate) fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize, StorageError> {
+        let _running = self.operations.begin();
         let mut filled = 0;
         while filled < buffer.len() {
             match self.system.read_at(&self.file, &self.path, &mut buffer[filled..], position + filled as u64) {

@@ -13,11 +13,11 @@ pub(crate) struct InFlight {
 }
 
 /// One operation, until it is dropped.
-pub(super) struct Running<'a>(&'a AtomicU32);
+pub(crate) struct Running<'a>(&'a AtomicU32);
 
 impl InFlight {
     #[inline]
-    pub(super) fn begin(&self) -> Running<'_> {
+    pub(crate) fn begin(&self) -> Running<'_> {
         let slot = &self.slots[self.current.load(Ordering::Relaxed) & 1];
         slot.fetch_add(1, Ordering::Relaxed);
         Running(slot)

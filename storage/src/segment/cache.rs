@@ -89,6 +89,7 @@ impl Segment {
     /// Reads in all pages that [`Segment::is_cold`] checks. Blocks for the disk. A read error takes the directory offline.
     pub(crate) fn populate(&self, offset: i64, max_bytes: usize) {
         let Some(_active) = self.begin_read() else { return };
+        let _running = self.disk.operations.begin();
         let Ok(mapped) = self.map() else { return };
         if let MappedIndex::File(index) = &mapped.index
             && !mapped.usage.is_index_cached.load(Ordering::Relaxed)

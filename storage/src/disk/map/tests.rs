@@ -7,7 +7,7 @@ fn pages_are_read_in_where_the_kernel_cannot_populate_a_map() {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(&vec![7; 8 << 20]).unwrap();
     file.as_file().sync_all().unwrap();
-    let data = DataFile::new(file.reopen().unwrap(), file.path(), Arc::new(crate::disk::System));
+    let data = DataFile::new(file.reopen().unwrap(), file.path(), Arc::new(crate::disk::System), Arc::default());
     let map = Map::new(&data, 8 << 20, Weak::new()).unwrap();
     data.forget_pages(0, 8 << 20);
     map.populate_by(5000, 6 << 20, |_, _, _| Err(io::ErrorKind::InvalidInput.into()));
@@ -21,7 +21,12 @@ fn a_fault_in_a_foreign_map_ends_the_process() {
     if std::env::var_os(CHILD).is_some() {
         let limit = rustix::process::Rlimit { current: Some(0), maximum: Some(0) };
         rustix::process::setrlimit(rustix::process::Resource::Core, limit).unwrap();
-        let data = DataFile::new(tempfile::tempfile().unwrap(), "empty".as_ref(), Arc::new(crate::disk::System));
+        let data = DataFile::new(
+            tempfile::tempfile().unwrap(),
+            "empty".as_ref(),
+            Arc::new(crate::disk::System),
+            Arc::default(),
+        );
         let Inner { _listed: listed, mmap } = Arc::into_inner(Map::new(&data, PAGE, Weak::new()).unwrap().0).unwrap();
         drop(listed);
         return touch_pages(&mmap);

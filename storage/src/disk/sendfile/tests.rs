@@ -14,7 +14,7 @@ fn mapped() -> (NamedTempFile, Bytes) {
     let mut file = NamedTempFile::new().unwrap();
     let bytes: Vec<u8> = (0..LEN / 4).flat_map(|i| (i as u32).to_be_bytes()).collect();
     file.write_all(&bytes).unwrap();
-    let data = DataFile::new(file.reopen().unwrap(), file.path(), Arc::new(System));
+    let data = DataFile::new(file.reopen().unwrap(), file.path(), Arc::new(System), Arc::default());
     let map = Map::new(&data, LEN, Weak::new()).unwrap().to_bytes();
     (file, map)
 }
