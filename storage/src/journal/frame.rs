@@ -124,6 +124,17 @@ pub(super) fn salt_distance(mut bytes: &[u8], salt: u64) -> Option<u32> {
     Some((u64::from_be_bytes(take(&mut bytes)?) ^ salt).count_ones())
 }
 
+/// Whether entries that do not have their checksum were written completely: the frame is within one sector, or a single
+/// flipped bit explains the difference.
+pub(super) fn is_fully_written(entries: &[u8], crc: u32) -> bool {
+    const SECTOR: usize = 512;
+    const POLYNOMIAL: u32 = 0x82f6_3b78;
+    // A CRC is linear, so the effect of a flipped bit depends only on its distance from the end. The first 32 are its own bits.
+    let effects = std::iter::successors(Some(1_u32 << 31), |effect| Some((effect >> 1) ^ ((effect & 1) * POLYNOMIAL)));
+    let difference = crc32c(entries) ^ crc;
+    FRAME_HEAD + entries.len() <= SECTOR || effects.take(32 + 8 * entries.len()).any(|effect| effect == difference)
+}
+
 /// The entries of a frame; `None` if it is not whole.
 pub(super) fn decode_entries(mut bytes: &[u8], crc: u32) -> Option<Vec<(Place<'_>, &[u8])>> {
     (crc32c(bytes) == crc).then_some(())?;

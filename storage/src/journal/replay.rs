@@ -68,7 +68,7 @@ pub(crate) fn replay(disk: &Disk, lost: Lost<'_>, is_wanted: &dyn Fn(Place<'_>) 
         }
     }
     for (at, path, flaw) in files {
-        if flaw.is_some_and(|flaw| flaw.is_corrupt) {
+        if flaw.is_some_and(|flaw| flaw.may_lose_records()) {
             lost(None)?;
         }
         let mark = disk.root().join(JOURNAL_MARKS[at]);

@@ -3,12 +3,14 @@
 //! A crash can tear any frame that was not synced, and several may be in flight, so an intact frame after a bad one proves
 //! nothing yet. But a log gets its next frame only after its previous one was synced, and a sync covers all earlier frames.
 //! So if one log has two frames after the bad one, the bad one had been synced, and its records were acknowledged.
+//! Without that proof the logs are still suspect, unless the bad frame is the last one and may be partly written.
 
 use std::collections::HashSet;
 use std::fmt;
 
 use super::frame::{
-    BLOCK, FORMAT, FRAME_HEAD, Place, decode_entries, decode_frame_head, decode_head, frame_len, salt_distance,
+    BLOCK, FORMAT, FRAME_HEAD, Place, decode_entries, decode_frame_head, decode_head, frame_len, is_fully_written,
+    salt_distance,
 };
 
 /// Random salts differ in about 32 bits. One that differs in at most this many is the same salt, corrupted.
@@ -24,11 +26,20 @@ pub struct JournalFlaw {
     pub is_corrupt: bool,
     /// The number of intact frames after it.
     pub frames_after: u64,
+    /// Whether an unreadable frame is known to have been written completely.
+    pub(super) is_fully_written: bool,
+}
+
+impl JournalFlaw {
+    /// Whether it is more than a torn last frame.
+    pub(super) fn may_lose_records(&self) -> bool {
+        self.is_corrupt || self.is_fully_written || self.frames_after > 0
+    }
 }
 
 impl fmt::Display for JournalFlaw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let JournalFlaw { position, is_corrupt, frames_after } = *self;
+        let JournalFlaw { position, is_corrupt, frames_after, .. } = *self;
         match (position, is_corrupt) {
             (0, _) => f.write_str("the journal header is corrupt, so no frame can be replayed")?,
             (_, true) => write!(f, "a synced journal frame is corrupt ({frames_after} intact frames follow)")?,
@@ -64,7 +75,14 @@ pub(crate) fn scan<E>(
         Some((format, _)) => return Ok(Scanned::OtherFormat(format)),
         // A file grows only after its header was synced, so a crash interrupted the creation of this one.
         None if file_len <= BLOCK as u64 => return Ok(Scanned::Intact),
-        None => return Ok(Scanned::Flawed(JournalFlaw { position: 0, is_corrupt: true, frames_after: 0 })),
+        None => {
+            return Ok(Scanned::Flawed(JournalFlaw {
+                position: 0,
+                is_corrupt: true,
+                frames_after: 0,
+                is_fully_written: false,
+            }));
+        }
     };
     let (mut position, mut bytes) = (BLOCK as u64, Vec::new());
     // From the first block without an intact frame on. That is the regular end unless the salt appears again.
@@ -73,14 +91,21 @@ pub(crate) fn scan<E>(
     while position < file_len {
         let read = read_at(&mut head, position)?;
         let is_within = |(len, _): &(usize, u32)| position + frame_len(*len) as u64 <= file_len;
-        let mut frame = None;
+        let (mut frame, mut is_complete) = (None, false);
         if let Some((len, crc)) = decode_frame_head(&head[..read], salt).filter(is_within) {
             bytes.resize(len, 0);
             let read = read_at(&mut bytes, position + FRAME_HEAD as u64)?;
             frame = decode_entries(&bytes[..read], crc).map(|entries| (entries, frame_len(len)));
+            is_complete = frame.is_none() && is_fully_written(&bytes[..read], crc);
         }
         let Some((entries, len)) = frame else {
-            let end = end.get_or_insert(JournalFlaw { position, is_corrupt: false, frames_after: 0 });
+            let end = end.get_or_insert(JournalFlaw {
+                position,
+                is_corrupt: false,
+                frames_after: 0,
+                is_fully_written: false,
+            });
+            end.is_fully_written |= is_complete;
             if let Some(flipped) = salt_distance(&head[..read], salt).filter(|bits| *bits <= FLIPPED_BITS_MAX) {
                 is_flawed = true;
                 end.is_corrupt |= flipped > 0; // a torn write keeps or loses whole sectors
