@@ -33,6 +33,8 @@ pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 pub(crate) const META_PROPERTIES: &str = "meta.properties";
 /// There, if everything had been synced when the last broker left.
 pub(crate) const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+/// That file from startup until the broker has registered: its broker epoch shows whether the directory is an old copy.
+pub(crate) const PREVIOUS_EPOCH: &str = "previous-broker-epoch";
 
 /// Offsets by partition.
 pub(crate) type Offsets = HashMap<(String, i32), i64>;

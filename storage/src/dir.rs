@@ -27,7 +27,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::checkpoint::{CLEAN_SHUTDOWN, META_PROPERTIES, Meta, decode_clean_shutdown, encode_clean_shutdown};
+use crate::checkpoint::{
+    CLEAN_SHUTDOWN, META_PROPERTIES, Meta, PREVIOUS_EPOCH, decode_clean_shutdown, encode_clean_shutdown,
+};
 use crate::config::{LogConfig, LogDirOptions};
 use crate::discard::Reason;
 use crate::disk::{DirLock, Disk, unless_full};
@@ -91,14 +93,19 @@ impl LogDir {
         let meta = read_meta(&disk, &options)?;
         let clean_marker = path.join(CLEAN_SHUTDOWN);
         let clean = disk.exists(&clean_marker)?;
-        let previous_epoch = disk.read_file(&clean_marker)?.map_or(-1, |mark| decode_clean_shutdown(&mark));
+        let kept_marker = path.join(PREVIOUS_EPOCH);
+        let mark = disk.read_file(if clean { &clean_marker } else { &kept_marker })?;
+        let previous_epoch = mark.map_or(-1, |mark| decode_clean_shutdown(&mark));
         let closed = take_closed_index(&disk, clean)?;
         let known_times = read_known_times(&disk)?;
         let suspects = Suspects::read(&disk)?;
         startup::replay_journal(&disk, clean, &suspects)?;
         if clean {
             // Before anything is loaded: a crash from here on must not look like a clean stop (KAFKA-10471).
-            disk.remove_file(&clean_marker)?;
+            if previous_epoch < 0 || !unless_full(disk.rename(&clean_marker, &kept_marker))? {
+                disk.remove_file(&kept_marker)?;
+                disk.remove_file(&clean_marker)?;
+            }
             disk.sync_dir(path)?;
         }
         let shared = Arc::new(Shared {
@@ -372,6 +379,7 @@ impl LogDir {
         let epoch = Some(self.broker_epoch.load(Ordering::Relaxed)).filter(|epoch| *epoch >= 0);
         let mark = encode_clean_shutdown(epoch.unwrap_or(self.previous_epoch));
         self.shared.disk.replace_file(&root.join(CLEAN_SHUTDOWN), &mark)?;
+        disk.remove_file(&root.join(PREVIOUS_EPOCH))?;
         write_closed_index(&self.shared, &logs, self.threads)?;
         self.shared.write_known_times(&logs);
         self.shared.disk.sync_dir(root)
@@ -403,9 +411,17 @@ impl LogDir {
         self.previous_epoch
     }
 
-    /// What a clean stop leaves for the next start as the broker's epoch.
+    /// What a clean stop leaves for the next start as the broker's epoch. The first call waits for the disk: from then on,
+    /// a crash leaves no [previous epoch](LogDir::previous_broker_epoch).
     pub fn set_broker_epoch(&self, epoch: i64) {
-        self.broker_epoch.store(epoch, Ordering::Relaxed);
+        let (disk, is_first) = (&self.shared.disk, self.broker_epoch.swap(epoch, Ordering::Relaxed) < 0);
+        if is_first
+            && self.previous_epoch >= 0
+            && let Err(error) =
+                disk.remove_file(&disk.root().join(PREVIOUS_EPOCH)).and_then(|()| disk.sync_dir(disk.root()))
+        {
+            tracing::warn!(%error, "cannot remove {PREVIOUS_EPOCH}; after a crash, this broker's replicas will be suspect");
+        }
     }
 
     /// Whether it was empty when it was opened, and has become a log directory then.

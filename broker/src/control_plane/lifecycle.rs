@@ -92,9 +92,7 @@ async fn register(broker: &Arc<Broker>, suspects: &[(Uuid, i32)]) -> Result<(), 
 
 fn registered(broker: &Broker, epoch: i64) {
     broker.lifecycle.epoch.store(epoch, Ordering::Release);
-    for flusher in broker.flushers() {
-        flusher.dir().set_broker_epoch(epoch);
-    }
+    broker.blocking(|| broker.flushers().iter().for_each(|flusher| flusher.dir().set_broker_epoch(epoch)));
     tracing::debug!(epoch, "registered with the active controller");
 }
 
@@ -144,15 +142,21 @@ fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
-/// The epoch that the last clean stop left, if all directories agree on it.
+/// The epoch of the last clean shutdown, if all directories agree on it. If one of them is an old copy, its epoch, by which the
+/// controller finds the replicas suspect.
 fn previous_epoch(broker: &Broker) -> i64 {
-    if !broker.topics.failed_dirs().is_empty() {
-        return -1;
+    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_fresh());
+    let epochs = || dirs().map(|dir| dir.previous_broker_epoch());
+    let image = broker.topics.image();
+    let known = image.brokers.get(&broker.node_id()).map(|known| &known.registration);
+    let latest = epochs().chain(known.map(|known| known.epoch)).max().unwrap_or(-1);
+    // A directory that was offline in the last broker epoch has an earlier one without being a copy.
+    let used = dirs().filter(|dir| known.is_none_or(|known| known.dirs.contains(&dir.directory_id().to_string())));
+    if let Some(old) = used.map(|dir| dir.previous_broker_epoch()).filter(|epoch| (0..latest).contains(epoch)).min() {
+        return old;
     }
-    let before = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_fresh());
-    let mut epochs = before.map(|dir| dir.previous_broker_epoch());
-    let first = epochs.next().unwrap_or(-1);
-    if epochs.all(|epoch| epoch == first) { first } else { -1 }
+    let first = epochs().next().unwrap_or(-1);
+    if broker.topics.failed_dirs().is_empty() && epochs().all(|epoch| epoch == first) { first } else { -1 }
 }
 
 fn extras(broker: &Broker) -> Bytes {

@@ -80,3 +80,19 @@ fn best_log_leads_when_all_replicas_are_suspect() {
     delete_partition(cluster.data_dir(2));
     assert_nothing_is_lost(cluster);
 }
+
+#[test]
+fn replica_on_an_old_copy_of_one_of_two_disks_waits_for_the_intact_one() {
+    let mut cluster = cluster_after_a_crash();
+    let first = cluster.data_dir(3).to_owned();
+    cluster.configure(3, "log.dirs", format!("{0},{0}-second", first.display()));
+    let mark = first.join(".kafka_cleanshutdown");
+    let [old, _] = [(); 2].map(|()| {
+        cluster.start_node(3);
+        cluster.wait_for("broker 3 to lead", |cluster| (leader(cluster)? == 3).then_some(()));
+        cluster.stop(3);
+        fs::read(&mark).unwrap()
+    });
+    fs::write(&mark, old).unwrap();
+    assert_nothing_is_lost(cluster);
+}

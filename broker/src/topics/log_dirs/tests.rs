@@ -25,7 +25,7 @@ struct Rendezvous {
 
 impl FileSystem for Rendezvous {
     fn before(&self, operation: Operation, path: &Path) -> std::io::Result<()> {
-        // Startup removes the marker, and shutdown renames it into place.
+        // Startup renames the marker away, and shutdown renames it into place.
         if matches!(operation, Operation::Remove | Operation::Rename)
             && path.to_str().unwrap().contains("cleanshutdown")
         {
