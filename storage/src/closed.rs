@@ -26,8 +26,9 @@ pub(crate) const BLOB_MAX: usize = 2048;
 pub(crate) const SEALED_MAX: usize = 1024;
 
 const MAGIC: u32 = 0x4a44_4349;
-/// From 2 on, the time index knows batches whose header names no time.
-const VERSION: u16 = 2;
+/// From 2 on, the time index knows batches whose header names no time. From 3 on, logs have segment lists: after an
+/// upgrade or a downgrade, every log is loaded from its own files, which writes or removes its list.
+const VERSION: u16 = 3;
 const CRC_AT: usize = 6;
 const BODY_AT: usize = 10;
 

@@ -25,7 +25,7 @@ pub use entries::{
 };
 pub use journal::journal_flaw;
 pub use legacy::LegacyMessage;
-pub use name::{FileKind, abort_flag_base, abort_flag_name, is_journal_mark, partition_dir, segment_file_name};
+pub use name::{FileKind, abort_flag_base, abort_flag_name, loss_check_purpose, partition_dir, segment_file_name};
 pub use small::{
     DirectoryMeta, ProducerBatch, SnapshotProducer, checkpoint_entries, directory_meta, encode_checkpoint,
     encode_directory_meta, encode_epoch_starts, encode_topic_id_file, epoch_starts, id_from_text, id_to_text,

@@ -18,6 +18,7 @@
 //! - `journal`: one sync for small appends to many logs. `log/journaled` and `dir/journal` decide which appends use it.
 //! - `recovery`: validates and repairs a partition directory. The only other repair is that of a segment's indexes when they
 //!   are read. `walk`: reads batches with `pread`.
+//! - `segment_list`: pure. The segments that a log must have; `log/listed` writes it, and `recovery/lost` checks it.
 //! - `suspects`: the logs that may have lost records, kept across restarts. `dir/strays` takes stray partitions back.
 //! - [`inspect`]: parses Jackdaw's and Kafka's files for tools. It changes nothing and opens nothing.
 //! - `disk`: the only interface to the file system, with the fail-stop latch, the budgets, delayed deletion and the handling
@@ -106,6 +107,9 @@
 //! - Replay never deletes a journal file with a corrupt frame (`storage/src/journal/scan.rs`).
 //! - Startup stores that a log may have lost records (`storage/src/suspects.rs`) before it changes the files that show
 //!   it.
+//! - A segment leaves the segment list before it is removed or shortened. So a listed segment that is missing was lost:
+//!   the log is quarantined, and its start offset, which followers would adopt, does not rise.
+//! - Recovery makes a log suspect before it truncates more than an interrupted append (`storage/src/recovery/torn.rs`).
 //! - The first failed write or sync takes the log directory offline, and nothing on it is retried, because the kernel
 //!   may have dropped the data that it could not write. A full disk is no such failure unless a sync meets it: the
 //!   append that did not fit is undone (file, producers, epochs).
@@ -147,6 +151,7 @@ mod producers;
 mod recovery;
 mod retention;
 mod segment;
+mod segment_list;
 mod sketch;
 mod suspects;
 mod swap;

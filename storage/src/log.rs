@@ -17,6 +17,7 @@ mod flush;
 mod follow;
 mod journaled;
 mod keys;
+mod listed;
 mod local;
 mod lookup;
 mod moving;
@@ -106,6 +107,8 @@ pub struct Log {
     journal_lock: Mutex<()>,
     /// [`Log::tend`] has something to do.
     untended: AtomicBool,
+    /// The stored segment list is missing or incomplete.
+    is_list_due: AtomicBool,
     /// Retention has been told that something happened here, and has not looked yet.
     pub(crate) stirred: AtomicBool,
     /// When retention will look in any case; `i64::MAX` for never.
@@ -250,6 +253,7 @@ impl Log {
             checkpointed: AtomicI64::new(-1),
             deleted: AtomicBool::new(false),
             untended: AtomicBool::new(false),
+            is_list_due: AtomicBool::new(false),
             stirred: AtomicBool::new(false),
             look_at_ms: AtomicI64::new(i64::MAX),
             moved: AtomicBool::new(false),

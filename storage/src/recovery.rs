@@ -4,16 +4,20 @@
 //! is walked anyway. Data above is checked batch by batch (structure, CRC, rising offsets); the first batch that fails
 //! ends the log, and the rest is cut. A failure *below* the recovery point is no torn tail but damage: nothing is cut,
 //! and the log is quarantined. Indexes, snapshots and epochs are rebuilt where they are missing, short or doubtful.
+//!
+//! A lost segment quarantines the log too (`lost`). Truncating more than a torn write makes it suspect (`torn`).
 
 mod closed;
 mod discard;
 mod epochs;
 mod listing;
+mod lost;
 mod progress;
 mod quarantine;
 mod remote;
 mod resume;
 mod segments;
+mod torn;
 mod txns;
 
 use std::path::Path;
@@ -116,8 +120,16 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         unsynced: Vec::new(),
         rebuilt_until: None,
     };
+    loader.find_lost_segments(&listing)?;
     loader.load_segments(&listing)?;
-    loader.finish(topic_id, stored_epochs.as_ref(), remote)
+    if loader.damage.is_none() && listing.expected.last().map(|last| &last.base) > listing.logs.keys().next_back() {
+        loader.mark_suspect("its last segment is missing")?;
+    }
+    let loaded = loader.finish(topic_id, stored_epochs.as_ref(), remote)?;
+    if loaded.log.quarantine().is_none() && (loaded.cut_bytes > 0 || loaded.log.listed_segments() != listing.expected) {
+        loaded.log.replace_segment_list()?;
+    }
+    Ok(loaded)
 }
 
 struct Loader<'a> {
@@ -220,6 +232,11 @@ impl Loader<'_> {
         Ok(())
     }
 
+    fn mark_suspect(&self, reason: &str) -> Result<(), StorageError> {
+        let LoadRequest { disk, topic, partition, suspects, .. } = &self.request;
+        suspects.add(disk, topic, *partition, reason)
+    }
+
     fn quarantine(&mut self, hole: Hole) {
         self.damage.get_or_insert_default().add(hole);
     }
@@ -250,7 +267,9 @@ impl Loader<'_> {
     ) -> Result<Loaded, OpenError> {
         let last_end = |segments: &[Arc<Segment>]| segments.last().map_or(0, |s| s.end().offset);
         let first_base = self.segments.first().map_or(0, |s| s.base());
-        let start = self.request.log_start.unwrap_or(0).max(first_base);
+        let first_hole =
+            self.damage.as_ref().and_then(|damage| damage.holes().first()).map_or(i64::MAX, |hole| hole.from);
+        let start = self.request.log_start.unwrap_or(0).max(first_base.min(first_hole));
         self.report(start, last_end(&self.segments));
         match (self.was_quarantined, &self.damage) {
             (false, Some(_)) => quarantine::keep(&self.request)?,
@@ -284,9 +303,8 @@ impl Loader<'_> {
             (self.replay.epochs, self.replay.producers) = (state.epochs, state.producers);
         }
         let end = last_end(&self.segments);
-        let LoadRequest { disk, topic, partition, high_watermark, suspects, .. } = &self.request;
-        if end < *high_watermark && self.damage.is_none() {
-            suspects.add(disk, topic, *partition, "it ends below its high watermark")?;
+        if end < self.request.high_watermark && self.damage.is_none() {
+            self.mark_suspect("it ends below its high watermark")?;
         }
         let mut epochs = self.replay.epochs;
         epochs.truncate_end(end);

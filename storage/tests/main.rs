@@ -17,6 +17,7 @@ mod limits;
 mod local_start;
 mod log;
 mod lookup;
+mod lost_segments;
 mod model;
 mod moves;
 mod producer_reset;

@@ -23,6 +23,7 @@ fn leave_stray(root: &Path) -> Vec<String> {
     dir.close().unwrap();
     drop((log, dir));
     std::fs::remove_file(&data_files(&partition_path(root))[1]).unwrap();
+    std::fs::remove_file(partition_path(root).join("segment-list.tmp")).unwrap();
     let dir = open(root, &tiny());
     let expected = values(&only_log(&dir));
     dir.set_aside(&only_log(&dir)).unwrap();

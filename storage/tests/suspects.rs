@@ -33,16 +33,24 @@ fn suspects(dir: &LogDir) -> Vec<i32> {
     (0..2).filter(|partition| dir.is_suspect(TOPIC, *partition)).collect()
 }
 
-fn flip_first_bit(path: &Path) {
+fn edit(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
     let mut bytes = fs::read(path).unwrap();
-    bytes[0] ^= 1;
+    change(&mut bytes);
     fs::write(path, bytes).unwrap();
 }
 
 type Loss = (&'static str, fn(&Path), &'static [i32]);
 
-const LOSSES: [Loss; 6] = [
-    ("corrupt journal", |root| flip_first_bit(&root.join("journal-a")), &[0, 1]),
+const LOSSES: [Loss; 10] = [
+    ("corrupt batch in an earlier segment", |root| edit(&data_files(&partition_path(root))[0], |it| it[70] ^= 1), &[0]),
+    ("corrupt batch before an intact one", |root| edit(&data_files(&partition_path(root))[2], |it| it[70] ^= 1), &[0]),
+    ("corrupt last frame", |root| edit(&root.join("journal-a"), |it| it[2 * 4096 + 70] ^= 3), &[0, 1]),
+    (
+        "erased frame before an intact one",
+        |root| edit(&root.join("journal-a"), |it| it[4096..2 * 4096].fill(0)),
+        &[0, 1],
+    ),
+    ("corrupt journal", |root| edit(&root.join("journal-a"), |it| it[0] ^= 1), &[0, 1]),
     ("deleted journal", |root| fs::remove_file(root.join("journal-a")).unwrap(), &[0, 1]),
     ("emptied journal", |root| fs::write(root.join("journal-b"), b"").unwrap(), &[0, 1]),
     ("no segment", |root| data_files(&partition_path(root)).iter().for_each(|it| fs::remove_file(it).unwrap()), &[0]),
@@ -108,4 +116,66 @@ fn power_failure_during_startup_keeps_a_log_suspect() {
             }
         }
     }
+}
+
+/// A name, a change to a file, and whether it makes the log suspect.
+type Change = (&'static str, fn(&mut Vec<u8>), bool);
+
+#[test]
+fn corrupt_last_batch_makes_a_log_suspect_and_a_torn_one_does_not() {
+    let changes: [Change; 8] = [
+        ("flipped record", |it| it[1000] ^= 1, true),
+        ("flipped length", |it| it[9] ^= 1, true),
+        ("flipped magic", |it| it[16] ^= 4, true),
+        ("erased sector", |it| it[512..1024].fill(0), true),
+        ("partial header", |it| it.truncate(30), false),
+        ("partial batch", |it| it.truncate(1000), false),
+        ("unwritten end", |it| it[1024..].fill(0), false),
+        ("unwritten batch", |it| it.fill(0), false),
+    ];
+    for (name, change, is_suspect) in changes {
+        let (temp, config) = (fast_temp(), jackdaw_storage::LogConfig::default());
+        let dir = open(temp.path(), &config);
+        append(&create(&dir, &config), &batch(&[&"x".repeat(3000)])).unwrap();
+        drop(dir);
+        edit(&data_files(&partition_path(temp.path()))[0], change);
+        let dir = open(temp.path(), &config);
+        assert_eq!((only_log(&dir).log_end_offset(), dir.is_suspect(TOPIC, 0)), (0, is_suspect), "[DATA_LOSS] {name}");
+    }
+}
+
+#[test]
+fn flipped_bit_in_the_last_journal_frame_makes_logs_suspect_and_a_torn_frame_does_not() {
+    let changes: [Change; 3] = [
+        ("flipped record", |it| it[4096 + 1000] ^= 16, true),
+        ("flipped checksum", |it| it[4096 + 12] ^= 128, true),
+        ("unwritten sector", |it| it[4096 + 512..4096 + 1024].fill(0), false),
+    ];
+    for (name, change, is_suspect) in changes {
+        let (temp, config) = (fast_temp(), jackdaw_storage::LogConfig::default());
+        let dir = open_with(temp.path(), &config, |options| options.journal_bytes = 64 << 10);
+        dir.tend_journal().unwrap();
+        let log = create(&dir, &config);
+        append(&log, &batch(&["flushed"])).unwrap();
+        log.flush().unwrap();
+        append(&log, &batch(&[&"x".repeat(3000)])).unwrap();
+        assert!(dir.journal(&[log]).left.is_empty());
+        drop(dir);
+        edit(&temp.path().join("journal-a"), change);
+        assert_eq!(open(temp.path(), &config).is_suspect(TOPIC, 0), is_suspect, "[DATA_LOSS] {name}");
+    }
+}
+
+#[test]
+fn previous_broker_epoch_survives_crashes_until_the_broker_has_registered() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    dir.set_broker_epoch(7);
+    dir.close().unwrap();
+    drop(dir);
+    for _ in 0..3 {
+        assert_eq!(open(temp.path(), &tiny()).previous_broker_epoch(), 7, "[DATA_LOSS]");
+    }
+    open(temp.path(), &tiny()).set_broker_epoch(8);
+    assert_eq!(open(temp.path(), &tiny()).previous_broker_epoch(), -1);
 }

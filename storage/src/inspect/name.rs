@@ -1,8 +1,8 @@
 //! What a file of a data directory is, by its name alone.
 
 use crate::checkpoint::{
-    CLEAN_SHUTDOWN, HIGH_WATERMARK, LEADER_EPOCHS, LOG_START, META_PROPERTIES, PARTITION_METADATA, RECOVERY_POINT,
-    REMOVAL_OFFSETS,
+    CLEAN_SHUTDOWN, HIGH_WATERMARK, LEADER_EPOCHS, LOG_START, META_PROPERTIES, PARTITION_METADATA, PREVIOUS_EPOCH,
+    RECOVERY_POINT, REMOVAL_OFFSETS,
 };
 use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
@@ -10,6 +10,7 @@ use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNA
 use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
+use crate::segment_list::SEGMENT_LIST;
 use crate::suspects::SUSPECT_LOGS;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -105,6 +106,7 @@ impl FileKind {
             CLEAN_SHUTDOWN => return FileKind::CleanShutdown,
             LOCAL_START => return FileKind::LocalStart,
             CLOSED_INDEX | KNOWN_TIMES => return FileKind::ClosedIndex,
+            SEGMENT_LIST => return FileKind::Unknown, // no leftover, despite its suffix
             UNFINISHED_IMPORT => return FileKind::UnfinishedImport,
             DAMAGE_REPORT | QUARANTINED | SUSPECT_LOGS => return FileKind::DamageReport,
             "quorum-state" => return FileKind::QuorumState,
@@ -161,11 +163,15 @@ pub fn abort_flag_base(name: &str) -> Option<i64> {
     base_of(name, ABORT_FLAG)
 }
 
-/// Whether this is the empty file that marks a journal file as existing. Its [`FileKind`] is `Unknown`. Internal to Jackdaw.
+/// The purpose of a file by which startup detects lost data, whose [`FileKind`] is `Unknown`. Internal to Jackdaw.
 #[doc(hidden)]
 #[must_use]
-pub fn is_journal_mark(name: &str) -> bool {
-    JOURNAL_MARKS.contains(&name)
+pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
+    match name {
+        SEGMENT_LIST => Some("lets startup detect a lost segment"),
+        PREVIOUS_EPOCH => Some("lets the controller detect an old copy of this directory"),
+        _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
+    }
 }
 
 /// Topic and partition of a partition's directory, by its name; `None` for any other directory, those set aside or

@@ -22,6 +22,7 @@ impl Log {
         let _no_other = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.forget_next(&mut writer)?;
+        self.extend_segment_list();
         let end = writer.end.offset;
         let before = writer.closed_at.replace(end);
         if before == Some(end) && !writer.active.has_unwritten_times() {

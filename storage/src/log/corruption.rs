@@ -16,9 +16,9 @@ pub(crate) struct Hole {
 pub(crate) struct Damage(Vec<Hole>);
 
 impl Damage {
-    /// Adds a hole behind those that are known.
+    /// Adds a hole.
     pub(crate) fn add(&mut self, hole: Hole) {
-        self.0.push(hole);
+        self.0.insert(self.0.partition_point(|known| known.from <= hole.from), hole);
     }
 
     pub(crate) fn holes(&self) -> &[Hole] {

@@ -89,8 +89,8 @@ impl Log {
 
     /// To be called before the files of `gone`, just dropped from the front, go: until what follows them (records,
     /// producers, names) is on the disk, they are all that a crash would leave of the log. They are synced too: a crash
-    /// may bring their names back, and to a start, a segment that never reached the disk is where the log ends. Gives the
-    /// flush lock back.
+    /// may bring their names back, and to a start, a segment that never reached the disk is where the log ends. Then they
+    /// leave the segment list. Gives the flush lock back.
     pub(super) fn flush_before_removal<'a>(
         &'a self,
         mut writer: MutexGuard<'_, Writer>,
@@ -101,7 +101,8 @@ impl Log {
         let first = self.segments.load()[0].base();
         // A flush that came further has synced the next segment's name, and the snapshot where it begins.
         if last.end().offset < self.flushed_offset() && self.has_snapshot(first)? {
-            return Ok(flushing);
+            drop(writer);
+            return self.replace_segment_list().map(|()| flushing);
         }
         let job = self.take_job(&mut writer, flushing)?;
         drop(writer);
@@ -117,7 +118,10 @@ impl Log {
             job.sync_files()
         };
         match sync() {
-            Ok(epochs) => Ok(job.finish_holding(epochs).1),
+            Ok(epochs) => {
+                let (_, flushing) = job.finish_holding(epochs);
+                self.replace_segment_list().map(|()| flushing)
+            }
             Err(error) => Err(job.give_back(error)),
         }
     }
@@ -244,6 +248,9 @@ impl<'a> FlushJob<'a> {
 
     fn finish_holding(self, epochs: EpochFile) -> (i64, MutexGuard<'a, ()>) {
         let log = self.log;
+        if !self.sealed.is_empty() {
+            log.is_list_due.store(true, Ordering::Release);
+        }
         let unwritten: Vec<_> = self.sealed.into_iter().filter(|sealed| !sealed.is_written()).collect();
         let is_complete = epochs == EpochFile::Current && unwritten.is_empty();
         if is_complete && log.flushed.swap(self.end, Ordering::SeqCst) != self.end {
@@ -261,6 +268,7 @@ impl<'a> FlushJob<'a> {
             self.active.pin_file(false);
         }
         drop(writer);
+        log.extend_segment_list();
         (self.end, self.flushing)
     }
 

@@ -62,6 +62,7 @@ impl Log {
                 return Ok(Replaced::OutOfDate);
             }
         }
+        self.extend_segment_list();
         if new.has_txns() {
             unless_full(new.write_abort_flag())?; // otherwise the next startup writes it
         }
@@ -78,6 +79,7 @@ impl Log {
         new: &Arc<Segment>,
         suffixes: &[&str],
     ) -> Result<(), StorageError> {
+        self.remove_segment_list()?;
         // Readers that come by name now find nothing, and wait for the new list.
         old.iter().for_each(|segment| segment.retire());
         let delay_ms = self.config.load().file_delete_delay_ms;

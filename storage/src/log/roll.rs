@@ -112,6 +112,7 @@ impl Log {
         };
         // First what producers would wait for.
         let prepared = if wants_next { self.prepare().map(Some) } else { Ok(None) };
+        self.extend_segment_list();
         ended.iter().try_for_each(|ended| ended.seal(&self.disk))?;
         if let Some(prepared) = prepared? {
             self.writer.lock().prepared = Some(Box::new(prepared));
@@ -209,6 +210,7 @@ impl Log {
         let mut segments = Vec::clone(&self.segments.load());
         segments.push(Arc::clone(&next));
         self.segments.store(Arc::new(segments));
+        self.is_list_due.store(true, Ordering::Release);
         writer.active = next;
         writer.end = End { offset: base, size: 0 };
         writer.reserved = reserved;

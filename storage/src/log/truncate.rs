@@ -204,13 +204,15 @@ impl Log {
         self.loaded_end.fetch_min(offset, Ordering::Relaxed);
         self.checkpoint_is_due();
         self.end.store(offset, Ordering::Release);
-        let replaced = match remains {
+        let replaced = self.remove_segment_list().and_then(|()| match remains {
             Remains::Nothing(empty) => self.start_over(permit, offset, empty).map(|()| None),
             Remains::Prefix(prefix) => self.keep_prefix(permit, writer, *prefix),
-        };
+        });
         // Once a segment is removed, the log cannot return to its former state.
         let done = replaced.and_then(|producers| self.reset_writer(writer, producers, offset, start_over.is_some()));
-        done.inspect_err(|error| self.disk.take_offline(error))
+        done.inspect_err(|error| self.disk.take_offline(error))?;
+        self.extend_segment_list();
+        Ok(())
     }
 
     /// Publishes the segments that a truncation has left, and syncs their names.

@@ -14,6 +14,7 @@ use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
 use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of, file_name};
+use crate::segment_list::{ListedSegment, SEGMENT_LIST, decode_segment_list};
 use crate::swap::{CLEANED, SWAP, settle};
 
 /// Files of a partition directory, by base offset.
@@ -23,6 +24,8 @@ pub(super) struct Listing {
     pub(super) indexes: HashMap<(i64, Kind), u64>,
     pub(super) snapshots: Vec<i64>,
     pub(super) sketches: Vec<i64>,
+    /// The contents of the segment list.
+    pub(super) expected: Vec<ListedSegment>,
     /// The last start found it damaged.
     pub(super) was_quarantined: bool,
     pub(super) has_local_start: bool,
@@ -47,6 +50,9 @@ pub(super) fn file_size(request: &LoadRequest<'_>, base: i64, len: u64) -> Resul
 pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
     let mut listing = Listing::default();
     let mut entries = disk.list(path)?;
+    if entries.iter().any(|e| e.name.ends_with(SWAP)) {
+        disk.remove_file(&path.join(SEGMENT_LIST))?; // the swap replaces segments
+    }
     if entries.iter().any(|e| e.name.ends_with(SWAP) || e.name.ends_with(CLEANED)) {
         settle(disk, path)?;
         entries = disk.list(path)?;
@@ -55,7 +61,10 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
     let is_stray = path.to_string_lossy().ends_with("-stray");
     for entry in entries.iter().filter(|e| !e.is_dir) {
         let name = entry.name.as_str();
-        if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_stray) {
+        if name == SEGMENT_LIST {
+            let bytes = disk.read_file(&path.join(name))?.unwrap_or_default();
+            listing.expected = decode_segment_list(&bytes).unwrap_or_default();
+        } else if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_stray) {
             disk.remove_file(&path.join(name))?;
         } else if let Some(base) = base_of(name, "log") {
             listing.logs.insert(base, entry.len);

@@ -6,6 +6,7 @@ use super::Loader;
 use super::discard::{discard_parts, whole_part};
 use super::listing::{Kind, Listing, file_size};
 use super::resume::find_batches;
+use super::torn::is_torn;
 use crate::discard::{Part, Reason};
 use crate::disk::{DataFile, unless_full};
 use crate::error::OpenError;
@@ -16,6 +17,7 @@ use crate::producers::encode_snapshot;
 use crate::segment::scan::{Replay, Scan, resume, scan};
 use crate::segment::snapshots::load_producers;
 use crate::segment::{End, Segment};
+use crate::segment_list::SEGMENT_LIST;
 use crate::times::{newest_of, want_time};
 use crate::walk::{WalkError, Walker};
 
@@ -181,6 +183,12 @@ impl Loader<'_> {
         Ok(())
     }
 
+    /// Precedes a truncation that removes whole segments. Their records may have been acknowledged.
+    fn prepare_to_drop_segments(&self) -> Result<(), OpenError> {
+        self.mark_suspect("recovery truncates it before its last segment")?;
+        Ok(self.request.disk.remove_file(&self.request.path.join(SEGMENT_LIST))?)
+    }
+
     /// What becomes of a segment that was walked; `false` if the log ends in it.
     fn judge(
         &mut self,
@@ -206,6 +214,11 @@ impl Loader<'_> {
             return Ok(true); // nothing is cut, and later batches may be sound
         }
         if let Some((position, reason)) = scan.bad.take() {
+            if next_base.is_some() {
+                self.prepare_to_drop_segments()?;
+            } else if !is_torn(file, position, file_len, end.offset)? {
+                self.mark_suspect("recovery truncates it at a corrupt batch")?;
+            }
             let cut = file_len - position;
             tracing::warn!(
                 path = %log.display(), position, cut_bytes = cut, end_offset = end.offset, reason,
@@ -230,6 +243,7 @@ impl Loader<'_> {
             file.trim(self.request.disk)?;
         }
         if has_lost_tail {
+            self.prepare_to_drop_segments()?;
             tracing::warn!(
                 path = %log.display(), end_offset = end.offset, next_segment = next_base,
                 "the end of a segment was never synced; truncating the rest of the log"

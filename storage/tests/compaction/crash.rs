@@ -211,3 +211,16 @@ fn a_replacement_that_found_no_descriptor_is_not_completed_by_the_next_start() {
     let left = files_with(&partition_path(temp.path()), "swap");
     assert!(!left.iter().any(|file| file.to_string_lossy().ends_with(".log.swap")), "{left:?}");
 }
+
+#[test]
+fn lost_segment_is_not_taken_for_a_gap_of_compaction() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &compacted());
+    let log = create(&dir, &compacted());
+    fill(&log);
+    compact_once(&log, NOW).unwrap();
+    drop((log, dir));
+    let files = data_files(&partition_path(temp.path()));
+    std::fs::remove_file(&files[files.len() - 2]).unwrap();
+    assert!(open(temp.path(), &compacted()).has_quarantined_logs(), "[DATA_LOSS]");
+}

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
-use jackdaw_storage::inspect::{FileKind, abort_flag_base, is_journal_mark, partition_dir};
+use jackdaw_storage::inspect::{FileKind, abort_flag_base, loss_check_purpose, partition_dir};
 use serde_json::json;
 
 use crate::files::{self, Entry, FileError};
@@ -193,11 +193,9 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
         FileKind::Unknown if abort_flag_base(&entry.name).is_some() => {
             printer.note("marks its segment as having aborted transactions", json!({"bytes": entry.len}))
         }
-        FileKind::Unknown if is_journal_mark(&entry.name) => {
-            printer.note("lets startup detect a deleted journal file", json!({"bytes": entry.len}))
-        }
         FileKind::Unknown => {
-            printer.note(&format!("{} bytes of an unknown file type", entry.len), json!({"bytes": entry.len}))
+            let unknown = format!("{} bytes of an unknown file type", entry.len);
+            printer.note(loss_check_purpose(&entry.name).unwrap_or(&unknown), json!({"bytes": entry.len}))
         }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use jackdaw_storage::inspect::{
-    FileKind, checkpoint_entries, directory_meta, is_journal_mark, journal_flaw, partition_dir,
+    FileKind, checkpoint_entries, directory_meta, journal_flaw, loss_check_purpose, partition_dir,
 };
 use uuid::Uuid;
 
@@ -109,7 +109,9 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
                 report.found(Kind::Note, &entry.path, "a journal file with an unreadable frame, kept for inspection");
             }
             FileKind::DamageReport => report.found(Kind::Note, &entry.path, "reports corruption found at startup"),
-            FileKind::Unknown if !is_journal_mark(&entry.name) => report.found(Kind::Note, &entry.path, FOREIGN),
+            FileKind::Unknown if loss_check_purpose(&entry.name).is_none() => {
+                report.found(Kind::Note, &entry.path, FOREIGN)
+            }
             _ => {}
         }
     }

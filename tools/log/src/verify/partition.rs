@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use jackdaw_protocol::records::{Batch, Header, records};
 use jackdaw_storage::inspect::{
-    Check, EpochStart, FileKind, Item, abort_flag_base, epoch_starts, partition_dir, segment_file_name,
-    snapshot_producers, topic_id_of,
+    Check, EpochStart, FileKind, Item, abort_flag_base, epoch_starts, loss_check_purpose, partition_dir,
+    segment_file_name, snapshot_producers, topic_id_of,
 };
 
 use super::directory::FOREIGN;
@@ -64,6 +64,7 @@ fn look(
                 Ok(id) => report.topic_id = Some(id),
                 Err(reason) => report.damage(&file.path, None, reason),
             },
+            FileKind::Unknown if loss_check_purpose(&file.name).is_some() => {}
             FileKind::Unknown if abort_flag_base(&file.name).is_none() => report.note(&file.path, FOREIGN),
             _ => {}
         }

@@ -1,0 +1,62 @@
+//! Compares a partition directory with its [segment list](crate::segment_list). Opens no segment unless they differ.
+
+use std::ops::Bound;
+
+use super::Loader;
+use super::listing::Listing;
+use crate::error::StorageError;
+use crate::log::Hole;
+use crate::segment::End;
+use crate::segment_list::{ListedSegment, SEGMENT_LIST};
+use crate::walk::{WalkError, Walker, Want};
+
+impl Loader<'_> {
+    /// Quarantines the log if records are missing before its last segment. Fetching from the leader would not restore them.
+    pub(super) fn find_lost_segments(&mut self, listing: &Listing) -> Result<(), StorageError> {
+        let start = self.request.log_start.unwrap_or(0);
+        let mut checked_until = start;
+        for &ListedSegment { base, synced_bytes } in &listing.expected {
+            let len = listing.logs.get(&base).copied();
+            if len.is_some_and(|len| len >= u64::from(synced_bytes)) {
+                continue;
+            }
+            let Some((&to, _)) = listing.logs.range((Bound::Excluded(base), Bound::Unbounded)).next() else { break };
+            if to <= checked_until {
+                continue;
+            }
+            // Segments that were copied from another replica may have the same records under other names.
+            let from = match self.end_of_segment_at(base, listing)? {
+                Some(end) => end.max(base).max(start),
+                None if len.is_some() => continue, // a corrupt batch, which recovery or a read reports
+                None => base.max(start),
+            };
+            checked_until = to;
+            if from < to {
+                let finding = if len.is_some() { "has lost its end" } else { "is missing" };
+                let reason = format!(
+                    "the segment {finding}; restore it, or copy the partition from another replica. If there is no other \
+                     replica, you can accept the loss: stop the broker, delete {}, and start it again",
+                    self.request.path.join(SEGMENT_LIST).display()
+                );
+                let error = self.segment_at(base, End { offset: base, size: 0 }).corrupt(len.unwrap_or(0), &reason);
+                self.quarantine(Hole { from, to, error });
+            }
+        }
+        Ok(())
+    }
+
+    /// The end offset of the last segment that begins at or below `offset`; `None` if there is none, or it is corrupt.
+    fn end_of_segment_at(&self, offset: i64, listing: &Listing) -> Result<Option<i64>, StorageError> {
+        let Some((&base, &len)) = listing.logs.range(..=offset).next_back() else { return Ok(None) };
+        let file = self.segment_at(base, End { offset: base, size: 0 }).open_read()?;
+        let mut walker = Walker::new(&file, 0, len, base);
+        loop {
+            match walker.next(|_| Want::Header) {
+                Ok(Some(_)) => {}
+                Ok(None) => return Ok(Some(walker.next_offset())),
+                Err(WalkError::Bad { .. }) => return Ok(None),
+                Err(WalkError::Storage(error)) => return Err(error),
+            }
+        }
+    }
+}
