@@ -2,7 +2,6 @@
 # Sourced by ../run. Assigns every check to one tier, and schedules each tier in lanes that run concurrently.
 #
 # A new test program is in the basic tier, and a new client in the extended tier, until a list here names it.
-# Test programs and benchmarks that start clusters share one lane, because they probe one range of ports without holding them.
 
 : "${logs:?}" "${build_limit:?}" "${release_subsets[*]:?}"
 

@@ -17,18 +17,7 @@ trap clean_up EXIT
 start_kafka() { # [OPTION...] of `benches/peers/kafka start`: prints the address
   local port
   # Kafka's controller, or its ZooKeeper, listens 101 ports above its broker.
-  port=$(python3 -c '
-import socket
-while True:
-    with socket.socket() as broker, socket.socket() as controller:
-        broker.bind(("127.0.0.1", 0))
-        port = broker.getsockname()[1]
-        try:
-            controller.bind(("127.0.0.1", port + 101))
-        except (OSError, OverflowError):
-            continue
-        print(port)
-        break')
+  port=$("$scenarios/../reserve-ports" $$ 101)
   "$kafka" start "$scratch/kafka" --port "$port" --heap 512M offsets.topic.num.partitions=1 group.initial.rebalance.delay.ms=0 "$@"
 }
 

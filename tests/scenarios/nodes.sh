@@ -16,15 +16,11 @@ end_nodes() {
 trap end_nodes EXIT
 
 find_places() { # gives node_port, controller_port, $voters and $bootstrap
-  local ports n
-  mapfile -t ports < <(python3 -c '
-import socket
-sockets = [socket.socket() for _ in range(6)]
-for s in sockets: s.bind(("127.0.0.1", 0))
-for s in sockets: print(s.getsockname()[1])')
+  local n
   bootstrap=''
   for n in 1 2 3; do
-    node_port[n]=${ports[n - 1]} controller_port[n]=${ports[n + 2]}
+    node_port[n]=$("$scenarios/../reserve-ports" $$ 1)
+    controller_port[n]=$((node_port[n] + 1))
     voters+=${voters:+,}$n@127.0.0.1:${controller_port[n]}
     bootstrap+=${bootstrap:+,}127.0.0.1:${node_port[n]}
   done

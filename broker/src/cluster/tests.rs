@@ -21,10 +21,8 @@ use crate::testing::topic;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Ports that were free just now.
 fn free_ports(count: usize) -> Vec<u16> {
-    let listeners: Vec<_> = (0..count).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    listeners.iter().map(|listener| listener.local_addr().unwrap().port()).collect()
+    (0..count).map(|_| jackdaw_test_support::ports::reserve()).collect()
 }
 
 fn voters(ports: &[u16]) -> String {

@@ -39,7 +39,7 @@ fn heartbeats_continue_while_all_workers_and_the_blocking_pool_are_occupied() {
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_are_refused_and_the_port_is_held_while_the_logs_are_opened() {
     let temp = tempfile::tempdir().unwrap();
-    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = std::net::SocketAddr::from(([127, 0, 0, 1], jackdaw_test_support::ports::reserve()));
     let seen = Arc::new(Mutex::new(None));
     let while_opening = seen.clone();
     inject(

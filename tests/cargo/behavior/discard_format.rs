@@ -24,7 +24,7 @@ fn entries(dir: &Path) -> Vec<Value> {
 
 /// Reassigns a partition to a second broker, so that the first one sets its replica aside.
 fn write(dir: &Path) {
-    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = std::net::SocketAddr::from(([127, 0, 0, 1], jackdaw_test_support::ports::reserve()));
     let options = Options::new().set("controller.quorum.voters", format!("1@{address}"));
     let listeners = format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://{address}");
     let first = options.clone().argument("--config").argument("/dev/null").set("listeners", listeners);

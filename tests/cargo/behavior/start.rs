@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::PATIENCE;
 use jackdaw_test_support::messages::MetadataRequest;
-use jackdaw_test_support::{Broker, Client, Options, requests};
+use jackdaw_test_support::{Broker, Client, Options, ports, requests};
 use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -157,7 +157,7 @@ fn an_initial_scram_user_whose_name_cannot_authenticate_fails_startup() {
 #[test]
 fn a_node_that_is_only_a_controller_says_where_it_listens() {
     let dir = TempDir::new().unwrap();
-    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let free = SocketAddr::from(([127, 0, 0, 1], ports::reserve()));
     let file = dir.path().join("server.properties");
     let text = format!(
         "process.roles=controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\nlisteners=CONTROLLER://{free}\n\
@@ -287,8 +287,7 @@ share.coordinator.state.topic.min.isr=1
 
 /// Two free ports, for clients and for controllers.
 fn free_ports() -> [u16; 2] {
-    let free = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    free.map(|listener| listener.local_addr().unwrap().port())
+    [ports::reserve(), ports::reserve()]
 }
 
 #[test]

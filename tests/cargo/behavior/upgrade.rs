@@ -286,7 +286,7 @@ fn what_this_release_writes_is_all_there_after_a_stop_and_after_a_kill() {
         group_kinds::write(&mut client);
         if variant.starts_with("replicated") {
             assert!(broker.stop().success(), "{}", broker.said());
-            let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+            let address = std::net::SocketAddr::from(([127, 0, 0, 1], jackdaw_test_support::ports::reserve()));
             let voters = format!("1@{address}");
             let options = options.argument("--config").argument("/dev/null").set("controller.quorum.voters", &voters);
             broker

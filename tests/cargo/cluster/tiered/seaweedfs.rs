@@ -2,12 +2,12 @@
 
 use std::fs::File;
 use std::io::Cursor;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::process::{Child, Command};
 
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::broker::repository;
-use jackdaw_test_support::{DATA_LOSS, Options};
+use jackdaw_test_support::{DATA_LOSS, Options, ports};
 use jackdaw_tiered::{EndState, Error, NewSegment, ObjectId, PartitionId, Remote, Store, StoreConfig, View};
 use tempfile::TempDir;
 use uuid::Uuid;
@@ -45,8 +45,7 @@ impl SeaweedFs {
             command.arg(format!("-{service}.localSocket={}", directory.path().join(service).display()));
         }
         // The server cannot choose its ports itself.
-        let listeners = SERVICES.map(|_| [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()));
-        let ports = listeners.map(|pair| pair.map(|listener| listener.local_addr().unwrap().port()));
+        let ports = SERVICES.map(|_| [ports::reserve(), ports::reserve()]);
         for (service, [http, grpc]) in SERVICES.into_iter().zip(ports) {
             command.args([format!("-{service}.port={http}"), format!("-{service}.port.grpc={grpc}")]);
         }

@@ -5,10 +5,9 @@
 
 mod questions;
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -17,6 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::broker::{binary, collect, repository};
+use crate::ports::PortBlock;
 use crate::wire::Client;
 
 /// No start, election or copy may take longer.
@@ -121,14 +121,16 @@ impl ClusterOptions {
     pub fn prepare(self) -> Cluster {
         let permit = Permit::wait();
         let root = TempDir::new().unwrap();
-        let port = free_ports(self.nodes + self.others);
-        let nodes = (1..=self.nodes + self.others).map(|id| Node::prepare(&self, root.path(), id, port)).collect();
+        let ports = PortBlock::reserve(u16::try_from(self.nodes + self.others).unwrap());
+        let nodes =
+            (1..=self.nodes + self.others).map(|id| Node::prepare(&self, root.path(), id, ports.first)).collect();
         Cluster {
             nodes,
             arguments: self.arguments,
             environment: Vec::new(),
             binary: self.binary,
             _root: root,
+            _ports: ports,
             _permit: permit,
         }
     }
@@ -232,6 +234,7 @@ pub struct Cluster {
     binary: PathBuf,
     _root: TempDir,
     /// Given back last, when the processes are gone.
+    _ports: PortBlock,
     _permit: Permit,
 }
 
@@ -490,23 +493,6 @@ impl Drop for Cluster {
         }
         if std::thread::panicking() {
             eprintln!("{}", self.all_said());
-        }
-    }
-}
-
-/// The first of the ports that a cluster needs, all of them free: below those that the system gives to connections, so that
-/// nobody takes one while its node is down. Each call in a process looks elsewhere.
-fn free_ports(nodes: i32) -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let nodes = u16::try_from(nodes).unwrap();
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let process = u16::try_from(std::process::id() % 50).unwrap();
-    loop {
-        // 250 ports a cluster: controllers listen 101 above, and brokers that keep clients away from each other 201.
-        let turn = NEXT.fetch_add(1, Ordering::Relaxed).wrapping_add(process) % 50;
-        let first = 20_000 + turn * 250;
-        if (0..nodes).all(|node| [0, 101, 201].iter().all(|above| is_free(first + above + node))) {
-            return first;
         }
     }
 }

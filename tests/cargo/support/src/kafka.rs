@@ -3,16 +3,16 @@
 //! `benches/peers/kafka` runs it from the published jars, which Maven fetches once. It ends with the test program, however that
 //! ends: a helper waits on a pipe that only the test program holds, and stops Kafka when the pipe closes.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::MetadataRequest;
 
 use crate::broker::repository;
+use crate::ports::PortBlock;
 use crate::requests;
 use crate::wire::Client;
 
@@ -42,27 +42,13 @@ const SETTINGS: &[&str] = &[
 pub struct Kafka {
     version: &'static str,
     root: PathBuf,
-    port: u16,
+    ports: PortBlock,
     settings: Vec<String>,
     _watchdog: Child,
 }
 
 fn script() -> PathBuf {
     repository().join("benches/peers/kafka")
-}
-
-/// A port whose controller port (`benches/peers/kafka` puts it 101 above) is free too, and so are those of a second node; below those
-/// that the system gives to connections, which come and go.
-fn free_port() -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let process = u16::try_from(std::process::id() % 45).unwrap();
-    loop {
-        let turn = NEXT.fetch_add(1, Ordering::Relaxed).wrapping_add(process) % 45;
-        let port = 10_000 + turn * 220;
-        if [0, 1, 101, 102].into_iter().all(|above| TcpListener::bind(("127.0.0.1", port + above)).is_ok()) {
-            return port;
-        }
-    }
 }
 
 impl Kafka {
@@ -80,7 +66,7 @@ impl Kafka {
         if version == CURRENT {
             all.push("log.initial.task.delay.ms=0".to_owned());
         }
-        let kafka = Kafka { version, root, port: free_port(), settings: all, _watchdog: watchdog };
+        let kafka = Kafka { version, root, ports: PortBlock::reserve(2), settings: all, _watchdog: watchdog };
         kafka.start_again();
         kafka
     }
@@ -96,7 +82,7 @@ impl Kafka {
         let output = Command::new(script())
             .arg("start")
             .arg(&self.root)
-            .args(["--version", self.version, "--heap", "512M", "--port", &self.port.to_string()])
+            .args(["--version", self.version, "--heap", "512M", "--port", &self.ports.first.to_string()])
             .args(&self.settings)
             // It lives for seconds: the second compiler would cost here what it gains.
             .env("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1")
@@ -132,7 +118,7 @@ impl Kafka {
     }
 
     pub fn address(&self) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], self.port))
+        SocketAddr::from(([127, 0, 0, 1], self.ports.first))
     }
 
     pub fn client(&self) -> Client {

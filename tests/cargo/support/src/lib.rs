@@ -10,6 +10,7 @@
 //! - [`kafka`]: a real Apache Kafka, to compare with.
 //! - [`Ledger`]: a producer that remembers what was acknowledged, and compares it with what is there later.
 //! - [`log_dirs`]: where partitions are, and moving them.
+//! - [`ports`]: ports that are reserved for a server.
 //! - [`volume`]: a file system of a test's own, which can lose its power.
 //! - [`producer`]: a transactional producer, as clients have it.
 //! - [`transactions`]: begun by a write and ended by a marker, without a coordinator.
@@ -32,6 +33,7 @@ pub mod kafka;
 mod ledger;
 pub mod log_dirs;
 pub mod message_set;
+pub mod ports;
 pub mod producer;
 pub mod requests;
 pub mod scrape;
