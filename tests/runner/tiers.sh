@@ -79,6 +79,7 @@ extended_client_lane() {
   local others
   install_for extended
   scripts
+  dependencies
   programs "${extended_java_programs[@]}"
   mapfile -t others < <(names clients | except "${basic_clients[@]}" "${soak_clients[@]}")
   clients "${others[@]}"
