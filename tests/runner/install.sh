@@ -61,16 +61,16 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
       for name; do echo "tests/examples/run $name install"; done ;;
     chaos) echo 'tests/clients/confluent-kafka/run install' ;;
     basic) installers clients "${basic_clients[@]}" ;;
-    # The suites, and the client that one of them builds, take long to compile: the compile lane installs them.
     extended)
       for part in zookeeper kafka chaos secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka
       for name in $(names clients | except "${soak_clients[@]}"); do installers clients "$name"; done
+      for name in $(names suites | except "${soak_suites[@]}"); do installers suites "$name"; done
       echo tests/clients/seaweedfs
       installers examples "${extended_examples[@]}" ;;
-    compiled) echo 'tests/clients/rust-rdkafka-0.39.0/workload install'; installers suites ;;
     soak)
       for part in chaos benchmarks scenarios; do installers $part; done
       installers scenarios "${soak_scenarios[@]}"
+      installers suites "${soak_suites[@]}"
       installers examples "${soak_examples[@]}" ;;
   esac
 }
@@ -100,10 +100,8 @@ scenario_installers() { # NAME
 }
 
 install_each() { # PART [NAME...]: a failed installation is retried, and judged, by the test that needs it
-  local niceness=10
-  [[ $1 != compiled ]] || niceness=19
   installers "$@" | awk '!seen[$0]++' |
-    JACKDAW_BIN=none nice -n "$niceness" xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"'
+    JACKDAW_BIN=none nice -n 10 xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"'
 }
 install_for() { # PART [NAME...]
   within "$build_limit" judge install "install-$1" install_each "$@"

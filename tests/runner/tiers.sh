@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by ../run. Assigns every check to one tier, and schedules each tier in lanes that run concurrently.
 #
-# A new test program is in the basic tier, and a new client in the extended tier, until a list here names it.
+# A new test program is in the basic tier, and a new client or suite in the extended tier, until a list here names it.
 
 : "${logs:?}" "${build_limit:?}" "${release_subsets[*]:?}"
 
@@ -18,6 +18,7 @@ soak_old_clients=(java-0.9.0.1 pykafka-2.8.0 sarama-1.29.1)
 old_clients=("${extended_old_clients[@]}" "${soak_old_clients[@]}")
 soak_clients=("${soak_old_clients[@]}" java-4.4.0)
 soak_scenarios=(cross-read first-mirror-maker migration-from-2.8 producer-per-message group-failover group-tools rolling-upgrade)
+soak_suites=(librdkafka rskafka rust-rdkafka) # each takes minutes to compile
 soak_examples=(storm storm-zookeeper java go)
 
 lanes() { # FUNCTION...
@@ -46,23 +47,23 @@ other_tiers() {
   cat <<'TEXT'
 
 Not run in this tier:
-  tests/run extended   lints, the other clients and their suites, clusters, security, disks, the comparison with Apache Kafka,
+  tests/run extended   lints, the other clients, kafka-python's suite, clusters, security, disks, the comparison with Apache Kafka,
                        the commands in the manual, memory and instruction counts, packages, short chaos runs
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
                        chaos with 1,000 partitions and with tiering, trial runs of the benchmarks, the other build profiles,
+                       the suites of librdkafka, rskafka and rust-rdkafka, `cargo install` from the repository,
                        the remaining old clients, Java 4.4, failover of all group types, Storm, the first MirrorMaker,
                        a migration from Kafka 2.8, a rolling upgrade from the released build, the Java and Go test suites under `jackdaw dev`
 TEXT
 }
 
 extended_tier() {
-  export CHAOS_SECONDS=${CHAOS_SECONDS:-180}
+  export CHAOS_SECONDS=${CHAOS_SECONDS:-180} JACKDAW_WITHOUT_RUST_CLIENT=1
   build_tests || give_up
   lanes extended_compile_lane extended_cluster_lane extended_client_lane extended_chaos_lane
 }
 extended_compile_lane() { # first what other lanes wait for
   build_release
-  install_for compiled
   within "$build_limit" lint
   within "$build_limit" doctests
   if succeeded build-release; then within "$build_limit" packages; fi
@@ -71,9 +72,7 @@ extended_cluster_lane() {
   programs "${extended_cluster_programs[@]}"
   succeeded install-extended
   programs kafka
-  scenarios "${extended_scenarios[@]}"
-  succeeded install-compiled
-  scenarios exactly-once
+  scenarios "${extended_scenarios[@]}" exactly-once
 }
 extended_client_lane() {
   local others
@@ -87,9 +86,9 @@ extended_client_lane() {
   real_data
   misuse
   examples "${extended_examples[@]}"
+  mapfile -t others < <(names suites | except "${soak_suites[@]}")
+  suites "${others[@]}"
   if succeeded build-release; then programs "${release_subsets[@]}"; on_release instructions; fi
-  succeeded install-compiled
-  suites
 }
 extended_chaos_lane() {
   succeeded install-extended
@@ -108,7 +107,7 @@ soak_tier() {
   lanes soak_client_lane soak_example_lane # afterwards, because the other lanes leave no CPU for their timeouts
 }
 soak_client_lane() { clients "${soak_clients[@]}"; scenarios "${soak_scenarios[@]}"; }
-soak_example_lane() { examples "${soak_examples[@]}"; }
+soak_example_lane() { examples "${soak_examples[@]}"; suites "${soak_suites[@]}"; }
 soak_compute_lane() {
   within "$build_limit" judge cargo test-storage run_tests storage model::
   within "$build_limit" judge cargo test-sim run_tests sim nothing_acknowledged_is_lost
