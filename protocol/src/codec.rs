@@ -25,7 +25,7 @@ mod spec;
 mod value;
 
 pub(crate) use macros::api;
-pub use spec::{Spec, TagWriter, read_tag};
+pub use spec::{Spec, TagWriter, keep_unknown_tag, read_tag};
 pub use value::{Format, Nullable, Sink, Value, read_varint};
 
 pub use kafka_protocol::protocol::StrBytes;

@@ -3,7 +3,6 @@
 use crc_fast::{CrcAlgorithm, Digest, crc32_iscsi};
 
 /// The CRC-32C of `bytes`.
-#[inline]
 #[must_use]
 pub fn crc32c(bytes: &[u8]) -> u32 {
     crc32_iscsi(bytes)

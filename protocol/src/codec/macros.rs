@@ -63,13 +63,14 @@ macro_rules! structs {
                 }
             }
 
+            // A branch that a `const` block rules out is not instantiated. That saves most of the code of a field.
             impl codec::Value for $name {
                 const HOLDS: support::Holds = support::Holds::Object(<Self as codec::Described>::FIELDS);
 
                 #[inline]
                 fn read<B: support::ByteBuf>(buf: &mut B, format: codec::Format) -> Result<Self, codec::CodecError> {
                     let mut value = Self {
-                        $($field: if Self::$field.is_untagged_in(format) {
+                        $($field: if const { Self::$field.is_unconditional() } || Self::$field.is_untagged_in(format) {
                             Self::$field.read(buf, format)?
                         } else {
                             $crate::structs!(@default $type $(, $default)?)
@@ -79,11 +80,11 @@ macro_rules! structs {
                     let tags = if format.is_flexible { codec::read_varint(buf)? } else { 0 };
                     for _ in 0..tags {
                         let (tag, content) = codec::read_tag(buf)?;
-                        $(if Self::$field.has_tag(tag) {
+                        $(if const { Self::$field.is_tagged() } && Self::$field.has_tag(tag) {
                             value.$field = Self::$field.read_tagged(content, format)?;
                             continue;
                         })*
-                        value.unknown_tagged_fields.insert(tag, content);
+                        codec::keep_unknown_tag(&mut value.unknown_tagged_fields, tag, content);
                     }
                     Ok(value)
                 }
@@ -91,23 +92,24 @@ macro_rules! structs {
                 #[inline]
                 fn write<S: codec::Sink>(&self, out: &mut S, format: codec::Format) -> Result<(), codec::CodecError> {
                     // Whether each field goes into the tagged section.
-                    $(let $field = if Self::$field.is_untagged_in(format) {
+                    $(let $field = if const { Self::$field.is_unconditional() } || Self::$field.is_untagged_in(format) {
                         Self::$field.write(&self.$field, out, format)?;
                         false
                     } else {
-                        (Self::$field.is_tagged_in(format) || Self::$field.must_be_default_in(format))
-                            && self.$field != $crate::structs!(@default $type $(, $default)?)
-                    };
-                    if $field && Self::$field.must_be_default_in(format) {
-                        return Err(Self::$field.not_in(format));
-                    })*
+                        let is_set = (Self::$field.is_tagged_in(format) || Self::$field.must_be_default_in(format))
+                            && self.$field != $crate::structs!(@default $type $(, $default)?);
+                        if is_set && Self::$field.must_be_default_in(format) {
+                            return Err(Self::$field.not_in(format));
+                        }
+                        is_set
+                    };)*
                     if !format.is_flexible {
                         return Ok(());
                     }
-                    let known = 0 $(+ usize::from($field))*;
+                    let known = 0 $(+ $field as usize)*;
                     #[allow(unused_mut, reason = "a structure may have no fields")]
                     let mut tags = codec::TagWriter::begin(known, &self.unknown_tagged_fields, out);
-                    $(if $field {
+                    $(if const { Self::$field.is_tagged() } && $field {
                         tags.write(Self::$field, &self.$field, out, format)?;
                     })*
                     tags.finish(out)

@@ -81,6 +81,15 @@ impl Spec {
         }
     }
 
+    pub const fn is_tagged(self) -> bool {
+        self.tag >= 0
+    }
+
+    /// Whether every version has the field, outside the tagged section.
+    pub const fn is_unconditional(self) -> bool {
+        !self.is_tagged() && self.since == 0 && self.until == i16::MAX
+    }
+
     #[inline]
     const fn is_in(self, format: Format) -> bool {
         self.since <= format.version && format.version <= self.until && (self.tag < 0 || format.is_flexible)
@@ -116,12 +125,12 @@ impl Spec {
         self.locate(Problem::NotInVersion(format.version).into())
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn read<T: Value, B: ByteBuf>(self, buf: &mut B, format: Format) -> Result<T, CodecError> {
         T::read(buf, format).map_err(|error| self.locate(error))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn write<T: Value, S: Sink>(self, value: &T, out: &mut S, format: Format) -> Result<(), CodecError> {
         value.write(out, format).map_err(|error| self.locate(error))
     }
@@ -140,6 +149,13 @@ impl Spec {
 pub fn read_tag<B: ByteBuf>(buf: &mut B) -> Result<(i32, Bytes), CodecError> {
     let (tag, size) = (read_varint(buf)?, read_varint(buf)?);
     Ok((tag.cast_signed(), buf.try_get_bytes(size as usize).map_err(|_| Problem::Truncated)?))
+}
+
+/// Stores a tagged field that the description does not have.
+#[doc(hidden)]
+#[cold]
+pub fn keep_unknown_tag(unknown: &mut BTreeMap<i32, Bytes>, tag: i32, content: Bytes) {
+    unknown.insert(tag, content);
 }
 
 /// Writes a tagged section by ascending tag, merging the known fields with the unknown ones.
@@ -173,6 +189,7 @@ impl<'a> TagWriter<'a> {
         if self.unknown.is_empty() { Ok(()) } else { self.write_unknown(i32::MAX, out) }
     }
 
+    #[inline(never)]
     fn write_unknown<S: Sink>(&mut self, last_tag: i32, out: &mut S) -> Result<(), CodecError> {
         for (&tag, content) in self.unknown.range(..=last_tag).skip(self.unknown_written) {
             write_head(tag, content.len(), out)?;

@@ -1,4 +1,6 @@
 //! The types that a field can have, and their encodings.
+//!
+//! The codecs of strings are not inlined: a copy for each of hundreds of fields takes long to compile.
 
 use std::sync::Arc;
 
@@ -163,7 +165,7 @@ macro_rules! strings {
         }
 
         impl Nullable for $type {
-            #[inline]
+            #[inline(never)]
             fn read_nullable<B: ByteBuf>(buf: &mut B, format: Format) -> Result<Option<Self>, CodecError> {
                 let Some(len) = read_length(buf, Width::Int16, format)? else { return Ok(None) };
                 StrBytes::from_utf8(buf.get_bytes(len)).map($from_wire).map(Some).map_err(|_| Problem::NotUtf8.into())
@@ -240,7 +242,6 @@ enum Width {
 }
 
 /// Reads a length or count, which is at most the number of bytes that remain; `None` for null.
-#[inline]
 fn read_length<B: ByteBuf>(buf: &mut B, width: Width, format: Format) -> Result<Option<usize>, CodecError> {
     let len = match width {
         _ if format.is_flexible => i64::from(read_varint(buf)?) - 1,
@@ -255,7 +256,6 @@ fn read_length<B: ByteBuf>(buf: &mut B, width: Width, format: Format) -> Result<
     }
 }
 
-#[inline]
 fn write_length<S: Sink>(len: Option<usize>, out: &mut S, width: Width, format: Format) -> Result<(), CodecError> {
     let len = len.map_or(Ok(-1), i32::try_from).map_err(|_| Problem::TooLong)?;
     match width {
@@ -266,7 +266,7 @@ fn write_length<S: Sink>(len: Option<usize>, out: &mut S, width: Width, format: 
     Ok(())
 }
 
-#[inline]
+#[inline(never)]
 fn write_bytes<S: Sink>(bytes: Option<&[u8]>, out: &mut S, width: Width, format: Format) -> Result<(), CodecError> {
     write_length(bytes.map(<[u8]>::len), out, width, format)?;
     if let Some(bytes) = bytes {

@@ -14,6 +14,13 @@ pub(crate) fn admit(
     out: &mut Outgoing,
     serve: impl FnOnce(&Context<'_>, &mut Outgoing) -> Served + Send + 'static,
 ) -> Served {
+    admit_boxed(caller, ctx, out, Box::new(serve))
+}
+
+type BoxedServe = Box<dyn FnOnce(&Context<'_>, &mut Outgoing) -> Served + Send>;
+
+/// Not generic, so that it is compiled once and not for each API.
+fn admit_boxed(caller: Caller, ctx: &Context<'_>, out: &mut Outgoing, serve: BoxedServe) -> Served {
     if let Ok(_permit) = ctx.broker.topics.store().permits(caller).try_acquire() {
         return serve(ctx, out);
     }

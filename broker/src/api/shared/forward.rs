@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use futures_util::future::BoxFuture;
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
     CreateTopicsRequest, Decodable, DefaultPrincipalData, Encodable, EnvelopeRequest, HeaderVersion, Request,
@@ -116,32 +117,42 @@ fn serve_here<H: Forwarded>(ctx: &Context<'_>, correlation_id: i32, body: Bytes,
 
 /// Asks the active controller, wherever it is.
 async fn pass_on<H: Forwarded>(broker: Arc<Broker>, envelope: EnvelopeRequest, request: H, to: Address) -> Outgoing {
-    let within = Duration::from_millis(broker.config().request_timeout_ms);
-    let refused = match call_controller(&broker, &envelope, within).await {
-        Ok(answer) => match (answer.response_data, ResponseError::try_from_code(answer.error_code)) {
-            (Some(data), None) => {
-                let mut out = Outgoing::default();
-                match read_answer::<H>(to.version, &data) {
-                    Some(response) if broker.quotas.is_on() => return to.answer_alone::<H>(response),
-                    Some(response) => response.each_error_code(|code| out.errors.add(code)),
-                    None => {}
-                }
-                let flexible = <H::Response as HeaderVersion>::header_version(to.version) >= 1;
-                let len = data.len();
-                out.frame_of_parts(to.correlation_id, flexible, [data], len);
-                return out;
-            }
+    let data = match send_envelope(broker.clone(), envelope, H::KEY).await {
+        Ok(data) => data,
+        Err((error, message)) => return to.answer_alone::<H>(request.refuse(to.version, error, &message)),
+    };
+    let mut out = Outgoing::default();
+    match read_answer::<H>(to.version, &data) {
+        Some(response) if broker.quotas.is_on() => return to.answer_alone::<H>(response),
+        Some(response) => response.each_error_code(|code| out.errors.add(code)),
+        None => {}
+    }
+    let flexible = <H::Response as HeaderVersion>::header_version(to.version) >= 1;
+    let len = data.len();
+    out.frame_of_parts(to.correlation_id, flexible, [data], len);
+    out
+}
+
+/// The body of the controller's response. The future is boxed, so that it is compiled once and not for each API.
+fn send_envelope(
+    broker: Arc<Broker>,
+    envelope: EnvelopeRequest,
+    api_key: i16,
+) -> BoxFuture<'static, Result<Bytes, (ResponseError, String)>> {
+    Box::pin(async move {
+        let within = Duration::from_millis(broker.config().request_timeout_ms);
+        let response = call_controller(&broker, &envelope, within).await.map_err(|error| {
+            tracing::warn!(%error, api_key, "cannot forward a request to the active controller");
+            (ResponseError::RequestTimedOut, error.to_string())
+        })?;
+        match (response.response_data, ResponseError::try_from_code(response.error_code)) {
+            (Some(data), None) => Ok(data),
             (_, error) => {
                 let error = error.unwrap_or(ResponseError::UnknownServerError);
-                request.refuse(to.version, error, "The controller did not accept the request.")
+                Err((error, "The controller did not accept the request.".to_owned()))
             }
-        },
-        Err(error) => {
-            tracing::warn!(%error, api_key = H::KEY, "cannot forward a request to the active controller");
-            request.refuse(to.version, ResponseError::RequestTimedOut, &error.to_string())
         }
-    };
-    to.answer_alone::<H>(refused)
+    })
 }
 
 /// Which request an answer is for, and how long its client is to wait.
@@ -184,15 +195,19 @@ pub(crate) fn read_answer<H: Handler>(version: i16, data: &Bytes) -> Option<H::R
 
 /// The request with its header, as it would be on a connection, and whom it came from.
 pub(crate) fn envelope<H: Handler>(ctx: &Context<'_>, body: &Bytes) -> EnvelopeRequest {
+    wrap(ctx, H::KEY, H::header_version(ctx.api_version), body)
+}
+
+fn wrap(ctx: &Context<'_>, api_key: i16, header_version: i16, body: &Bytes) -> EnvelopeRequest {
     let client_id = ctx.client_id.map(|id| id.as_bytes());
     let mut data = BytesMut::with_capacity(11 + client_id.map_or(0, <[u8]>::len) + body.len());
-    data.put_i16(H::KEY);
+    data.put_i16(api_key);
     data.put_i16(ctx.api_version);
     data.put_i32(0);
     // Two bytes said its length when it came.
     data.put_i16(client_id.map_or(-1, |id| id.len() as i16));
     data.put_slice(client_id.unwrap_or_default());
-    if H::header_version(ctx.api_version) >= 2 {
+    if header_version >= 2 {
         data.put_u8(0);
     }
     data.put_slice(body);
