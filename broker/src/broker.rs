@@ -34,6 +34,7 @@ use crate::partition::{Flusher, Reader};
 use crate::share::calls::ShareCalls;
 use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
+use crate::spawn;
 use crate::tiering::Tiering;
 use crate::topics::Topics;
 
@@ -199,7 +200,7 @@ impl Broker {
     /// Runs blocking work after another thread has taken over this worker's tasks. Each call occupies a thread of the blocking
     /// pool, so the number of concurrent callers must be bounded. Waits for a data disk belong in `partition::disk_queue`.
     pub fn blocking<T>(&self, work: impl FnOnce() -> T) -> T {
-        tokio::task::block_in_place(work)
+        spawn::in_place(work)
     }
 
     /// Reads from the disk on one of a bounded number of threads.

@@ -17,6 +17,7 @@ use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, D
 use parking_lot::{Condvar, Mutex};
 
 use crate::partition::{Flusher, RemovalLimits};
+use crate::spawn;
 use crate::topics::Topics;
 
 /// The longest sleep of the throttle before it looks around again.
@@ -127,7 +128,7 @@ impl Cleaner {
     pub(crate) fn spawn_worker(self: &Arc<Self>) {
         if self.begin_worker() {
             let cleaner = self.clone();
-            tokio::task::spawn_blocking(move || {
+            spawn::blocking(move || {
                 let _end = WorkerEnd(&cleaner);
                 work(&cleaner);
             });

@@ -36,6 +36,7 @@ use tokio::sync::{Semaphore, mpsc};
 
 use crate::metrics::scrape::{Labels, Scrape};
 use crate::partition::Partition;
+use crate::spawn;
 use activity::Identity;
 use findings::{Finding, Findings};
 use observation::Observation;
@@ -92,7 +93,7 @@ impl Clients {
             let _permit = permit;
             work()
         };
-        tokio::task::spawn_blocking(run).await.ok()
+        spawn::blocking(run).await.ok()
     }
 
     /// Waits for the next sampled batch.

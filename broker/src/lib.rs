@@ -6,7 +6,7 @@
 //!
 //! Imports go one way: each layer may use those before it, and none after it.
 //!
-//! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata
+//! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata; `spawn` starts tasks
 //! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], `clients`, [`cluster`],
 //!    [`coordinator`], [`metrics`]
 //! 3. [`broker`]: the state that all parts share
@@ -40,6 +40,7 @@ pub mod peer;
 pub mod replication;
 mod server;
 mod share;
+mod spawn;
 pub mod start;
 mod tasks;
 #[cfg(test)]

@@ -66,6 +66,7 @@ use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
+use crate::spawn;
 use crate::tiering::tasks::steps;
 
 #[doc(hidden)]
@@ -76,12 +77,12 @@ const MISSING_LOGS_EVERY: Duration = Duration::from_secs(5);
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut tasks = JoinSet::new();
-    tasks.spawn(fetchers::run(broker.clone()));
-    tasks.spawn(isr::run(broker.clone()));
-    tasks.spawn(steps::run(broker.clone()));
-    tasks.spawn(watch_lags(broker.clone()));
-    tasks.spawn(look_after_waits(broker.clone()));
-    tasks.spawn(make_missing_logs(broker));
+    tasks.spawn(spawn::boxed(fetchers::run(broker.clone())));
+    tasks.spawn(spawn::boxed(isr::run(broker.clone())));
+    tasks.spawn(spawn::boxed(steps::run(broker.clone())));
+    tasks.spawn(spawn::boxed(watch_lags(broker.clone())));
+    tasks.spawn(spawn::boxed(look_after_waits(broker.clone())));
+    tasks.spawn(spawn::boxed(make_missing_logs(broker)));
     while tasks.join_next().await.is_some() {}
 }
 
@@ -103,7 +104,7 @@ async fn make_missing_logs(broker: Arc<Broker>) {
         if broker.topics.registry().unmade().len() > 0 {
             let broker = broker.clone();
             // Had it panicked, the panic hook has told.
-            let _ = tokio::task::spawn_blocking(move || broker.topics.make_missing_logs()).await;
+            let _ = spawn::blocking(move || broker.topics.make_missing_logs()).await;
         }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::{Config, Listener};
@@ -49,6 +50,7 @@ use crate::server::startup_listener::{Early, serve_early};
 use crate::share::calls::ShareCalls;
 use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
+use crate::spawn;
 use crate::tasks::{
     credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention,
     sketches, state_change_log,
@@ -133,6 +135,17 @@ struct EarlyParts {
 impl Broker {
     /// Opens the log directories, binds the listeners and serves. Must run on a multi-thread tokio runtime.
     pub async fn start(config: Config) -> Result<Running, StartError> {
+        Broker::start_boxed(config).await
+    }
+
+    /// A future is compiled in the crate that polls it, with every task that it spawns. Behind this function the server is
+    /// compiled once, at this crate's level of optimization.
+    #[inline(never)]
+    fn start_boxed(config: Config) -> BoxFuture<'static, Result<Running, StartError>> {
+        Box::pin(Broker::start_up(config))
+    }
+
+    async fn start_up(config: Config) -> Result<Running, StartError> {
         let clock = Arc::new(Clock::new());
         let authentication = Arc::new(Authentication::new(&config, clock.clone()));
         authentication.set_metadata_state(MetadataState::Missing);
@@ -153,7 +166,7 @@ impl Broker {
         }
         let mut controllers = Vec::with_capacity(config.controller_listeners.len());
         for Listener { name, host, port, .. } in config.controller_listeners.clone() {
-            let bound = threads.handle().spawn(async move { bind(&name, &host, port).await }).await;
+            let bound = threads.handle().spawn(spawn::boxed(async move { bind(&name, &host, port).await })).await;
             controllers.push(bound.map_err(std::io::Error::other)??);
         }
         let mut metrics_listener = MetricsListener::new(&early.clock);
@@ -163,7 +176,7 @@ impl Broker {
         let readers = key_refresh::begin(&early.authentication, &config).await;
         let (config, controllers) = Broker::settle_cluster(config, &early, controllers, &threads).await?;
         metrics_listener.monitor.enter(Phase::Starting("opening and recovering the log directories"));
-        let (broker, earlier) = tokio::task::block_in_place(|| Broker::open(config, early, threads))?;
+        let (broker, earlier) = spawn::in_place(|| Broker::open(config, early, threads))?;
         let listening: Vec<_> = bound.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         broker.ports.store(Arc::new(listening.iter().map(|(name, address)| (name.clone(), address.port())).collect()));
         let mut running = Running { broker, listening, tasks: Vec::new(), readers, liveness, metrics_listener };
@@ -190,7 +203,7 @@ impl Broker {
         log_dirs::check_any_is_readable(&config.log_dirs)?;
         let known = log_dirs::known_cluster(&config.log_dirs);
         let EarlyParts { tls, authentication, .. } = early.clone();
-        let settled = threads.handle().spawn(async move {
+        let settled = threads.handle().spawn(spawn::boxed(async move {
             let own = join::introduce(&config, known);
             let told = own.encode();
             // The others are answered too: they may wait for this node.
@@ -209,7 +222,7 @@ impl Broker {
                 _ = serving, if !controllers.is_empty() => own.cluster.clone(),
             };
             Ok((config, controllers))
-        });
+        }));
         settled.await.map_err(std::io::Error::other)?
     }
 
@@ -310,12 +323,12 @@ impl Broker {
         let handle = self.topics.quorum().handle();
         let serve = |bound: Bound| {
             tracing::info!(name = %bound.name, address = %bound.address, "controller listener started");
-            handle.spawn(serve(bound, self.clone()))
+            handle.spawn(spawn::boxed(serve(bound, self.clone())))
         };
         let mut tasks: Vec<_> = controllers.into_iter().map(serve).collect();
         tasks.push(match self.topics.quorum().as_observer() {
-            Some(_) => handle.spawn(join::observe(self.clone())),
-            None => handle.spawn(join::watch_leader(self.clone())),
+            Some(_) => handle.spawn(spawn::boxed(join::observe(self.clone()))),
+            None => handle.spawn(spawn::boxed(join::watch_leader(self.clone()))),
         });
         tasks
     }
@@ -353,7 +366,7 @@ impl Running {
         let (broker, tasks) = (self.broker.clone(), &mut self.tasks);
         let monitor = self.metrics_listener.monitor.clone();
         monitor.enter(Phase::Starting("catching up with the active controller"));
-        tokio::task::block_in_place(|| broker.secure_controller_listeners())?;
+        spawn::in_place(|| broker.secure_controller_listeners())?;
         tasks.extend(broker.join(controllers));
         if !broker.cluster.is_alone() {
             let config = broker.config.load_full();
@@ -364,52 +377,52 @@ impl Running {
             }
             broker.topics.quorum().check_running()?;
             // Before the logs are opened, which can take long: brokers wait to register with this controller.
-            tokio::task::block_in_place(|| broker.topics.wait_published());
+            spawn::in_place(|| broker.topics.wait_published());
             broker.set_metadata_state(MetadataState::Current);
         }
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
         let missing_logs = log_reports::missing_logs(&broker);
-        tokio::task::block_in_place(|| broker.host(earlier.as_ref()))?;
+        spawn::in_place(|| broker.host(earlier.as_ref()))?;
         broker.set_metadata_state(MetadataState::Current);
-        tokio::task::block_in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
-        tasks.push(tokio::spawn(housekeeping::run(broker.clone())));
-        tasks.push(tokio::spawn(discarded::run(broker.clone())));
-        tasks.push(tokio::spawn(state_change_log::run(broker.clone())));
-        tasks.push(tokio::spawn(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
-        tasks.push(tokio::spawn(broker.groups.clone().run_timers()));
-        tasks.push(tokio::spawn(broker.share_states.clone().run()));
-        tasks.push(tokio::spawn(broker.transactions.clone().run_timers()));
-        tasks.push(tokio::spawn(broker.transactions.clone().run_markers(broker.clone())));
+        spawn::in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
+        tasks.push(spawn::task(housekeeping::run(broker.clone())));
+        tasks.push(spawn::task(discarded::run(broker.clone())));
+        tasks.push(spawn::task(state_change_log::run(broker.clone())));
+        tasks.push(spawn::task(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
+        tasks.push(spawn::task(broker.groups.clone().run_timers()));
+        tasks.push(spawn::task(broker.share_states.clone().run()));
+        tasks.push(spawn::task(broker.transactions.clone().run_timers()));
+        tasks.push(spawn::task(broker.transactions.clone().run_markers(broker.clone())));
         for flusher in broker.flushers() {
             let flusher = flusher.clone();
-            tasks.push(tokio::task::spawn_blocking(move || log_dirs::finish_recovery(&flusher)));
+            tasks.push(spawn::blocking(move || log_dirs::finish_recovery(&flusher)));
         }
         let (groups, transactions) = (broker.groups.clone(), broker.transactions.clone());
-        tasks.push(tokio::task::spawn_blocking(move || {
+        tasks.push(spawn::blocking(move || {
             groups.load();
             transactions.load();
         }));
-        tasks.push(tokio::spawn(retention::run(broker.clone())));
+        tasks.push(spawn::task(retention::run(broker.clone())));
         if let Some(tiering) = &broker.tiering {
-            tasks.push(tokio::spawn(upload::run(broker.clone(), tiering.clone())));
-            tasks.push(tokio::spawn(bucket::run(broker.clone(), tiering.clone())));
+            tasks.push(spawn::task(upload::run(broker.clone(), tiering.clone())));
+            tasks.push(spawn::task(bucket::run(broker.clone(), tiering.clone())));
         }
-        tasks.push(tokio::spawn(sketches::run(broker.clone())));
-        tasks.push(tokio::spawn(hot_keys::run(broker.clone())));
-        tasks.push(tokio::spawn(producer_expiry::run(broker.clone())));
-        tasks.push(tokio::spawn(crate::tasks::cleaner::run(broker.cleaner.clone())));
-        tasks.push(tokio::spawn(replication::run(broker.clone())));
-        tasks.push(tokio::spawn(crate::mirror::leaders::run(broker.clone())));
-        tasks.push(tokio::spawn(leader_balance::run(broker.clone())));
-        tasks.push(tokio::spawn(log_reports::run(broker.clone(), missing_logs)));
-        tasks.push(tokio::spawn(log_elections::run(broker.clone())));
+        tasks.push(spawn::task(sketches::run(broker.clone())));
+        tasks.push(spawn::task(hot_keys::run(broker.clone())));
+        tasks.push(spawn::task(producer_expiry::run(broker.clone())));
+        tasks.push(spawn::task(crate::tasks::cleaner::run(broker.cleaner.clone())));
+        tasks.push(spawn::task(replication::run(broker.clone())));
+        tasks.push(spawn::task(crate::mirror::leaders::run(broker.clone())));
+        tasks.push(spawn::task(leader_balance::run(broker.clone())));
+        tasks.push(spawn::task(log_reports::run(broker.clone(), missing_logs)));
+        tasks.push(spawn::task(log_elections::run(broker.clone())));
         monitor.attach(broker.clone());
         tasks.push(self.liveness.spawn(members::run(broker.clone())));
-        tasks.push(tokio::spawn(growth::run(broker.clone())));
-        tasks.push(tokio::spawn(credential_upkeep::run(broker.clone())));
-        tasks.push(tokio::spawn(crate::mirror::tasks::run(broker.clone())));
+        tasks.push(spawn::task(growth::run(broker.clone())));
+        tasks.push(spawn::task(credential_upkeep::run(broker.clone())));
+        tasks.push(spawn::task(crate::mirror::tasks::run(broker.clone())));
         if broker.cluster.roles().broker {
             monitor.enter(Phase::Starting("registering with the active controller"));
             // This opens the connection for heartbeats, whose task stays on the runtime that opened it.
@@ -424,7 +437,7 @@ impl Running {
         if broker.cluster.roles().broker {
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
         }
-        tasks.extend(bound.into_iter().map(|bound| tokio::spawn(serve(bound, broker.clone()))));
+        tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));
         monitor.enter(Phase::Serving);
         Ok(())
     }
@@ -443,7 +456,7 @@ impl Running {
         self.broker.transactions.stop();
         self.broker.share_states.stop();
         // Calls that wait for a majority that is gone too are to wait no longer.
-        tokio::task::block_in_place(|| self.broker.topics.stop());
+        spawn::in_place(|| self.broker.topics.stop());
         drop(self.readers);
         for task in self.tasks {
             task.abort();
@@ -452,7 +465,7 @@ impl Running {
         }
         let broker = self.broker;
         broker.connections.emptied(limits::STOP_DEADLINE).await;
-        tokio::task::block_in_place(|| {
+        spawn::in_place(|| {
             broker.topics.stop_moves();
             broker.cleaner.stop();
             log_dirs::close(broker.flushers());

@@ -13,6 +13,7 @@ use jackdaw_security::acl::Operation;
 use super::errors::{self, Failure};
 use super::shared::forward::Forwarded;
 use super::{Context, Handler, Reply};
+use crate::spawn;
 
 /// How often a request that does not wait for the commit checks whether the change is in the leader's log.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -38,7 +39,7 @@ impl Handler for AddRaftVoterRequest {
             }
             // A task, because the change has two steps and must finish after an early response.
             let promoting = quorum.clone();
-            let committed = tokio::spawn(async move {
+            let committed = spawn::task(async move {
                 let result = promoting.promote(id).await;
                 match &result {
                     Ok(()) => tracing::info!(voter = id, %address, "added a voter to the metadata quorum"),

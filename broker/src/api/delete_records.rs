@@ -21,6 +21,7 @@ use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::View;
+use crate::spawn;
 use crate::tiering::heads::{self, NotCommitted};
 
 const HIGH_WATERMARK: i64 = -1;
@@ -70,7 +71,7 @@ impl Handler for DeleteRecordsRequest {
         if pending.is_empty() {
             return Reply::Now(response);
         }
-        let deleting = tokio::spawn(delete_all(ctx.broker.clone(), pending, response.clone(), within));
+        let deleting = spawn::task(delete_all(ctx.broker.clone(), pending, response.clone(), within));
         Reply::later(async move { deleting.await.unwrap_or(response) })
     }
 }

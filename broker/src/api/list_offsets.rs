@@ -28,6 +28,7 @@ use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
+use crate::spawn;
 use crate::tiering::reads::{Lookup, TieredReads, has_remote_records, is_remote};
 
 const LATEST: i64 = -1;
@@ -119,7 +120,7 @@ impl Handler for ListOffsetsRequest {
         let timeout_ms = u64::try_from(self.timeout_ms).ok().filter(|ms| *ms > 0);
         let within = Duration::from_millis(timeout_ms.unwrap_or(ctx.broker.config().remote.list_offsets_timeout_ms));
         let tiered = ctx.broker.cold_reads.tiered.clone();
-        let searching = tokio::spawn(async move {
+        let searching = spawn::task(async move {
             let (mut found, mut remote, mut times_left) =
                 (Vec::with_capacity(searches.len()), Vec::new(), MAX_RECORD_TIMES);
             let tiered = &*tiered;

@@ -26,6 +26,7 @@ use super::{ConnectionInfo, Context, Handler, Reply, Served};
 use crate::broker::Broker;
 use crate::clients::monitor::{self, Monitor};
 use crate::net::{Outgoing, unsent_below, unsent_bytes};
+use crate::spawn;
 use crate::topics::Caller;
 use listing::Listing;
 use response::Pieces;
@@ -164,7 +165,7 @@ impl Deferred {
                     let _permit = permit;
                     this.charged(|| this.build(step))
                 };
-                match tokio::task::spawn_blocking(build).await {
+                match spawn::blocking(build).await {
                     Ok(Ok(Some(out))) => return out,
                     Ok(Ok(None)) => step = Step::WaitForMemory,
                     Ok(Err(reason)) => return Outgoing::broken(reason),

@@ -12,6 +12,7 @@ use super::errors::{self, Failure};
 use super::shared::group::{ensure_open, owned, owned_or_none, reply, wire};
 use super::{Context, Handler, Reply};
 use crate::share::state::jobs;
+use crate::spawn;
 
 impl Handler for ShareGroupHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ShareGroupHeartbeatResponse> {
@@ -20,7 +21,7 @@ impl Handler for ShareGroupHeartbeatRequest {
             Err(failure) => return Reply::Now(rejected(&failure)),
         };
         let (broker, token, member_id) = (ctx.broker, heartbeat.token, wire(&heartbeat.member_id));
-        let start_job = || drop(tokio::spawn(jobs::initialize(broker.clone(), owned(&self.group_id), token)));
+        let start_job = || drop(spawn::task(jobs::initialize(broker.clone(), owned(&self.group_id), token)));
         reply(broker.groups.share_heartbeat(&self.group_id, heartbeat, start_job), move |result| match result {
             Ok(result) => accepted(member_id, result),
             Err(error) => rejected(&errors::group(&error)),

@@ -6,6 +6,8 @@
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
+use crate::spawn;
+
 /// Dropping it cancels its tasks.
 pub(crate) struct DedicatedRuntime {
     handle: Handle,
@@ -19,7 +21,7 @@ impl DedicatedRuntime {
     }
 
     pub(crate) fn spawn<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
-        self.handle.spawn(task)
+        self.handle.spawn(spawn::boxed(task))
     }
 }
 

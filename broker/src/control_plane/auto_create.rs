@@ -18,6 +18,7 @@ use super::call::call_controller;
 use super::lifecycle::reason;
 use crate::broker::Broker;
 use crate::coordinator;
+use crate::spawn;
 
 /// Topics that are asked for at the same time.
 const IN_FLIGHT: usize = 10_000;
@@ -96,7 +97,7 @@ pub(crate) fn request_topics(
         .with_topics(new.iter().map(|topic| define(topic)).collect())
         .with_timeout_ms(i32::try_from(within.as_millis()).unwrap_or(i32::MAX));
     let (broker, envelope) = (broker.clone(), wrap(&request));
-    tokio::spawn(async move {
+    spawn::task(async move {
         let response = match envelope {
             Some(envelope) => forward(&broker, &envelope, within).await,
             None => call_controller(&broker, &request, within).await.map_err(|error| error.to_string()),

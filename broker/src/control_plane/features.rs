@@ -9,6 +9,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::Record;
 
 use crate::broker::Broker;
+use crate::spawn;
 use crate::topics::ChangeError;
 
 /// Enables the unset features that all nodes support.
@@ -18,7 +19,7 @@ pub(super) async fn enable_if_supported(broker: &Arc<Broker>) {
     }
     let broker = broker.clone();
     // The panic hook reports a panic, and the next check retries.
-    let _ = tokio::task::spawn_blocking(move || {
+    let _ = spawn::blocking(move || {
         let enabled = broker.topics.store().change(|catalog| {
             let records = enabling(&broker, catalog.image());
             (records.clone(), records)

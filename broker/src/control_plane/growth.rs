@@ -9,6 +9,7 @@ use jackdaw_broker_core::controller::internal_topics::{self, Growths, Required};
 use jackdaw_broker_core::metadata::record::Record;
 
 use crate::broker::Broker;
+use crate::spawn;
 use crate::topics::ChangeError;
 
 /// The time between two checks of the internal topics, and between two attempts to add the voters.
@@ -43,7 +44,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             if !internal_topics::grow_unless_cancelled(&image, &required, defaults, &growths).is_empty() {
                 let (broker, known) = (broker.clone(), growths.clone());
                 // The panic hook reports a panic, and the next check retries.
-                let records = tokio::task::spawn_blocking(move || grow(&broker, &required, &known)).await;
+                let records = spawn::blocking(move || grow(&broker, &required, &known)).await;
                 growths.started(&records.unwrap_or_default());
             }
         }

@@ -20,6 +20,7 @@ use crate::broker::Broker;
 use crate::cluster::preflight::{self, Misfit, Who};
 use crate::net::Tls;
 use crate::peer::{Peer, PeerConfig, PeerError};
+use crate::spawn;
 use crate::topics::quorum::{Threads, VoterOptions};
 use crate::topics::store::{MetadataError, Store, is_metadata};
 use crate::topics::{MetadataQuorum, log_dirs};
@@ -417,7 +418,7 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
         }
         if round % (4 * ROUNDS_A_REPORT) == 2 * ROUNDS_A_REPORT {
             // Beside it: one that does not answer shall not hold up the start.
-            tokio::spawn(tell_why_unheard(broker.clone()));
+            spawn::task(tell_why_unheard(broker.clone()));
         }
         tokio::time::sleep(PAUSE / 4).await;
     }

@@ -11,6 +11,7 @@ use jackdaw_broker_core::controller::registration::BrokerEpochError;
 use parking_lot::MutexGuard;
 
 use crate::broker::Broker;
+use crate::spawn;
 use crate::topics::ChangeError;
 
 /// The time between two checks of the deadlines while a partition has no leader.
@@ -69,7 +70,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             if broker.cluster.is_active_controller() {
                 let here = broker.clone();
                 // The panic hook reports a panic, and the next check retries.
-                if let Ok(overview) = tokio::task::spawn_blocking(move || elect_due(&here)).await {
+                if let Ok(overview) = spawn::blocking(move || elect_due(&here)).await {
                     log_wait(&overview, broker.clock.monotonic(), &mut logged);
                 }
             }

@@ -24,6 +24,7 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::cluster::state::Observer;
 use crate::peer::{Peer, PeerConfig, PeerError};
+use crate::spawn;
 use crate::topics::ChangeError;
 
 /// Between two attempts to write down that a broker is gone.
@@ -198,7 +199,7 @@ fn change_learner(broker: &Arc<Broker>, id: i32, address: Option<String>, hears_
         return;
     }
     let broker = broker.clone();
-    tokio::spawn(async move {
+    spawn::task(async move {
         let changed = match &address {
             Some(address) => quorum.add_learner(node, address, None).await,
             None => quorum.remove_learner(node).await,
@@ -324,16 +325,16 @@ fn unfenced(broker: &Broker) -> Vec<(i32, i64)> {
 fn act(broker: &Arc<Broker>, due: Due) {
     if !due.fence.is_empty() {
         let (broker, gone) = (broker.clone(), due.fence);
-        tokio::spawn(async move {
+        spawn::task(async move {
             fence(broker.clone(), gone.clone()).await;
             broker.members.fencing.lock().retain(|known| !gone.contains(known));
         });
     }
     for (id, epoch) in due.dial {
-        tokio::spawn(dial(broker.clone(), id, epoch));
+        spawn::task(dial(broker.clone(), id, epoch));
     }
     for (id, epoch) in due.ask {
-        tokio::spawn(ask(broker.clone(), id, epoch));
+        spawn::task(ask(broker.clone(), id, epoch));
     }
 }
 
@@ -342,7 +343,7 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
     let gone = Arc::new(gone);
     while broker.cluster.is_active_controller() {
         let (here, ids) = (broker.clone(), gone.clone());
-        let fenced = tokio::task::spawn_blocking(move || {
+        let fenced = spawn::blocking(move || {
             let defaults = election_defaults(&here.config());
             here.topics.store().change(|catalog| {
                 let record = |(id, epoch): &(i32, i64)| registration::fence(catalog.image(), *id, *epoch, defaults);

@@ -34,6 +34,7 @@ use super::outcome::Outcome;
 use super::placement::partition_for;
 use super::timers::Timers;
 use crate::partition::{AppendMutex, Partition};
+use crate::spawn;
 use background::Background;
 
 /// Keys whose expiry is looked at under one hold of the lock.
@@ -180,14 +181,14 @@ impl<M: Machine> Shards<M> {
                     // `fire` publishes the next deadline.
                     cell.due_ms.store(NEVER, Ordering::Release);
                     let shards = self.clone();
-                    drop(tokio::task::spawn_blocking(move || shards.fire(&cell, now_ms)));
+                    drop(spawn::blocking(move || shards.fire(&cell, now_ms)));
                 }
             }
             if expire_at_ms <= now_ms {
                 expiry.try_join_next();
                 if expiry.is_empty() {
                     let shards = self.clone();
-                    expiry.spawn(async move { shards.expire().await });
+                    expiry.spawn(spawn::boxed(async move { shards.expire().await }));
                 }
                 expire_at_ms = now_ms + expire_every_ms();
             }
@@ -199,7 +200,7 @@ impl<M: Machine> Shards<M> {
                 () = self.to_load.notified() => {
                     let load = load.clone();
                     // It ends by itself; the cells tell what it read.
-                    drop(tokio::task::spawn_blocking(load));
+                    drop(spawn::blocking(load));
                 }
                 () = tokio::time::sleep(Duration::from_millis(wait_ms)) => {}
             }

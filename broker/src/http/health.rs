@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use crate::broker::Broker;
+use crate::spawn;
 
 /// A node whose request workers run no task for this long is not live.
 const WORKERS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,7 +24,7 @@ pub(crate) enum Phase {
 pub(super) async fn liveness(phase: Phase, broker: Option<&Broker>, workers: &Handle) -> Result<String, String> {
     let (Phase::Serving, Some(broker)) = (phase, broker) else { return Ok(transition(phase)) };
     broker.topics.quorum().check_running().map_err(|error| error.to_string())?;
-    match tokio::time::timeout(WORKERS_TIMEOUT, workers.spawn(async {})).await {
+    match tokio::time::timeout(WORKERS_TIMEOUT, workers.spawn(spawn::boxed(async {}))).await {
         Ok(_) => Ok("running".to_owned()),
         Err(_) => Err(format!("the request workers have run no task for {} s", WORKERS_TIMEOUT.as_secs())),
     }

@@ -12,6 +12,7 @@ use super::metrics::sampler::Sampler;
 use super::metrics::{process, render};
 use crate::broker::Broker;
 use crate::metrics::scrape::{Format, Scrape};
+use crate::spawn;
 
 pub(crate) struct Monitor {
     /// The wall clock at startup.
@@ -72,7 +73,7 @@ impl Monitor {
         };
         let (is_ready, started_ms) = (self.readiness().is_ok(), self.started_ms);
         let rendering = self.rendering.clone().lock_owned().await;
-        let rendered = tokio::task::spawn_blocking(move || {
+        let rendered = spawn::blocking(move || {
             let _rendering = rendering;
             let mut scrape = Scrape::new(format);
             scrape.gauge("jackdaw_ready", "Whether /readyz succeeds", is_ready);

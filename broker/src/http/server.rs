@@ -24,6 +24,7 @@ use crate::http::health::Phase;
 use crate::http::monitor::Monitor;
 use crate::metrics::scrape::Format;
 use crate::net::bind::{Bound, ListenError, bind};
+use crate::spawn;
 
 const OPEN_METRICS: HeaderValue =
     HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
@@ -103,7 +104,7 @@ async fn accept(bound: Bound, monitor: Arc<Monitor>) {
         match bound.accept().await {
             Ok((stream, _)) => {
                 let (monitor, scrapes) = (monitor.clone(), scrapes.clone());
-                tokio::spawn(async move {
+                spawn::task(async move {
                     // A connection that takes longer holds a place that others need.
                     let _ = tokio::time::timeout(limits::METRICS_DEADLINE, converse(stream, monitor, scrapes)).await;
                     drop(place);

@@ -29,6 +29,7 @@ use super::reports::{REPEAT_AFTER, Reports};
 use super::source::{Source, SourceError, SourceMetadata};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
+use crate::spawn;
 use append::{Next, Outcome, Work};
 use fetcher::{Fetcher, Finished};
 use request::{Reply, Response};
@@ -235,7 +236,7 @@ impl Copier {
         for (place, fetcher) in &mut self.fetchers {
             if let Some(job) = fetcher.next_job(now_ms) {
                 let place = place.clone();
-                self.tasks.spawn(async move { Done::Job(place, job.await) });
+                self.tasks.spawn(spawn::boxed(async move { Done::Job(place, job.await) }));
             }
             if !fetcher.wants_request() {
                 continue;
@@ -245,7 +246,7 @@ impl Copier {
                 continue;
             }
             let (place, response) = (place.clone(), fetcher.send(max_bytes, now));
-            self.tasks.spawn(async move { Done::Fetch(place, response.await) });
+            self.tasks.spawn(spawn::boxed(async move { Done::Fetch(place, response.await) }));
         }
         wake_at
     }
@@ -274,10 +275,10 @@ impl Copier {
         names.dedup();
         let source = self.source.clone();
         self.is_routing = true;
-        self.tasks.spawn(async move {
+        self.tasks.spawn(spawn::boxed(async move {
             let result = async { source?.metadata(Some(&names)).await }.await;
             Done::Metadata(keys, result)
-        });
+        }));
     }
 
     fn route_all(&mut self, keys: BTreeSet<Key>, result: &Result<SourceMetadata, SourceError>) {

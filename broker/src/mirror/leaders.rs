@@ -15,6 +15,7 @@ use super::reports::Reports;
 use super::source::Source;
 use super::stop;
 use crate::broker::Broker;
+use crate::spawn;
 use crate::topics::{Registry, Topic};
 
 /// The task that copies the partitions of one mirror. It ends when this is dropped.
@@ -58,7 +59,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 impl Leaders {
     fn start(broker: Arc<Broker>) -> Leaders {
         let (reports, mut tasks) = (Arc::new(Reports::default()), JoinSet::new());
-        tasks.spawn(reports.clone().run(broker.clone()));
+        tasks.spawn(spawn::boxed(reports.clone().run(broker.clone())));
         Leaders {
             broker,
             reports,
@@ -124,7 +125,7 @@ impl Leaders {
         if !copied.is_empty() && !self.copiers.contains_key(&state.mirror) {
             let (updates, receiver) = mpsc::unbounded_channel();
             let (broker, reports, budget) = (self.broker.clone(), self.reports.clone(), self.budget.clone());
-            self.tasks.spawn(Copier::new(broker, &state.mirror, mirror, reports, budget).run(receiver));
+            self.tasks.spawn(spawn::boxed(Copier::new(broker, &state.mirror, mirror, reports, budget).run(receiver)));
             self.copiers.insert(state.mirror.clone(), CopierTask { mirror: mirror.clone(), updates });
         }
         if let Some(copier) = self.copiers.get(&state.mirror) {

@@ -26,6 +26,7 @@ use crate::control_plane::auto_create;
 use crate::coordinator::partition_for;
 use crate::mirror::status::{CopyRequest, MAX_SKIPPED};
 use crate::replication::leader_offsets::{ByPartition, Leaders};
+use crate::spawn;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The time that a local leader has to report its high watermarks.
@@ -340,5 +341,5 @@ async fn create_offsets_topic(broker: &Arc<Broker>, image: &Image) {
         }
     };
     // A panic has been reported by the panic hook.
-    let _ = tokio::task::spawn_blocking(create).await;
+    let _ = spawn::blocking(create).await;
 }

@@ -16,6 +16,7 @@ use super::discovery::{Discovery, NO_SETTINGS};
 use super::source::{Source, SourceError, SourceMetadata};
 use crate::broker::Broker;
 use crate::mirror::status::{MAX_SKIPPED, MirrorStatus};
+use crate::spawn;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Each poll lists all partitions of the source, so the interval grows by a second for this many.
@@ -191,7 +192,7 @@ impl Poller<'_> {
         let broker = self.broker.clone();
         let commit =
             move || broker.topics.change_mirror(false, |catalog, surroundings| Ok(decide(catalog, surroundings)));
-        let committed = tokio::task::spawn_blocking(commit).await.map_err(|error| error.to_string())?;
+        let committed = spawn::blocking(commit).await.map_err(|error| error.to_string())?;
         committed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 }

@@ -12,6 +12,7 @@ use super::source::Source;
 use super::{offsets, poller};
 use crate::broker::Broker;
 use crate::mirror::status::CopyRequest;
+use crate::spawn;
 
 /// Runs until its task is dropped. It wakes only when a mirror is created, altered or deleted.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -39,7 +40,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         for (name, mirror) in mirrors.by_name.iter().filter(|(_, mirror)| mirror.state != MirrorState::Stopped) {
             running.entry(name.clone()).or_insert_with(|| {
                 let requests = broker.mirror_status.open(name);
-                (mirror.clone(), tasks.spawn(follow(broker.clone(), name.clone(), mirror.clone(), requests)))
+                (
+                    mirror.clone(),
+                    tasks.spawn(spawn::boxed(follow(broker.clone(), name.clone(), mirror.clone(), requests))),
+                )
             });
         }
         changed.notified().await;

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::spawn;
+
 /// The pause before a name without an address is looked up again.
 const LOOK_AGAIN: Duration = Duration::from_secs(60);
 
@@ -23,7 +25,7 @@ pub fn is_at(host: &str, address: IpAddr) -> bool {
     }
     let known = KNOWN.lock().get(host).map(|known| known.contains(&address));
     known.unwrap_or_else(|| {
-        let found = tokio::task::block_in_place(|| look_up(host)).unwrap_or_else(|error| {
+        let found = spawn::in_place(|| look_up(host)).unwrap_or_else(|error| {
             tracing::warn!(host, %error, "cannot resolve a host in max.connections.per.ip.overrides or in a quota: its limit is not in effect");
             look_again(host.to_owned(), LOOK_AGAIN);
             Vec::new()

@@ -29,6 +29,7 @@ use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream, rustls, server};
 
 use super::stream::{ReadAhead, Stream};
+use crate::spawn;
 use endpoint::Endpoint;
 use handshake_limit::TooMuch;
 
@@ -175,9 +176,7 @@ impl Tls {
         loop {
             tokio::time::sleep(limits::CERTIFICATE_CHECK).await;
             for (listener, endpoint) in self.endpoints.iter().filter(|(_, endpoint)| endpoint.trusts_no_peer()) {
-                tokio::task::block_in_place(|| {
-                    config.tls_of(listener).map(|settings| endpoint.restore_trust(&settings))
-                });
+                spawn::in_place(|| config.tls_of(listener).map(|settings| endpoint.restore_trust(&settings)));
             }
         }
     }
@@ -230,7 +229,7 @@ impl Tls {
                 }
             };
             // A panic in there has been reported by the panic hook.
-            let _ = tokio::task::spawn_blocking(look).await;
+            let _ = spawn::blocking(look).await;
             tokio::time::sleep(limits::CERTIFICATE_CHECK).await;
         }
     }

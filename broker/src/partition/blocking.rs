@@ -9,6 +9,7 @@ use jackdaw_storage::{AppendError, Appended, Log, Origin, TxnCheck};
 use super::Partition;
 use super::location::LogLocation;
 use super::workers::off_worker;
+use crate::spawn;
 
 /// The batches of one append.
 #[derive(Clone, Copy)]
@@ -125,7 +126,7 @@ impl Partition {
 pub(crate) fn tend(location: &LogLocation) {
     let (log, flusher) = (location.log.clone(), location.flusher.clone());
     match tokio::runtime::Handle::try_current() {
-        Ok(runtime) => drop(runtime.spawn(async move { flusher.queue().run(|| tend_now(&log)).await })),
+        Ok(runtime) => drop(runtime.spawn(spawn::boxed(async move { flusher.queue().run(|| tend_now(&log)).await }))),
         Err(_) => tend_now(&log),
     }
 }

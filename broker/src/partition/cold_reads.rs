@@ -8,6 +8,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{AbortHandle, JoinHandle};
 
 use super::{FetchWaiter, Flusher, Reader};
+use crate::spawn;
 use crate::tiering::reads::TieredReads;
 
 /// Of each directory's threads, consumers cannot take this many: they must not delay replication.
@@ -47,7 +48,7 @@ impl Permits {
 
 /// Runs `work` even if the handle is dropped, so the thread holds the permit. The panic hook logs a panic.
 fn spawn(permit: Option<OwnedSemaphorePermit>, work: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
-    tokio::task::spawn_blocking(move || {
+    spawn::blocking(move || {
         work();
         drop(permit);
     })
@@ -97,7 +98,7 @@ impl Load {
             Some(permit) => Ok(spawn(Some(permit), work)),
             None => Err(work),
         };
-        let task = tokio::spawn(async move {
+        let task = spawn::task(async move {
             match started {
                 Ok(thread) => drop(thread.await),
                 Err(work) => permits.run(reader, work).await,

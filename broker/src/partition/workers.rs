@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+use crate::spawn;
+
 /// The watchdog's interval while records are appended: the longest time for which a hung write can stop all sockets.
 const WATCHDOG_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -84,7 +86,7 @@ impl Workers {
         let activity = self.activity.load(Ordering::SeqCst);
         if self.appending.load(Ordering::SeqCst) > 0 {
             // The worker that wakes for this task also takes the hung worker's run queue, and then polls the sockets.
-            drop(runtime.spawn(async {}));
+            drop(runtime.spawn(spawn::boxed(async {})));
             return false;
         }
         let next = if activity == ACTIVE { QUIET } else { PARKED };
@@ -111,7 +113,7 @@ fn watch(workers: &Weak<Workers>, runtime: &Handle) {
 /// blocking pool, so the number of concurrent callers must be bounded.
 pub(super) fn off_worker<T>(work: impl FnOnce() -> T) -> T {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+        Ok(RuntimeFlavor::MultiThread) => spawn::in_place(work),
         _ => work(),
     }
 }

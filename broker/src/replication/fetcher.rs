@@ -27,6 +27,7 @@ use crate::control_plane::lifecycle::reason;
 use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, sync_replicas};
 use crate::peer::{Peer, PeerError};
+use crate::spawn;
 
 /// The version of Fetch between brokers: topic ids, broker epochs, divergence.
 const VERSION: i16 = 17;
@@ -470,7 +471,7 @@ impl Fetcher {
                 (key, followed, result)
             };
             let job = async move { blocking(move || fetched.into_iter().map(take).collect()).await.unwrap_or(failed) };
-            awaited.push((dir, self.jobs.spawn(job)));
+            awaited.push((dir, self.jobs.spawn(spawn::boxed(job))));
         }
         let all_ended = async {
             while !awaited.is_empty()
@@ -523,12 +524,12 @@ impl Fetcher {
     fn start_truncation(&mut self, key: Key, followed: Arc<Followed>, truncation: Truncation) {
         self.replicas.busy.insert(key);
         let permits = self.truncation_permits.clone();
-        self.jobs.spawn(async move {
+        self.jobs.spawn(spawn::boxed(async move {
             let _permit = permits.acquire().await;
             let on_thread = followed.clone();
             let outcome = blocking(move || round::truncate(&on_thread, truncation)).await;
             vec![(key, followed, outcome.unwrap_or(RoundResult::BackOff))]
-        });
+        }));
     }
 
     fn end_job(&mut self, outcomes: Vec<Outcome>) {
@@ -551,7 +552,7 @@ fn is_throttled(broker: &Broker, key: &Key, replica: &Replica) -> bool {
 
 /// Runs `work` on a thread that may wait for the disk. `None` after a panic, which the panic hook has logged.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-    tokio::task::spawn_blocking(work).await.ok()
+    spawn::blocking(work).await.ok()
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use super::round::{Followed, Key, Told, Turn};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, RoleTask};
+use crate::spawn;
 
 /// A leader, a log directory of this broker, and one of the fetchers that copy from the first to the second.
 type Place = (i32, DirId, usize);
@@ -123,7 +124,7 @@ impl Fetchers {
         self.by_place.entry(place).or_insert_with(|| {
             let assigned = Arc::new(Assigned::for_dir(place.1, self.report_move.clone()));
             let fetcher = Fetcher::new(self.broker.clone(), place.0, assigned.clone(), self.throttle.clone());
-            self.tasks.spawn(fetcher.run());
+            self.tasks.spawn(spawn::boxed(fetcher.run()));
             assigned
         })
     }

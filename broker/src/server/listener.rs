@@ -18,6 +18,7 @@ use crate::clients::monitor::{self, Monitor};
 use crate::net::bind::{Bound, plain};
 use crate::net::connections::{Comers, Most, Origin, Refused};
 use crate::net::is_at;
+use crate::spawn;
 
 /// Accepts connections until the task is dropped.
 pub async fn serve(bound: Bound, broker: Arc<Broker>) {
@@ -65,7 +66,7 @@ fn door(listener: &str, peer: SocketAddr, broker: &Broker) -> Door {
 fn turn_away(stream: TcpStream, ms: u64, places: &Arc<Semaphore>) {
     tracing::debug!(peer = ?stream.peer_addr(), ms, "connection refused: its address has reached its connection_creation_rate");
     if let Ok(place) = places.clone().try_acquire_owned() {
-        tokio::spawn(async move {
+        spawn::task(async move {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             drop((stream, place));
         });
@@ -106,7 +107,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     let (login, worked) = (broker.authentication.login(&listener), Worked::default());
     let info = Arc::new(ConnectionInfo { id, peer, local, listener, serving, authenticated, login, worked });
     let broker = broker.clone();
-    tokio::spawn(async move {
+    spawn::task(async move {
         let deadline = tokio::time::sleep(limits::LOGIN).deadline();
         let admitted = tokio::select! {
             admitted = broker.tls.admit(stream, peer, &info.listener, deadline) => admitted,

@@ -21,6 +21,7 @@ use crate::net::Outgoing;
 use crate::net::bind::Bound;
 use crate::net::stream::Stream;
 use crate::net::tls::{Admitted, Tls};
+use crate::spawn;
 
 /// How long one connection may take.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -51,7 +52,7 @@ pub async fn serve_early(bound: &Bound, early: Arc<Early>) {
             continue;
         };
         let (early, listener) = (early.clone(), bound.name.clone());
-        tokio::spawn(async move {
+        spawn::task(async move {
             let deadline = tokio::time::sleep(limits::LOGIN).deadline();
             let answered = async {
                 if let Some(admitted) = early.tls.admit(stream, peer, &listener, deadline).await {

@@ -16,6 +16,7 @@ use crate::broker::Broker;
 use crate::partition::{FetchWaiter, Partition, Reader};
 use crate::share;
 use crate::share::leader::partition::{Call, LedPartition, Settings, ShareError};
+use crate::spawn;
 use crate::tiering::reads::Lookup;
 
 /// The pause after a failed call to the share coordinator.
@@ -31,7 +32,7 @@ struct Task {
 
 /// Starts the task of a new share partition.
 pub(crate) fn start(broker: Arc<Broker>, led: Arc<LedPartition>, partition: Arc<Partition>) {
-    tokio::spawn(async move {
+    spawn::task(async move {
         let task = Task { broker, led, partition };
         let error = tokio::select! {
             biased;

@@ -46,6 +46,7 @@ use crate::broker::Broker;
 use crate::control_plane::auto_create;
 use crate::coordinator::partition_for;
 use crate::share::coordinator::coordinator_key;
+use crate::spawn;
 
 /// How long a command is retried.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -146,9 +147,9 @@ fn coordinator_of(image: &Image, key: &ShareKey) -> Option<i32> {
 fn create_topic(broker: &Arc<Broker>) {
     let Ok(creating) = broker.share_calls.creating_topic.clone().try_lock_owned() else { return };
     let broker = broker.clone();
-    tokio::spawn(async move {
+    spawn::task(async move {
         let on_thread = broker.clone();
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || ensure_topic(&on_thread)).await {
+        if let Ok(Err(error)) = spawn::blocking(move || ensure_topic(&on_thread)).await {
             // Other brokers log the controller's response when it arrives.
             if broker.channel.is_active() {
                 auto_create::tell_not_made(&broker, SHARE_GROUP_STATE, &error);

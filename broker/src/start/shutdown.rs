@@ -8,6 +8,7 @@ use jackdaw_broker_core::limits;
 use super::Running;
 use crate::broker::Broker;
 use crate::control_plane::lifecycle::stalls;
+use crate::spawn;
 
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
@@ -34,7 +35,7 @@ impl Running {
     pub(super) async fn stop_within(self, grace: Duration) -> Result<(), Abandoned> {
         let broker = self.broker.clone();
         tokio::select! {
-            stopped = tokio::spawn(self.stop()) => match stopped {
+            stopped = spawn::task(self.stop()) => match stopped {
                 Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
                 _ => Ok(()),
             },

@@ -15,6 +15,7 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::replication::leader_offsets::{ByPartition, Leaders};
+use crate::spawn;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Every so many rounds, the log start offsets of partitions that this broker does not host are requested from their leaders.
@@ -36,7 +37,7 @@ async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
         if !entries.is_empty() && dir.is_online() {
             let deletions = deletions(broker, &entries, &mut known_topics, round.is_multiple_of(REMOTE_ROUNDS)).await;
             let (on_thread, now_ms) = (dir.clone(), broker.clock.now_ms());
-            let removed = tokio::task::spawn_blocking(move || remove(&on_thread, &deletions, now_ms)).await;
+            let removed = spawn::blocking(move || remove(&on_thread, &deletions, now_ms)).await;
             // The panic hook reports a panic, and the directory reports that it is full or offline.
             let error = removed.ok().and_then(Result::err).filter(|error| !error.is_full_disk() && dir.is_online());
             if let Some(error) = error.as_ref().filter(|_| !has_warned) {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::partition::Flusher;
+use crate::spawn;
 
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
@@ -17,7 +18,7 @@ pub(crate) async fn run<T: Send + 'static>(
 ) -> Option<T> {
     let hung = || dirs.iter().map(|dir| dir.is_hung()).collect::<Vec<_>>();
     let mut before = hung();
-    let mut running = tokio::task::spawn_blocking(round);
+    let mut running = spawn::blocking(round);
     loop {
         if let Ok(result) = tokio::time::timeout(CHECK_EVERY, &mut running).await {
             return result.ok();

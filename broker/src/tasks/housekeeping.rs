@@ -11,6 +11,7 @@ use jackdaw_storage::{LogDir, StorageError};
 
 use crate::broker::Broker;
 use crate::partition::Flusher;
+use crate::spawn;
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -31,7 +32,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         broker.quotas.sweep(broker.clock.coarse_ms());
         let idle_sets = broker.retained_fetches.take_idle(broker.clock.coarse_ms());
         if !idle_sets.is_empty() {
-            tokio::task::spawn_blocking(move || drop(idle_sets));
+            spawn::blocking(move || drop(idle_sets));
         }
         dirs.iter_mut().for_each(|dir| dir.tick(&broker));
         let still_online = broker.flushers().iter().filter(|flusher| flusher.dir().is_online()).count();
@@ -76,7 +77,7 @@ impl Upkeep {
         let (dir, now_ms) = (self.dir.clone(), broker.clock.now_ms());
         let busy = Busy(self.busy.clone());
         // A panic in there is reported by the panic hook; the next round tries again.
-        tokio::task::spawn_blocking(move || {
+        spawn::blocking(move || {
             let _busy = busy;
             dir.unmap_large_maps();
             dir.check_place();

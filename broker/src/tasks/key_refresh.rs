@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use crate::authentication::Authentication;
 use crate::authentication::keys::KeySet;
 use crate::broker::Broker;
+use crate::spawn;
 
 /// A client that makes up names of keys must not keep the broker, or the server of the keys, busy.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -78,7 +79,7 @@ pub async fn begin(authentication: &Authentication, config: &Config) -> JoinSet<
     let pace = Pace::of(config);
     let mut readers = JoinSet::new();
     for set in &authentication.key_sets {
-        readers.spawn(keep(set.clone(), pace));
+        readers.spawn(spawn::boxed(keep(set.clone(), pace)));
     }
     readers
 }

@@ -10,6 +10,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
+use crate::spawn;
 use crate::topics::ChangeError;
 
 /// Runs until its task is dropped.
@@ -24,7 +25,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         ticks.tick().await;
         let round = broker.clone();
         // A panic in there is reported by the panic hook; the next round tries again.
-        let _ = tokio::task::spawn_blocking(move || {
+        let _ = spawn::blocking(move || {
             store_settings_alike(&round);
             if round.config().auto_leader_rebalance_enable {
                 balance(&round);

@@ -12,6 +12,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::LogDir;
 
 use crate::broker::Broker;
+use crate::spawn;
 
 /// Ends the work on its thread when the task that waits for it is dropped.
 struct StopOnDrop(Arc<AtomicBool>);
@@ -55,7 +56,7 @@ async fn build_queued(dir: &LogDir, stopping: &Arc<AtomicBool>) {
             }
         };
         // The panic hook has reported a panic; that log is queued again by its next roll.
-        let _ = tokio::task::spawn_blocking(work).await;
+        let _ = spawn::blocking(work).await;
     }
 }
 

@@ -25,6 +25,7 @@ use tokio::sync::watch;
 use super::error::ChangeError;
 use super::store::MetadataError;
 use super::timed_disk::Timed;
+use crate::spawn;
 use stats::{Counted, QuorumStats};
 
 /// How long a node alone may take until it leads itself: it has only its own files to read.
@@ -110,7 +111,7 @@ impl MetadataQuorum {
         options.transport = Arc::new(Counted { transport: options.transport, stats: stats.clone() });
         let recorded = syncs.clone();
         let timed = move |inner: Arc<dyn Disk>| -> Arc<dyn Disk> { Arc::new(Timed { inner, syncs: recorded }) };
-        handle.spawn(async move {
+        handle.spawn(spawn::boxed(async move {
             let is_alone = matches!(&options.quorum.voters, Voters::Founding(voters) if voters.len() == 1);
             let VoterOptions { quorum, transport, seeds, evidence } = options;
             let started = Quorum::start_with_evidence(quorum, machine, transport, seeds, evidence, timed).await;
@@ -122,7 +123,7 @@ impl MetadataQuorum {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             let _ = sender.send(started);
-        });
+        }));
         let started = receiver.recv().map_err(|_| MetadataError::Stopped)?;
         let node = Node::Voter(started.map_err(|error| MetadataError::Quorum(Box::new(error)))?);
         Ok(MetadataQuorum {
@@ -232,7 +233,7 @@ impl MetadataQuorum {
     pub async fn is_confirmed(&self) -> bool {
         let Some(quorum) = self.as_voter().cloned() else { return false };
         // On its own threads, where its timers are.
-        self.handle.spawn(async move { quorum.is_confirmed().await }).await.unwrap_or(false)
+        self.handle.spawn(spawn::boxed(async move { quorum.is_confirmed().await })).await.unwrap_or(false)
     }
 
     /// Rejects changes until an imported metadata log is in the quorum. The import is skipped if another record comes first,
@@ -301,10 +302,10 @@ impl MetadataQuorum {
         }
         let mut leadership = self.leadership();
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
-        self.handle.spawn(async move {
+        self.handle.spawn(spawn::boxed(async move {
             let ready = tokio::time::timeout(ALONE_PATIENCE, leadership.wait_for(|now| now.ready)).await;
             let _ = sender.send(matches!(ready, Ok(Ok(_))));
-        });
+        }));
         if receiver.recv() == Ok(true) { Ok(()) } else { Err(MetadataError::NoLeader { within: ALONE_PATIENCE }) }
     }
 
@@ -352,11 +353,11 @@ impl MetadataQuorum {
         if let Node::Voter(quorum) = &self.node {
             let (sender, receiver) = std::sync::mpsc::sync_channel::<()>(1);
             let quorum = quorum.clone();
-            self.handle.spawn(async move {
+            self.handle.spawn(spawn::boxed(async move {
                 quorum.compact_before_stop().await;
                 quorum.shutdown().await;
                 drop(sender);
-            });
+            }));
             // Ends with an error, when the sender is dropped.
             let _ = receiver.recv();
         }

@@ -20,6 +20,7 @@ use crate::coordinator::machine::Unserved;
 use crate::coordinator::shards::Shards;
 use crate::coordinator::transactions::Transactions;
 use crate::coordinator::transactions::machine::Decided;
+use crate::spawn;
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(1));
 /// What the leaders of other brokers' partitions understand.
@@ -30,7 +31,7 @@ impl Transactions {
     pub async fn run_markers(self: Arc<Self>, broker: Arc<Broker>) {
         let Some(mut decided) = self.decided.lock().take() else { return };
         while let Some(decided) = decided.recv().await {
-            drop(tokio::spawn(end(self.shards.clone(), broker.clone(), decided)));
+            drop(spawn::task(end(self.shards.clone(), broker.clone(), decided)));
         }
     }
 }

@@ -27,6 +27,7 @@ use crate::broker::Broker;
 use crate::coordinator::partition_for;
 use crate::coordinator::verification_state::{Question, Verdicts, Waiting};
 use crate::errors;
+use crate::spawn;
 
 /// The version of AddPartitionsToTxn between brokers: it knows all error codes.
 const VERSION: i16 = 5;
@@ -91,7 +92,7 @@ async fn ask_once(broker: &Arc<Broker>, question: &Question) -> Verdicts {
         is_first
     };
     if is_first {
-        drop(tokio::spawn(ask_node(broker.clone(), leader)));
+        drop(spawn::task(ask_node(broker.clone(), leader)));
     }
     coming.await.unwrap_or_else(|_| refused(ResponseError::NetworkException))
 }

@@ -13,6 +13,7 @@ const LAYERS: &[&[&str]] = &[
         "mirror/replica",
         "mirror/state",
         "partition",
+        "spawn",
         "tiering/head_check",
         "tiering/reads",
         "tiering/replica",

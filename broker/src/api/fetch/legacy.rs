@@ -22,6 +22,7 @@ use crate::net::{Outgoing, counted, unsent_below, unsent_bytes};
 use crate::partition::down_conversion::{self, Format};
 use crate::partition::fetch_set::Round;
 use crate::partition::fetch_wait::{self, Progress, Wakeup};
+use crate::spawn;
 
 const MAGIC_1_SINCE: i16 = 2;
 /// The records of one response, whatever the request allows: unlike batches, they take memory.
@@ -72,7 +73,7 @@ async fn respond(fetch: Arc<Fetch>, deadline: Duration) -> Result<Response, toki
             return Ok(encode(&fetch, round));
         };
         let fetch = fetch.clone();
-        let converting = tokio::task::spawn_blocking(move || {
+        let converting = spawn::blocking(move || {
             let _permit = permit;
             convert(&fetch, round, deadline)
         });

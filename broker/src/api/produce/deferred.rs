@@ -19,6 +19,7 @@ use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::net::response_queue::Answers;
 use crate::partition::Records;
+use crate::spawn;
 
 /// A run whose records are not all appended yet.
 pub(super) struct Unfinished {
@@ -64,7 +65,7 @@ impl ProduceRun {
         self.before = Some(Unfinished { appended, waits_for_disk });
         let (bytes, broker, connection) = (run.bytes, broker.clone(), connection.clone());
         let deferred_at = broker.clock.monotonic();
-        let task = tokio::spawn(async move {
+        let task = spawn::task(async move {
             if let Some(before) = before {
                 // It ends by being dropped.
                 let _ = before.appended.await;

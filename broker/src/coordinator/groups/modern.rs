@@ -9,6 +9,7 @@ use jackdaw_broker_core::group::{GroupError, Step};
 use super::Groups;
 use super::machine::log_if_limit;
 use crate::coordinator::outcome::Outcome;
+use crate::spawn;
 
 impl Groups {
     /// Runs a heartbeat. Its response hands out epochs and partitions, so it waits until the group's membership records are
@@ -63,7 +64,7 @@ impl Groups {
                 let result = job.run();
                 groups.shards.housekeeping(&cell, |shard, step| shard.job_done(result, step));
             };
-            if let Err(error) = tokio::task::spawn_blocking(work).await {
+            if let Err(error) = spawn::blocking(work).await {
                 tracing::debug!(%error, "a group's background job did not finish");
             }
         }

@@ -15,7 +15,6 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::share::coordinator::State;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -27,6 +26,7 @@ use crate::replication::leader_offsets::{
     ByPartition, Leaders, MAX_RECORD_TIMES, NO_RECORD, led_here, record_time, remote_record_time,
 };
 use crate::share::state::lag::{lag as share_lag, summaries};
+use crate::spawn;
 use crate::tiering::reads::is_remote;
 
 /// How long each step waits for other brokers or for a disk. What is missing then is unknown.
@@ -186,7 +186,7 @@ impl LagReader {
         let (read_at, image) = (self.broker.clock.monotonic(), self.broker.topics.image());
         let (coordinator, metadata) = (self.broker.groups.clone(), image.clone());
         let GroupSummaries { groups, omitted_groups, omitted_partitions } =
-            spawn_blocking(move || coordinator.summaries(&metadata, MAX_SERIES)).await.ok()?;
+            spawn::blocking(move || coordinator.summaries(&metadata, MAX_SERIES)).await.ok()?;
         let mut states = self.share_states(&groups).await;
         // After the offsets, so that no offset is ahead of its high watermark.
         let partitions = partitions_of(&groups);
@@ -211,13 +211,13 @@ impl LagReader {
         for group in groups.iter().filter(|group| !group.share_partitions.is_empty()) {
             let (broker, id, partitions) = (self.broker.clone(), group.id.clone(), group.share_partitions.clone());
             // Requests use the same connections, and a connection's task stays on the runtime that opened it.
-            reads.push(self.workers.spawn(async move {
+            reads.push(self.workers.spawn(spawn::boxed(async move {
                 let states = summaries(&broker, &id, &partitions);
                 let states = timeout(STEP_TIMEOUT, states).await.unwrap_or_default();
                 let known: ByPartition<State> =
                     states.into_iter().filter_map(|(key, it)| Some((key, it.ok()?))).collect();
                 (id, known)
-            }));
+            })));
         }
         join_all(reads).await.into_iter().flatten().collect()
     }
@@ -237,7 +237,7 @@ impl LagReader {
         }
         let is_reading = self.reading_logs.clone().try_lock_owned().ok().filter(|_| !local.is_empty());
         let reading = is_reading.map(|is_reading| {
-            spawn_blocking(move || {
+            spawn::blocking(move || {
                 let mut found = Vec::new();
                 for (key, partition, offsets) in local {
                     found.extend(offsets.into_iter().map(|offset| ((key, offset), record_time(&partition, offset))));

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 use tokio::sync::Mutex;
 
+use crate::spawn;
+
 /// A reading that hangs, as on a failed disk, occupies one task however often it is requested.
 pub(super) struct Probe<T> {
     /// Held by the reading in flight.
@@ -23,7 +25,7 @@ impl<T: Send + Sync + 'static> Probe<T> {
     pub(super) fn refresh(&self, read: impl Future<Output = Option<T>> + Send + 'static) {
         let Ok(in_flight) = self.in_flight.clone().try_lock_owned() else { return };
         let latest = self.latest.clone();
-        tokio::spawn(async move {
+        spawn::task(async move {
             if let Some(value) = read.await {
                 latest.store(Some(Arc::new(value)));
             }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::Readings;
@@ -14,6 +13,7 @@ use super::lag::{Lag, LagReader};
 use super::probe::Probe;
 use super::rates::{Totals, Window};
 use crate::broker::Broker;
+use crate::spawn;
 
 /// How long a scrape waits for its readings. After that it reports the previous ones.
 const WAIT: Duration = Duration::from_millis(500);
@@ -47,7 +47,7 @@ impl Sampler {
     pub(crate) async fn read(&self) -> Readings {
         let dirs = self.dirs.iter().zip(self.broker.flushers()).map(|(probe, flusher)| async move {
             let flusher = flusher.clone();
-            probe.refresh(async move { spawn_blocking(move || DirReading::read(&flusher)).await.ok() });
+            probe.refresh(async move { spawn::blocking(move || DirReading::read(&flusher)).await.ok() });
             let is_responsive = timeout(WAIT, probe.finished()).await.is_ok();
             DirState { reading: probe.latest(), is_responsive }
         });

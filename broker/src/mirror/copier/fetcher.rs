@@ -23,6 +23,7 @@ use super::request::{self, Reply, Response, SessionTopics};
 use crate::mirror::led::{Key, Led};
 use crate::mirror::source::{SourceConnection, SourceError, topic_name};
 use crate::replication::session::{Ask, FetchSession};
+use crate::spawn;
 
 /// How long the source may hold a request without records. A partition that joins the session waits as long.
 const MAX_WAIT_MS: i32 = 500;
@@ -325,7 +326,7 @@ impl Fetcher {
                     move || work.into_iter().map(|(led, work)| append::run(led, work, now_ms)).collect::<Vec<_>>();
                 // The panic hook has logged a panic.
                 let retry = |led| Outcome { led, copied: None, next: Next::Retry("internal error".to_owned()) };
-                let done = tokio::task::spawn_blocking(run).await;
+                let done = spawn::blocking(run).await;
                 outcomes.extend(done.unwrap_or_else(|_| leds.into_iter().map(retry).collect()));
             }
             Finished { outcomes, received_ms: job.received_ms }

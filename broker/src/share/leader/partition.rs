@@ -21,6 +21,7 @@ use super::turns::{Inbox, PartitionId, Turns};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::read::{Cache, ConsumerRead, Limit, PartitionRead, ReadFailure, ReadFor};
 use crate::partition::{Partition, Reader};
+use crate::spawn;
 use crate::tiering::reads::download::{self, Download, Polled};
 
 /// The least that a read covers. Above it, a read covers twice the expected size of the wanted records.
@@ -437,7 +438,7 @@ impl LedPartition {
         active.is_loading_records = true;
         let (led, partition, read_committed) = (self.clone(), active.partition.clone(), active.read_committed);
         let permits = reads.permits(Some(&partition.flusher()));
-        tokio::spawn(async move {
+        spawn::task(async move {
             permits.run(Reader::Consumer, move || partition.load_records(offset, bytes, bound, read_committed)).await;
             led.change(|active| (active.is_loading_records, active.loaded_offset) = (false, Some(offset)));
         });

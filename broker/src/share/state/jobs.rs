@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use super::{call, call_each, keys};
 use crate::broker::Broker;
+use crate::spawn;
 
 /// A job waits for the group's previous one for at most this many pauses. Then the client retries.
 const BUSY_RETRIES: u32 = 100;
@@ -87,7 +88,7 @@ async fn run_detached(
     job: Job,
     offsets: StartOffsets,
 ) -> Result<Report, GroupError> {
-    let task = tokio::spawn(async move { run(&broker, &group, broker.groups.token(), job, &offsets).await });
+    let task = spawn::task(async move { run(&broker, &group, broker.groups.token(), job, &offsets).await });
     task.await.unwrap_or(Err(GroupError::NotCoordinator))
 }
 

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use super::{TIMEOUT, coordinator_of};
 use crate::broker::Broker;
 use crate::share::calls::{Call, Destination};
+use crate::spawn;
 use messages::{PartitionResult, StateRequest};
 
 /// The most commands in one request.
@@ -36,7 +37,7 @@ pub(super) async fn call(
         calls.len() == 1
     };
     if is_first {
-        tokio::spawn(send_queued(broker.clone(), destination));
+        spawn::task(send_queued(broker.clone(), destination));
     }
     match broker.topics.call_while(|image| coordinator_of(image, key) == Some(node), result).await {
         Some(Ok(result)) => result,

@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::{TieredReads, tiered_view};
 use crate::partition::Partition;
 use crate::partition::read::{Limit, PartitionRead};
+use crate::spawn;
 
 /// The usual size of a block in the store, and so the most that one download returns.
 pub(crate) const BLOCK_BYTES: usize = 1024 * 1024;
@@ -115,7 +116,7 @@ impl TieredReads {
             return polled;
         }
         let state = Arc::new(Mutex::new(State::InFlight(first)));
-        let task = tokio::spawn(self.clone().download(partition.clone(), wanted, state.clone(), wake)).abort_handle();
+        let task = spawn::task(self.clone().download(partition.clone(), wanted, state.clone(), wake)).abort_handle();
         *download = Some(Box::new(Download { offset: wanted.offset, state, task }));
         first
     }

@@ -33,10 +33,10 @@ use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::owner::{self, Fenced};
 use jackdaw_tiered::{Error, Remote, View};
-use tokio::task::spawn_blocking;
 use uuid::Uuid;
 
 use crate::broker::Broker;
+use crate::spawn;
 use crate::tiering::{Tiering, view};
 
 /// How often a node checks whether it has become the active controller, and the longest pause before a retry.
@@ -104,7 +104,7 @@ async fn upload_checkpoint(
     let (now_ms, catalog) = (broker.clock.now_ms(), broker.topics.quorum().catalog());
     let id = CheckpointId { owner: before.number, version: catalog.image().version };
     if uploaded.is_none_or(|(last, at)| last != id || at + REFRESH <= broker.clock.monotonic()) {
-        let encoded = spawn_blocking(move || checkpoint::encode(catalog.image())).await;
+        let encoded = spawn::blocking(move || checkpoint::encode(catalog.image())).await;
         id.put(store, &encoded.map_err(|error| error.to_string())?).await.map_err(|error| error.to_string())?;
         *uploaded = Some((id, broker.clock.monotonic()));
     }
@@ -153,5 +153,5 @@ async fn change_owner(broker: &Arc<Broker>, change: impl Fn(Owner) -> Owner + Se
             (if owner == before { Vec::new() } else { vec![Record::TieredOwnerChanged { owner }] }, owner)
         })
     };
-    spawn_blocking(commit).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    spawn::blocking(commit).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

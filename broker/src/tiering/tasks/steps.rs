@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 
 use crate::broker::Broker;
 use crate::partition::Partition;
+use crate::spawn;
 use crate::tiering::replica::{Footer, TierStep};
 
 /// The footers that are downloaded or held at once.
@@ -37,7 +38,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         tokio::select! {
             queued = steps.broker.topics.view().tier_steps() => {
                 for partition in queued {
-                    tasks.spawn(steps.clone().run_all(partition));
+                    tasks.spawn(spawn::boxed(steps.clone().run_all(partition)));
                 }
             }
             Some(_) = tasks.join_next() => {}
@@ -102,6 +103,6 @@ impl Steps {
         let flusher = partition.flusher();
         let dir = self.broker.flushers().iter().position(|dir| Arc::ptr_eq(dir, &flusher))?;
         let (_permit, partition) = (self.threads[dir].acquire().await, partition.clone());
-        tokio::task::spawn_blocking(move || work(&partition)).await.ok()
+        spawn::blocking(move || work(&partition)).await.ok()
     }
 }

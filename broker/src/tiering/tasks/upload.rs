@@ -33,6 +33,7 @@ use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
+use crate::spawn;
 use crate::tasks::disk_round;
 use crate::tiering::Tiering;
 use crate::tiering::heads::{self, MAX_PARTITIONS, NotCommitted};
@@ -45,7 +46,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
     let (slots, quota, log) = (Semaphore::new(0), Throttle::default(), LogThrottle::new());
     let shared = Arc::new(Shared { broker: broker.clone(), tiering, slots, quota, commits, log });
     let mut tasks = JoinSet::new();
-    tasks.spawn(commit_all(broker.clone(), proposed));
+    tasks.spawn(spawn::boxed(commit_all(broker.clone(), proposed)));
     let mut slots = 0;
     loop {
         let wanted = broker.config().remote.copier_threads.min(Semaphore::MAX_PERMITS);
@@ -57,7 +58,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
         let pending = disk_round::run(broker.flushers(), move || scan(&scanned)).await.unwrap_or_default();
         for (topic, index, lag_bytes) in pending {
             if shared.tiering.progress.add(topic, index, lag_bytes, broker.clock.now_ms()) {
-                tasks.spawn(PartitionUploader::new(shared.clone(), topic, index).run());
+                tasks.spawn(spawn::boxed(PartitionUploader::new(shared.clone(), topic, index).run()));
             }
         }
         broker.pause(interval).await;

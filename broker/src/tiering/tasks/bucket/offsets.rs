@@ -8,10 +8,10 @@ use jackdaw_broker_core::metadata::checkpoint;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_tiered::Store;
 use jackdaw_tiered::checkpoint::OffsetsId;
-use tokio::task::spawn_blocking;
 
 use super::{checkpoint_interval, may_write};
 use crate::broker::Broker;
+use crate::spawn;
 use crate::tiering::Tiering;
 
 pub(super) async fn run(broker: &Arc<Broker>, tiering: &Tiering) {
@@ -42,7 +42,7 @@ async fn upload(broker: &Arc<Broker>, store: &Store, uploaded: &mut HashMap<i32,
             let (id, records) = groups.offset_records(partition, name)?;
             Some((id, checkpoint::encode_offsets(&records)))
         };
-        if let Some((id, offsets)) = spawn_blocking(copy).await.map_err(|error| error.to_string())? {
+        if let Some((id, offsets)) = spawn::blocking(copy).await.map_err(|error| error.to_string())? {
             id.put(store, &offsets).await.map_err(|error| error.to_string())?;
             uploaded.insert(partition, id);
         }

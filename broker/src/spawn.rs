@@ -1,0 +1,31 @@
+//! Starts tasks with their types erased.
+//!
+//! Tokio's task machinery is compiled several times for each type of future or closure that is spawned. Boxing the task costs
+//! one allocation, and leaves one copy for each type of result.
+
+use futures_util::future::BoxFuture;
+use tokio::task::JoinHandle;
+
+/// Like [`tokio::spawn`].
+pub(crate) fn task<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    tokio::spawn(boxed(future))
+}
+
+/// Like [`tokio::task::spawn_blocking`].
+pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
+    tokio::task::spawn_blocking(work)
+}
+
+/// A future for the `spawn` method of a runtime or of a set of tasks.
+pub(crate) fn boxed<T>(future: impl Future<Output = T> + Send + 'static) -> BoxFuture<'static, T> {
+    Box::pin(future)
+}
+
+/// Like [`tokio::task::block_in_place`].
+pub(crate) fn in_place<T>(work: impl FnOnce() -> T) -> T {
+    let (mut work, mut result) = (Some(work), None);
+    let run: &mut dyn FnMut() = &mut || result = work.take().map(|work| work());
+    tokio::task::block_in_place(run);
+    result.expect("the work has run")
+}
