@@ -162,7 +162,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_SHORT),
         High,
         ReadOnly,
-        "The replication factor of __consumer_offsets, limited to the number of brokers.",
+        "The replication factor of __consumer_offsets. A single-node cluster uses 1.",
     ),
     row(
         "offsets.topic.segment.bytes",

@@ -159,7 +159,7 @@ pub(super) const DEFS: &[Def] = &[
         Low,
         ReadOnly,
         "Has no effect: without sasl.oauthbearer.expected.audience, the broker logs a warning at startup and \
-         accepts any audience.",
+         accepts only tokens without an audience.",
     ),
     row(
         "sasl.oauthbearer.allow.unverified.issuer",

@@ -147,7 +147,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_SHORT),
         High,
         ReadOnly,
-        "The replication factor of __share_group_state, limited to the number of brokers.",
+        "The replication factor of __share_group_state. A single-node cluster uses 1.",
     )
     .needs(ShareGroups),
     row(
