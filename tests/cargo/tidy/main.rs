@@ -14,6 +14,7 @@ mod layout;
 mod names;
 mod order;
 mod paths;
+mod profiles;
 mod surface;
 mod tree;
 
