@@ -49,6 +49,9 @@ pub const SURE_TAG: i32 = FIRST_TAG + 5;
 pub const FULL_TAG: i32 = FIRST_TAG + 6;
 /// BrokerHeartbeat: where the controller is reached that runs in the broker's process, `host:port`.
 pub const CONTROLLER_TAG: i32 = FIRST_TAG + 7;
+/// BrokerHeartbeat: those of the offline partitions whose disk only hangs. A controller of an earlier release ignores it.
+#[doc(hidden)]
+pub const HUNG_TAG: i32 = FIRST_TAG + 8;
 
 /// AlterPartition: the `min.insync.replicas` by which the leader acknowledges, 4 bytes. Kafka's brokers have it from the metadata
 /// alone.

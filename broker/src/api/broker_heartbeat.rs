@@ -8,13 +8,13 @@
 
 use jackdaw_broker_core::controller::registration::Beat;
 use jackdaw_protocol::extensions::{
-    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, MISSED_TAG, OFFLINE_TAG, SURE_TAG, read_brokers, read_partitions,
+    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, SURE_TAG, read_brokers,
+    read_partitions,
 };
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::control_plane::lifecycle::stalls::HUNG_TAG;
 use crate::control_plane::members;
 
 impl Handler for BrokerHeartbeatRequest {

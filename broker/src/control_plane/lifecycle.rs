@@ -21,8 +21,8 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record_versions;
 use jackdaw_broker_core::stall::MetadataWatch;
 use jackdaw_protocol::extensions::{
-    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG, SUSPECTS_TAG,
-    VERSION_TAG, write_brokers, write_partitions,
+    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG,
+    SUSPECTS_TAG, VERSION_TAG, write_brokers, write_partitions,
 };
 use jackdaw_protocol::messages::broker_registration_request::Listener;
 use jackdaw_protocol::messages::{
@@ -317,7 +317,7 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
     }
     let hung = stalls::hung_among(broker, offline);
     if !hung.is_empty() {
-        request = request.with_unknown_tagged_field(stalls::HUNG_TAG, write_partitions(&hung));
+        request = request.with_unknown_tagged_field(HUNG_TAG, write_partitions(&hung));
     }
     let missed = broker.topics.view().missed();
     if !missed.is_empty() {

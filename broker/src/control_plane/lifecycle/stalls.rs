@@ -7,13 +7,9 @@
 use std::time::Duration;
 
 use jackdaw_broker_core::stall::MetadataWatch;
-use jackdaw_protocol::extensions::CONTROLLER_TAG;
 use uuid::Uuid;
 
 use crate::broker::Broker;
-
-/// BrokerHeartbeat: those of the offline partitions whose disk only hangs. A controller of an earlier release ignores it.
-pub(crate) const HUNG_TAG: i32 = CONTROLLER_TAG + 1;
 
 const DEFAULT_TIMEOUT_MS: u64 = 30_000;
 
