@@ -404,14 +404,15 @@ impl Hosting {
         self.config.load().replica_alter_log_dirs_io_max_bytes_per_second.max(1)
     }
 
-    /// Waits as long as the bytes just copied are to take.
+    /// Waits as long as the bytes just copied are to take, at a rate that may change meanwhile.
     fn throttle(&self, copied: usize) {
-        let until = self.clock.monotonic() + Duration::from_secs_f64(copied as f64 / self.move_rate() as f64);
+        let started = self.clock.monotonic();
+        let until = || started + Duration::from_secs_f64(copied as f64 / self.move_rate() as f64);
         let mut state = self.moves.state.lock();
-        while let Some(wait) = until.checked_sub(self.clock.monotonic()).filter(|wait| *wait > limits::MOVE_PAUSE_MIN)
+        while let Some(wait) = until().checked_sub(self.clock.monotonic()).filter(|wait| *wait > limits::MOVE_PAUSE_MIN)
             && !state.stopping
         {
-            self.moves.wake.wait_for(&mut state, wait);
+            self.moves.wake.wait_for(&mut state, wait.min(Duration::from_secs(1)));
         }
     }
 }

@@ -39,6 +39,13 @@ impl TwoDirectories {
         replicas.filter(|it| it["partition"] == 0 && it["state"] == state).map(|it| it["path"].clone()).collect()
     }
 
+    /// Starts to move `orders-0` to `target`, at one byte a second.
+    fn start_slow_move(&self) {
+        self.cli.line("config set --broker 1 replica.alter.log.dirs.io.max.bytes.per.second=1").expect(0);
+        self.cli.line(&format!("log-dir move orders -p0 --to {} --no-wait -y", self.target)).expect(0);
+        self.cli.broker.wait_for("a future replica", || self.holding("future") == [self.target.as_str()]);
+    }
+
     /// The option that connects through a proxy, which changes descriptions and reports every move as rejected.
     fn proxy(&self, change: fn(&mut DescribeLogDirsResponse)) -> String {
         let (proxy, real) = (FakeBroker::listen(), self.cli.broker.address());
@@ -86,6 +93,23 @@ fn waiting_fails_if_the_move_is_cancelled() {
     let ended = finish(waiting, "").expect(1);
     assert!(ended.out.is_empty() && ended.err.contains("orders-0 failed or was cancelled"), "{}", ended.err);
     assert!(setup.holding("future").is_empty() && setup.holding("current") == [source.as_str()]);
+}
+
+#[test]
+fn emptying_a_directory_cancels_moves_into_it() {
+    let setup @ TwoDirectories { cli, source, target, .. } = &TwoDirectories::start();
+    setup.start_slow_move();
+    cli.line(&format!("log-dir move orders -p0 --from {target} --to {source} -y")).expect(0);
+    assert!(setup.holding("future").is_empty() && setup.holding("current") == [source.as_str()]);
+    cli.fails(&format!("log-dir move --from {target} --to {target}/ -y"), 2, "another destination");
+}
+
+#[test]
+fn a_raised_throttle_speeds_up_a_running_move() {
+    let setup @ TwoDirectories { cli, target, .. } = &TwoDirectories::start();
+    setup.start_slow_move();
+    cli.line("config set --broker 1 replica.alter.log.dirs.io.max.bytes.per.second=100000000").expect(0);
+    cli.broker.wait_for("the end of the move", || setup.holding("current") == [target.as_str()]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! `jackdaw log-dir move` (KIP-113). AlterReplicaLogDirs only starts a move, and a broker reports no later failure. A
 //! replica counts as moved once the destination lists it as current.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -72,6 +72,9 @@ struct Destination<'a> {
 }
 
 pub(super) async fn run(client: &Client, args: &MoveArgs, report: &mut Report) -> Result<(), CliError> {
+    if args.from.as_deref().map(Path::new) == Some(Path::new(&args.to)) {
+        return Err(CliError::Usage(format!("--from and --to are both {}: choose another destination", args.to)));
+    }
     let broker = match &directories::brokers(client, args.broker).await?[..] {
         [only] if only.fenced => return Err(CliError::Failed(format!("broker {} is fenced: start it first", only.id))),
         [only] => only.id,
@@ -133,7 +136,9 @@ fn select(
     all: &[Directory],
 ) -> Result<Vec<TopicPartition>, CliError> {
     let source = args.from.as_deref().map(|path| online(all, path)).transpose()?;
-    let Some(topic) = topic else { return Ok(source.iter().flat_map(|it| it.current.keys().cloned()).collect()) };
+    // A replica that is moving into the source would arrive after it was emptied.
+    let in_source: BTreeSet<_> = source.iter().flat_map(|it| it.current.keys().chain(it.future.keys())).collect();
+    let Some(topic) = topic else { return Ok(in_source.into_iter().cloned().collect()) };
     let not_hosted = |name: &str| {
         CliError::Failed(format!("broker {broker} has no replica of {name}; see `jackdaw log-dir replicas`"))
     };
@@ -148,7 +153,7 @@ fn select(
     if selected.is_empty() {
         return Err(not_hosted(&topic.name));
     }
-    selected.retain(|partition| source.is_none_or(|it| it.current.contains_key(partition)));
+    selected.retain(|partition| source.is_none() || in_source.contains(partition));
     Ok(selected)
 }
 
