@@ -174,7 +174,7 @@ fn plan<'a>(features: &[Feature], targets: &'a [Target], is_upgrade: bool) -> Re
             return Err(CliError::Failed(format!("feature {name} does not exist; `jackdaw feature list` shows all")));
         };
         let (from, to) = (feature.level, level.unwrap_or(feature.max_supported));
-        if to != from && (to > from) != is_upgrade {
+        if to != from && (to > from) != is_upgrade && (feature.min_supported..=feature.max_supported).contains(&to) {
             let command = if is_upgrade { "downgrade" } else { "upgrade" };
             return Err(CliError::Failed(format!(
                 "{name} is at level {from}: use `jackdaw feature {command} {name}={to}`"

@@ -101,7 +101,10 @@ struct CreateArgs {
 
 /// Rejects an empty name, which a broker would read as the caller's own.
 fn principal(text: &str) -> Result<Principal, &'static str> {
-    text.parse().ok().filter(|it: &Principal| !it.name.is_empty()).ok_or("expected a principal such as User:alice")
+    text.parse()
+        .ok()
+        .filter(|it: &Principal| it.kind == "User" && !it.name.is_empty())
+        .ok_or("expected a principal such as User:alice")
 }
 
 /// Rejects zero, which a broker would read as the longest period.
@@ -261,6 +264,8 @@ async fn find(client: &Client, id: &str) -> Result<DescribedDelegationToken, Cli
             }
         }
     }
+    // Anything longer than a UUID may be the HMAC of a token that is not listed.
+    let id = if id.len() > 36 { "with that id" } else { id };
     Err(CliError::Failed(format!("token {id} does not exist, or you may not describe it; see `jackdaw token list`")))
 }
 

@@ -250,8 +250,9 @@ fn keep_applicable_features(plan: &mut Plan<'_>, is_new: bool) {
         is_new && features::find(name).is_some_and(|known| known.may_fall && (known.min..known.max).contains(&*level))
     });
     for (name, level) in &plan.downgraded_features {
-        plan.notes
-            .push(format!("{name} was downgraded in Kafka and stays at {level}: raise it with kafka-features upgrade"));
+        plan.notes.push(format!(
+            "{name} was downgraded in Kafka and stays at {level}: raise it with jackdaw feature upgrade {name}"
+        ));
     }
 }
 

@@ -64,6 +64,8 @@ fn a_token_authenticates_until_it_is_expired() {
     assert_eq!(expired, format!("expired token {id} of User:alice\n"));
     cli.fails(&format!("topic list {token}"), 1, "authentication");
     cli.fails(&format!("token renew {id} {alice}"), 1, "does not exist");
+    cli.fails(&format!("token renew {} {alice}", "A".repeat(88)), 1, "token with that id does not exist");
+    cli.fails(&format!("token list --owner user:alice {alice}"), 2, "User:alice");
 }
 
 #[test]

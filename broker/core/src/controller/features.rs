@@ -59,7 +59,7 @@ pub fn set(image: &Image, feature: &Feature, level: i16) -> Option<Record> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the cluster has {name}={level}, which the release of this node does not support: start the node with a later release, or \
-     lower the level first with kafka-features downgrade --feature {name}={supported}"
+     lower the level first with jackdaw feature downgrade {name}={supported}"
 )]
 pub struct UnsupportedLevel {
     name: String,

@@ -17,7 +17,7 @@ impl Context<'_> {
         let message = if !feature.is_enabled(&self.broker.topics.image()) {
             format!(
                 "This group protocol is disabled, because the cluster's {name} is 0. Finish the upgrade of all nodes, or run \
-                 kafka-features upgrade --feature {name}={}.",
+                 jackdaw feature upgrade {name}={}.",
                 feature.max
             )
         } else if name == GROUP_VERSION.name && !config.consumer_groups.is_enabled
