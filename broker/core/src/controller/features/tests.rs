@@ -107,7 +107,7 @@ fn an_old_node_is_admitted_only_while_all_features_are_off() {
     assert_eq!(check_generation(cluster.image(), READS), Ok(()));
     for feature in [GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION].iter().filter(|feature| feature.is_supported()) {
         let error = check_generation(cluster.image(), OLD).unwrap_err().to_string();
-        assert!(error.contains(&format!("downgrade --feature {}=0", feature.name)), "{error}");
+        assert!(error.contains(&format!("jackdaw feature downgrade {}=0", feature.name)), "{error}");
         cluster.apply(&set(cluster.image(), feature, 0).unwrap());
     }
     assert_eq!(check_generation(cluster.image(), OLD), Ok(()));
