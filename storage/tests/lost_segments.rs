@@ -71,6 +71,18 @@ fn lost_segment_quarantines_the_log_until_it_is_restored() {
 }
 
 #[test]
+fn the_index_of_a_clean_shutdown_does_not_hide_a_shortened_segment() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    fill(&create(&dir, &tiny()));
+    dir.close().unwrap();
+    drop(dir);
+    let files = data_files(&partition_path(temp.path()));
+    fs::write(&files[1], b"").unwrap();
+    assert_eq!(holes(temp.path()), [(base(&files[1]), base(&files[2]))], "[DATA_LOSS]");
+}
+
+#[test]
 fn deleting_the_file_that_the_report_names_accepts_the_loss() {
     for is_clean in [true, false] {
         let (temp, files) = stopped(is_clean, |_| {});

@@ -38,6 +38,8 @@ pub(crate) fn from_closed(shares: &Shares<'_>, path: Arc<Path>, closed: &ClosedL
         let (disk, dir) = segment_path();
         let end = End { offset: next_base, size: sealed.size };
         let segment = Segment::sealed(disk, dir, sealed.base, end, sealed.has_txns);
+        // Shortening a file does not change the stamp of its directory.
+        shares.disk.stamp(&segment.path("log")).filter(|stamp| stamp.len >= u64::from(sealed.size))?;
         if sealed.has_txns {
             segment.write_abort_flag().ok()?; // earlier releases write none
         }
