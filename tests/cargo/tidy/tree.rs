@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 /// One file of Rust.
+#[derive(Clone)]
 pub(crate) struct Source {
     /// Relative to the top of the repository, with `/`.
     pub(crate) path: String,
@@ -50,6 +52,11 @@ pub(crate) fn files() -> Vec<String> {
 
 /// Every Rust file.
 pub(crate) fn sources() -> Vec<Source> {
+    static SOURCES: LazyLock<Vec<Source>> = LazyLock::new(read_sources);
+    SOURCES.clone()
+}
+
+fn read_sources() -> Vec<Source> {
     let rust = files().into_iter().filter(|path| Path::new(path).extension().is_some_and(|ext| ext == "rs"));
     let sources: Vec<_> =
         rust.map(|path| Source::new(&path, &std::fs::read_to_string(top().join(&path)).unwrap())).collect();
