@@ -14,7 +14,6 @@ mod layout;
 mod names;
 mod order;
 mod paths;
-mod profiles;
 mod surface;
 mod tree;
 
