@@ -196,7 +196,7 @@ fn local_partitions_do_not_wait_for_a_store_that_hangs() {
     let s3 = MockS3::start().unwrap();
     let broker = on_s3(&s3, Options::new().set("remote.fetch.max.wait.ms", 100));
     let mut client = broker.client();
-    requests::create_topic(&mut client, "local", 1);
+    requests::create_topic_with(&mut client, "local", 1, &[("retention.ms", "-1")]);
     s3.inject(Op::Get, "topics/", Fault::Hang);
 
     let mut both = requests::fetch_request("history", 0, 0, 600_000, 1);
