@@ -22,6 +22,8 @@ fn file_of(bytes: &[u8]) -> Option<(File, MappedFile, u64)> {
 /// Sends records that [`Log::read`](crate::Log::read) gave from their file to a socket, until all are sent or it takes no more.
 /// `sent` becomes the number of bytes that it took, also where an error follows.
 ///
+/// The socket should not block: a call that does not return counts as a hung disk.
+///
 /// The socket refers to the file's pages after this returns. A truncation allows for that only in slices of 64 KiB and more.
 ///
 /// The error is `Unsupported` where the records have to be written instead: they are of no map, their file is deleted, or the
@@ -31,7 +33,7 @@ pub fn send_from_file(records: &[u8], to: impl AsFd, sent: &mut usize) -> io::Re
     *sent = 0;
     let Some((file, mapped, mut position)) = file_of(records) else { return Err(io::ErrorKind::Unsupported.into()) };
     while *sent < records.len() {
-        match rustix::fs::sendfile(&to, &file, Some(&mut position), records.len() - *sent) {
+        match mapped.while_reading(|| rustix::fs::sendfile(&to, &file, Some(&mut position), records.len() - *sent)) {
             Ok(0) => return Err(unreadable(&mapped, io::ErrorKind::UnexpectedEof.into())),
             Ok(taken) => *sent += taken,
             Err(Errno::INTR) => {}

@@ -22,6 +22,7 @@ use rustix::io::Errno;
 use super::list::{Directory, FAILED_MAPS, FAILURES, file_of, is_unreadable, report_failures};
 use super::touch_pages;
 use crate::disk::Disk;
+use crate::disk::in_flight::InFlight;
 use crate::error::StorageError;
 
 /// Threads count their socket writes in one of so many cache lines.
@@ -153,6 +154,10 @@ impl Directory for Disk {
     fn fail(&self, error: &StorageError) {
         self.take_offline(error);
         self.is_unreadable.store(true, Ordering::Release);
+    }
+
+    fn operations(&self) -> &InFlight {
+        &self.operations
     }
 }
 

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use rustix::io::Errno;
 
+use crate::disk::in_flight::InFlight;
 use crate::error::StorageError;
 
 type Maps = BTreeMap<usize, MappedFile>;
@@ -34,6 +35,8 @@ const LOCK_INTERVAL: Duration = Duration::from_micros(100);
 pub(super) trait Directory: Send + Sync {
     /// Takes it offline.
     fn fail(&self, error: &StorageError);
+    /// The operations by which a hung disk is detected.
+    fn operations(&self) -> &InFlight;
 }
 
 /// Whether a read failed because of the device or the file system, and not because of the process or a socket.
@@ -53,6 +56,13 @@ pub(crate) struct MappedFile {
 }
 
 impl MappedFile {
+    /// Counts `read` as an operation of the file's disk while it runs.
+    pub(crate) fn while_reading<T>(&self, read: impl FnOnce() -> T) -> T {
+        let disk = self.disk.upgrade();
+        let _running = disk.as_ref().map(|disk| disk.operations().begin());
+        read()
+    }
+
     /// Takes the file's log directory offline, because the file cannot be read.
     pub(crate) fn take_offline(&self, cause: io::Error) -> StorageError {
         let error = StorageError::io("read", &self.path, cause);

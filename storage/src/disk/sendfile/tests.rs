@@ -1,11 +1,12 @@
 use std::io::{Read as _, Seek as _, Write as _};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tempfile::NamedTempFile;
 
 use super::*;
-use crate::disk::{DataFile, Map, System};
+use crate::disk::{DataFile, Disk, Map, System};
 
 const LEN: usize = 300_000;
 
@@ -75,4 +76,22 @@ fn a_file_that_somebody_has_cut_is_an_error_and_no_end() {
     assert_eq!(result.unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
     assert!(arrived == expected);
     assert_eq!(refusal(&map[8192..]), io::ErrorKind::UnexpectedEof);
+}
+
+#[test]
+fn a_call_that_does_not_return_counts_as_a_stuck_operation() {
+    let (root, (file, _)) = (tempfile::tempdir().unwrap(), mapped());
+    let disk = Arc::new(Disk::open(root.path(), None, 8, 8).unwrap());
+    let map = Map::new(&disk.open_read(file.path()).unwrap(), LEN, Arc::downgrade(&disk)).unwrap().to_bytes();
+    // The call blocks on a full pipe as it would on a hung disk.
+    let (mut reader, writer) = io::pipe().unwrap();
+    let sender = std::thread::spawn(move || send_from_file(&map, &writer, &mut 0));
+    let is_stuck = |_| {
+        std::thread::sleep(Duration::from_millis(1));
+        !disk.operations.poll()
+    };
+    assert!((0..10_000).any(is_stuck));
+    assert_eq!(reader.read_to_end(&mut Vec::new()).unwrap(), LEN);
+    sender.join().unwrap().unwrap();
+    assert!(disk.operations.poll());
 }
