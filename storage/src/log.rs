@@ -109,6 +109,8 @@ pub struct Log {
     untended: AtomicBool,
     /// The stored segment list is missing or incomplete.
     is_list_due: AtomicBool,
+    /// The base offset in the name of the start marker, if that file exists.
+    marked_base: AtomicI64,
     /// Retention has been told that something happened here, and has not looked yet.
     pub(crate) stirred: AtomicBool,
     /// When retention will look in any case; `i64::MAX` for never.
@@ -235,6 +237,7 @@ impl Log {
             shared: parts.shared,
             config: ArcSwap::new(parts.config),
             tiering: ArcSwapOption::empty(),
+            marked_base: AtomicI64::new(parts.segments[0].base()),
             segments: ArcSwap::from_pointee(parts.segments),
             start: AtomicI64::new(start),
             local_start: AtomicI64::new(local_start),

@@ -126,7 +126,12 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         loader.mark_suspect("its last segment is missing")?;
     }
     let loaded = loader.finish(topic_id, stored_epochs.as_ref(), remote)?;
-    if loaded.log.quarantine().is_none() && (loaded.cut_bytes > 0 || loaded.log.listed_segments() != listing.expected) {
+    if let Some(base) = listing.marked_base {
+        loaded.log.adopt_start_marker(base);
+    }
+    let segments = loaded.log.listed_segments();
+    let is_listed = segments == listing.expected && segments.first().map(|first| first.base) == listing.marked_base;
+    if loaded.log.quarantine().is_none() && (loaded.cut_bytes > 0 || !is_listed) {
         loaded.log.replace_segment_list()?;
     }
     Ok(loaded)

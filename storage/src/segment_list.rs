@@ -2,7 +2,10 @@
 //!
 //! Offsets cannot show such a loss, because retention and compaction leave the same gaps. The list may lack segments, but never
 //! has one that the broker has removed or shortened: it is replaced or removed first, and a crash keeps the changes of a
-//! directory in order. So it needs no sync, and a missing or corrupt list is an empty one. A log of one segment has none.
+//! directory in order. So it needs no sync. A log of one segment has none.
+//!
+//! A full disk or a crash can leave a log without its list. The loss of the first segment must still be noticed, because followers
+//! would delete it too. So the name of an empty file, the *start marker*, has its base offset: a rename is atomic and needs no block.
 //!
 //! ```text
 //! version i16 = 1 | crc u32 (CRC-32C of all that follows) | for each segment: base offset i64, synced bytes u32
@@ -12,6 +15,24 @@ use jackdaw_protocol::crc::crc32c;
 
 /// The name of the file. Earlier releases would not update it; the suffix makes them remove it when they load the log.
 pub(crate) const SEGMENT_LIST: &str = "segment-list.tmp";
+
+/// The list and the start marker, as a shell pattern.
+pub(crate) const SEGMENT_LIST_FILES: &str = "segment-list*.tmp";
+
+pub(crate) fn start_marker_name(base: i64) -> String {
+    format!("segment-list-from-{base}.tmp")
+}
+
+/// The base offset in the name of a start marker.
+pub(crate) fn start_marker_base(name: &str) -> Option<i64> {
+    let base = name.strip_prefix("segment-list-from-")?.strip_suffix(".tmp")?.parse().ok()?;
+    (base >= 0 && name == start_marker_name(base)).then_some(base)
+}
+
+/// Whether this is the list or a start marker.
+pub(crate) fn is_segment_list_file(name: &str) -> bool {
+    name == SEGMENT_LIST || start_marker_base(name).is_some()
+}
 
 const VERSION: [u8; 2] = [0, 1];
 const ENTRY_LEN: usize = 12;

@@ -10,6 +10,7 @@ use crate::support::faulty::Faulty;
 use crate::support::*;
 
 const LIST: &str = "segment-list.tmp";
+const START_MARKER: &str = "segment-list-from-0.tmp";
 
 fn fill(log: &Log) {
     while log.segment_count() < 6 {
@@ -83,15 +84,15 @@ fn the_index_of_a_clean_shutdown_does_not_hide_a_shortened_segment() {
 }
 
 #[test]
-fn deleting_the_file_that_the_report_names_accepts_the_loss() {
+fn deleting_the_files_that_the_report_names_accepts_the_loss() {
     for is_clean in [true, false] {
         let (temp, files) = stopped(is_clean, |_| {});
         files[..2].iter().for_each(|file| fs::remove_file(file).unwrap());
         assert_eq!(holes(temp.path()), [(0, base(&files[2]))]);
-        let list = partition_path(temp.path()).join(LIST);
+        let partition = partition_path(temp.path());
         let report = fs::read_to_string(temp.path().join(DAMAGE_REPORT)).unwrap();
-        assert!(report.contains(&format!("delete {}", list.display())), "{report}");
-        fs::remove_file(list).unwrap();
+        assert!(report.contains(&format!("delete {}/segment-list*.tmp", partition.display())), "{report}");
+        [LIST, START_MARKER].iter().for_each(|name| fs::remove_file(partition.join(name)).unwrap());
         let dir = open(temp.path(), &tiny());
         assert_eq!(only_log(&dir).log_start_offset(), base(&files[2]));
         append(&only_log(&dir), &batch(&["next"])).unwrap();
@@ -106,6 +107,7 @@ fn startup_replaces_a_missing_or_corrupt_list() {
         let (temp, files) = stopped(false, |_| {});
         change(&partition_path(temp.path()).join(LIST));
         // As by the retention of an earlier release that was killed before its next checkpoint.
+        fs::remove_file(partition_path(temp.path()).join(START_MARKER)).unwrap();
         fs::remove_file(&files[0]).unwrap();
         assert_eq!(holes(temp.path()), []);
         fs::remove_file(&files[1]).unwrap();
@@ -144,4 +146,29 @@ fn segment_is_listed_before_its_first_flush() {
     let files = data_files(&partition_path(temp.path()));
     fs::remove_file(&files[0]).unwrap();
     assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
+}
+
+#[test]
+fn lost_first_segment_is_noticed_after_a_deletion_on_a_full_disk() {
+    let (temp, files) = stopped(true, |_| {});
+    let disk = Arc::new(Faulty::new(temp.path()));
+    let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+    disk.set_room(Some(0));
+    only_log(&dir).delete_records_before(base(&files[2])).unwrap();
+    drop(dir);
+    fs::remove_file(&files[2]).unwrap();
+    assert_eq!(holes(temp.path()), [(base(&files[2]), base(&files[3]))], "[DATA_LOSS]");
+}
+
+#[test]
+fn lost_first_segment_is_noticed_after_a_crash_has_emptied_or_removed_the_list() {
+    let changes: [fn(&Path); 2] = [|list| fs::remove_file(list).unwrap(), |list| fs::write(list, b"").unwrap()];
+    for change in changes {
+        let (temp, files) = stopped(false, |log| log.truncate_to(45).unwrap());
+        change(&partition_path(temp.path()).join(LIST));
+        fs::remove_file(&files[0]).unwrap();
+        for _startup in 0..2 {
+            assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
+        }
+    }
 }

@@ -10,7 +10,7 @@ use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNA
 use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
-use crate::segment_list::SEGMENT_LIST;
+use crate::segment_list::is_segment_list_file;
 use crate::suspects::SUSPECT_LOGS;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -106,7 +106,7 @@ impl FileKind {
             CLEAN_SHUTDOWN => return FileKind::CleanShutdown,
             LOCAL_START => return FileKind::LocalStart,
             CLOSED_INDEX | KNOWN_TIMES => return FileKind::ClosedIndex,
-            SEGMENT_LIST => return FileKind::Unknown, // no leftover, despite its suffix
+            _ if is_segment_list_file(name) => return FileKind::Unknown, // no leftover, despite its suffix
             UNFINISHED_IMPORT => return FileKind::UnfinishedImport,
             DAMAGE_REPORT | QUARANTINED | SUSPECT_LOGS => return FileKind::DamageReport,
             "quorum-state" => return FileKind::QuorumState,
@@ -168,7 +168,7 @@ pub fn abort_flag_base(name: &str) -> Option<i64> {
 #[must_use]
 pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
     match name {
-        SEGMENT_LIST => Some("lets startup detect a lost segment"),
+        _ if is_segment_list_file(name) => Some("lets startup detect a lost segment"),
         PREVIOUS_EPOCH => Some("lets the controller detect an old copy of this directory"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }

@@ -1,10 +1,11 @@
 //! Keeps the [segment list](crate::segment_list) of a log up to date. Callers hold the flush lock, or the only reference.
 
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use super::Log;
 use crate::error::StorageError;
-use crate::segment_list::{ListedSegment, SEGMENT_LIST, encode_segment_list};
+use crate::segment_list::{ListedSegment, SEGMENT_LIST, encode_segment_list, start_marker_name};
 
 /// The list while it is written. Startup removes it.
 const NEXT_LIST: &str = "next-segment-list.tmp";
@@ -30,6 +31,7 @@ impl Log {
 
     /// Ensures that the stored list has no segment that has left the log. Needs no free space.
     pub(crate) fn replace_segment_list(&self) -> Result<(), StorageError> {
+        self.move_start_marker()?;
         if self.write_segment_list() { Ok(()) } else { self.disk.remove_file(&self.path.join(SEGMENT_LIST)) }
     }
 
@@ -37,6 +39,37 @@ impl Log {
     pub(super) fn remove_segment_list(&self) -> Result<(), StorageError> {
         self.is_list_due.store(true, Ordering::Release);
         self.disk.remove_file(&self.path.join(SEGMENT_LIST))
+    }
+
+    /// Sets the base offset of the start marker that startup has found.
+    pub(crate) fn adopt_start_marker(&self, base: i64) {
+        self.marked_base.store(base, Ordering::Relaxed);
+    }
+
+    /// Precedes the removal of all segments.
+    pub(super) fn remove_start_marker(&self) -> Result<(), StorageError> {
+        self.disk.remove_file(&self.start_marker())
+    }
+
+    fn start_marker(&self) -> PathBuf {
+        self.path.join(start_marker_name(self.marked_base.load(Ordering::Relaxed)))
+    }
+
+    /// Ensures that no start marker names a segment that has left the log.
+    fn move_start_marker(&self) -> Result<(), StorageError> {
+        let segments = self.segments.load();
+        let (old, new) = (self.start_marker(), self.path.join(start_marker_name(segments[0].base())));
+        if segments.len() == 1 || (old != new && self.disk.set_name(&old, &new).is_err()) {
+            self.disk.remove_file(&old)?;
+        }
+        self.marked_base.store(segments[0].base(), Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn ensure_start_marker(&self) -> Result<(), StorageError> {
+        self.move_start_marker()?;
+        let path = self.start_marker();
+        if self.disk.exists(&path)? { Ok(()) } else { self.disk.write_expendable(&path, &[]) }
     }
 
     /// Returns whether a list was written.
@@ -47,7 +80,9 @@ impl Log {
             return false;
         }
         let (next, path) = (self.path.join(NEXT_LIST), self.path.join(SEGMENT_LIST));
-        let written = self.disk.write_expendable(&next, &encode_segment_list(&segments));
+        let written = self
+            .ensure_start_marker()
+            .and_then(|()| self.disk.write_expendable(&next, &encode_segment_list(&segments)));
         written.and_then(|()| self.disk.set_name(&next, &path)).unwrap_or_else(|error| {
             tracing::debug!(path = %path.display(), %error, "cannot write the segment list; the next flush retries");
             self.is_list_due.store(true, Ordering::Release);

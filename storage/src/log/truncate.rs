@@ -205,7 +205,10 @@ impl Log {
         self.checkpoint_is_due();
         self.end.store(offset, Ordering::Release);
         let replaced = self.remove_segment_list().and_then(|()| match remains {
-            Remains::Nothing(empty) => self.start_over(permit, offset, empty).map(|()| None),
+            Remains::Nothing(empty) => {
+                self.remove_start_marker()?;
+                self.start_over(permit, offset, empty).map(|()| None)
+            }
             Remains::Prefix(prefix) => self.keep_prefix(permit, writer, *prefix),
         });
         // Once a segment is removed, the log cannot return to its former state.

@@ -14,7 +14,7 @@ use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
 use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of, file_name};
-use crate::segment_list::{ListedSegment, SEGMENT_LIST, decode_segment_list};
+use crate::segment_list::{ListedSegment, SEGMENT_LIST, decode_segment_list, start_marker_base};
 use crate::swap::{CLEANED, SWAP, settle};
 
 /// Files of a partition directory, by base offset.
@@ -26,6 +26,8 @@ pub(super) struct Listing {
     pub(super) sketches: Vec<i64>,
     /// The contents of the segment list.
     pub(super) expected: Vec<ListedSegment>,
+    /// The base offset of the first segment, according to the start marker.
+    pub(super) marked_base: Option<i64>,
     /// The last start found it damaged.
     pub(super) was_quarantined: bool,
     pub(super) has_local_start: bool,
@@ -57,6 +59,7 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
         settle(disk, path)?;
         entries = disk.list(path)?;
     }
+    listing.marked_base = entries.iter().filter_map(|entry| start_marker_base(&entry.name)).max();
     // A stray that is being taken back keeps its description until it has its partition's name.
     let is_stray = path.to_string_lossy().ends_with("-stray");
     for entry in entries.iter().filter(|e| !e.is_dir) {
@@ -64,6 +67,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
         if name == SEGMENT_LIST {
             let bytes = disk.read_file(&path.join(name))?.unwrap_or_default();
             listing.expected = decode_segment_list(&bytes).unwrap_or_default();
+        } else if start_marker_base(name).is_some_and(|base| Some(base) == listing.marked_base) {
+            continue;
         } else if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_stray) {
             disk.remove_file(&path.join(name))?;
         } else if let Some(base) = base_of(name, "log") {

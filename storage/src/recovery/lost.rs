@@ -7,7 +7,7 @@ use super::listing::Listing;
 use crate::error::StorageError;
 use crate::log::Hole;
 use crate::segment::End;
-use crate::segment_list::{ListedSegment, SEGMENT_LIST};
+use crate::segment_list::{ListedSegment, SEGMENT_LIST_FILES};
 use crate::walk::{WalkError, Walker, Want};
 
 impl Loader<'_> {
@@ -15,7 +15,9 @@ impl Loader<'_> {
     pub(super) fn find_lost_segments(&mut self, listing: &Listing) -> Result<(), StorageError> {
         let start = self.request.log_start.unwrap_or(0);
         let mut checked_until = start;
-        for &ListedSegment { base, synced_bytes } in &listing.expected {
+        let marked = listing.marked_base.map(|base| ListedSegment { base, synced_bytes: 0 });
+        let expected = if listing.expected.is_empty() { marked.as_slice() } else { &listing.expected };
+        for &ListedSegment { base, synced_bytes } in expected {
             let len = listing.logs.get(&base).copied();
             if len.is_some_and(|len| len >= u64::from(synced_bytes)) {
                 continue;
@@ -36,7 +38,7 @@ impl Loader<'_> {
                 let reason = format!(
                     "the segment {finding}; restore it, or copy the partition from another replica. If there is no other \
                      replica, you can accept the loss: stop the broker, delete {}, and start it again",
-                    self.request.path.join(SEGMENT_LIST).display()
+                    self.request.path.join(SEGMENT_LIST_FILES).display()
                 );
                 let error = self.segment_at(base, End { offset: base, size: 0 }).corrupt(len.unwrap_or(0), &reason);
                 self.quarantine(Hole { from, to, error });
