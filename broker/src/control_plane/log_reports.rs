@@ -25,14 +25,17 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// ISR changes share the connection, so one request stays small.
 const REPORTS_PER_REQUEST: usize = 2_000;
 
-/// The partitions that await their election after a recovery of the quorum, and whose logs are not on this broker's disks.
-/// Must be called before the logs are hosted, which recreates those empty.
+/// The partitions whose logs are not on this broker's disks, if it has returned without a disk, or if they await their election
+/// after a recovery of the quorum. Must be called before the logs are hosted, which recreates those empty.
 pub(crate) fn missing_logs(broker: &Broker) -> HashSet<PartitionId> {
     let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
+    let is_present = |id: &String| broker.flushers().iter().any(|it| it.dir().directory_id().to_string() == *id);
+    let lacks_disk = catalog.image().brokers.get(&node).is_some_and(|it| !it.registration.dirs.iter().all(is_present));
     let mut missing = HashSet::new();
     for topic in catalog.image().topics() {
-        let awaiting =
-            (0..).zip(&topic.partitions).filter(|(_, it)| awaits_recovery(it) && it.replicas.contains(&node));
+        let awaiting = (0..)
+            .zip(&topic.partitions)
+            .filter(|(_, it)| (lacks_disk || awaits_recovery(it)) && it.replicas.contains(&node));
         missing.extend(awaiting.map(|(index, _)| (topic.id, index)));
     }
     if missing.is_empty() {
@@ -78,10 +81,17 @@ impl Reporter {
     async fn round(&mut self) -> bool {
         let (registry, broker) = (self.broker.topics.registry(), self.broker.clone());
         self.sent.follow(&registry.image);
+        let (node, epoch) = (broker.node_id(), broker.lifecycle.epoch());
+        if !self.missing.is_empty() && registry.image.broker_of_epoch(node, epoch).is_some() {
+            // A replica that has rejoined the ISR lacks nothing, even if it is empty.
+            self.missing.retain(|(id, index)| {
+                let partition = registry.image.topic_by_id(*id).and_then(|it| it.partitions.get(*index as usize));
+                partition.is_some_and(|it| it.replicas.contains(&node) && !it.isr.contains(&node))
+            });
+        }
         if self.sent.is_empty() {
             return false;
         }
-        let (node, epoch) = (broker.node_id(), broker.lifecycle.epoch());
         let (mut has_replica, mut reports) = (false, Vec::new());
         broker.blocking(|| {
             for (id, sent) in self.sent.iter_mut() {

@@ -35,7 +35,7 @@ use crate::config::Config;
 use crate::metadata::election::{Election, Goal, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
-use choice::Choice;
+use choice::{Choice, has_no_eligible};
 
 /// The generation (`record_versions::READS`) from which brokers report their logs.
 const REPORTS_SINCE: u16 = 5;
@@ -201,12 +201,12 @@ impl LogElections {
         elected
     }
 
-    /// The records that remove replicas with recreated logs from the last known ELR after a recovery, at most
+    /// The records that remove replicas with recreated logs from the last known ELR once none is eligible, at most
     /// [`ELECTIONS_PER_PASS`]. After its next restart, a broker no longer knows that its empty log was missing.
     pub fn forget_recreated(&mut self, image: &Image) -> Vec<Record> {
         self.pending.follow(image);
         let record = |(id, pending): (PartitionId, &mut Pending)| {
-            let (_, partition) = locate(image, id).filter(|(_, it)| awaits_recovery(it))?;
+            let (_, partition) = locate(image, id).filter(|(_, it)| has_no_eligible(it))?;
             let is_recreated = |replica: &i32| {
                 pending.reports.iter().any(|(broker, _, state)| broker == replica && *state == ReplicaState::Recreated)
             };
@@ -312,7 +312,14 @@ impl<'a> Case<'a> {
             }
         };
         let replicas = partition.replicas.iter().map(|&broker| Replica { broker, state: state(broker) }).collect();
-        let choice = Choice::new(partition, replicas, rules, settings);
+        let mut choice = Choice::new(partition, replicas, rules, settings);
+        // A deposed leader whose disk is back, after a change of controllers has interrupted the operator's election.
+        let can_lead = |broker: &&i32| {
+            matches!(state(**broker), ReplicaState::Intact(_)) && !offline.contains(image, **broker, id.0, id.1)
+        };
+        if let Some(&eligible) = partition.elr().iter().find(can_lead).filter(|_| partition.isr.is_empty()) {
+            (choice.best, choice.awaited, choice.wait) = (Some(eligible), Vec::new(), Some(Duration::ZERO));
+        }
         Some(Case { topic, index: id.1, partition, min_insync_replicas: rules.min_insync_replicas, choice })
     }
 
@@ -333,8 +340,11 @@ impl<'a> Case<'a> {
         let after = settle(self.partition, &goal, &|replica| replica == leader).filter(|it| it.leader == leader)?;
         let is_eligible = self.partition.isr.iter().chain(self.partition.elr()).any(|replica| *replica == leader);
         let is_unclean = !is_eligible && !self.choice.loses_nothing(leader);
-        // With a leader, the last known ELR would name brokers that lack a disk (`registration::suspects`).
-        let state = PartitionState { recovering: is_unclean, last_known_elr: Vec::new(), ..after.state() };
+        let mut state = PartitionState { recovering: is_unclean, ..after.state() };
+        if !is_eligible {
+            // With a leader, the last known ELR would name brokers that lack a disk (`registration::suspects`).
+            state.last_known_elr.clear();
+        }
         let record = Record::PartitionChanged { id: self.topic.id, partition: self.index, state };
         Some(Elected { record, leader, is_unclean, status: self.status() })
     }

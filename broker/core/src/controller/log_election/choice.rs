@@ -56,7 +56,7 @@ pub fn awaits_recovery(partition: &PartitionImage) -> bool {
     has_no_eligible(partition) && partition.is_recovering()
 }
 
-fn has_no_eligible(partition: &PartitionImage) -> bool {
+pub(super) fn has_no_eligible(partition: &PartitionImage) -> bool {
     partition.isr.is_empty() && partition.elr().is_empty()
 }
 
@@ -80,7 +80,9 @@ impl Policy {
     /// Whether a replica in this state may yet turn out to have the best log.
     fn awaits(self, state: ReplicaState) -> bool {
         match state {
-            ReplicaState::Intact(_) | ReplicaState::Recreated => false,
+            ReplicaState::Intact(_) => false,
+            // Its disk may only need to be mounted.
+            ReplicaState::Recreated => self == Policy::AllReplicas,
             ReplicaState::Absent | ReplicaState::NotReported => true,
             // These need an operator, which takes longer than a topic that prefers availability waits.
             ReplicaState::Corrupt(_) | ReplicaState::Offline | ReplicaState::EarlierRelease => self != Policy::Unclean,

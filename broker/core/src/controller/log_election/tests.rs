@@ -380,3 +380,29 @@ fn an_election_that_fails_leaves_the_partition_to_its_offline_leader() {
     scene.commit(&[reinstate(scene.cluster.image(), ("t", 0), DEFAULTS).unwrap()]);
     assert_eq!((scene.partition().leader, scene.partition().is_recovering()), (1, false));
 }
+
+#[test]
+fn a_deposed_leader_returns_with_its_disk_if_the_election_was_interrupted() {
+    let (mut scene, mut offline) = (Scene::with_isr(&[2]), disks::Offline::default());
+    offline.said(2, 2, &[scene.id()]);
+    scene.commit(&[depose(scene.cluster.image(), &offline, ("t", 0), None, DEFAULTS).unwrap()]);
+    scene.elections.set_offline(offline);
+    (1..=2).for_each(|broker| scene.report(broker, log(0, 5)));
+    assert_eq!(scene.leader_at(0), None);
+    scene.elections.set_offline(disks::Offline::default());
+    assert_eq!((scene.leader_at(0), scene.partition().is_recovering()), (Some(2), false));
+}
+
+#[test]
+fn a_disk_that_was_missing_before_the_other_replicas_became_suspect_is_awaited() {
+    let mut scene = Scene::down();
+    let state = PartitionState { elr: Vec::new(), last_known_elr: vec![1, 2, 3], ..scene.partition().state() };
+    scene.commit(&[Record::PartitionChanged { id: scene.id().0, partition: 0, state }]);
+    [(1, Recreated), (2, log(0, 5)), (3, log(0, 4))].into_iter().for_each(|(broker, state)| scene.start(broker, state));
+    assert_eq!(scene.elections.due(scene.cluster.image(), Duration::ZERO, &SETTINGS), [], "[DATA_LOSS]");
+    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+    scene.commit(&registered(1, registration(1, 50)));
+    scene.report(1, EMPTY);
+    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS] after another restart");
+    assert_eq!(scene.elect_now(None), Ok(2));
+}
