@@ -1,6 +1,7 @@
 //! This node's exchanges with the active controller, and its work as the active controller.
 //!
 //! - `join`, `lifecycle`: startup, registration, heartbeats and controlled shutdown.
+//! - `crash_check`: finds the replicas that have lost committed records in a crash.
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
@@ -33,6 +34,7 @@
 pub(crate) mod auto_create;
 pub(crate) mod call;
 pub(crate) mod confirm_coordinator;
+pub(crate) mod crash_check;
 mod features;
 pub(crate) mod growth;
 pub(crate) mod join;

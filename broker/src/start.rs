@@ -434,10 +434,13 @@ impl Running {
         }
         // Before the first heartbeat, which unfences the broker.
         let bound = reserved.into_iter().map(Reserved::listen).collect::<Result<Vec<_>, _>>()?;
+        tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));
         if broker.cluster.roles().broker {
+            let checked = broker.clone();
+            let report = self.liveness.spawn(async move { lifecycle::report_incomplete_replicas(&checked).await });
+            report.await.map_err(std::io::Error::other)??;
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
         }
-        tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));
         monitor.enter(Phase::Serving);
         Ok(())
     }

@@ -75,6 +75,10 @@ pub const ELECTIONS_TAG: i32 = FIRST_TAG;
 /// A partition in ListOffsets: offsets, 8 bytes each. In the response: for each of them, the timestamp of the first record
 /// from there on, 8 bytes; `i64::MAX` if there is none below the high watermark, and negative if it is unknown.
 pub const RECORD_TIMES_TAG: i32 = FIRST_TAG;
+/// ListOffsets without topics: partitions, see [`write_partitions`]. In the response: for each, the high watermark of this broker's
+/// replica and the leader epoch of the record before it, 8 bytes each, or -1. Internal.
+#[doc(hidden)]
+pub const COMMITTED_ENDS_TAG: i32 = FIRST_TAG;
 
 /// WriteTxnMarkers: the `transaction.version` of the transaction, 1 byte. In Kafka's protocol it comes with version 2.
 pub const TRANSACTION_VERSION_TAG: i32 = FIRST_TAG;

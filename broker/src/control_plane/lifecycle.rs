@@ -31,6 +31,7 @@ use jackdaw_protocol::messages::{
 use uuid::Uuid;
 
 use super::call::{ChannelError, call_controller};
+use super::crash_check;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::partition::{Flusher, Partition};
@@ -52,6 +53,20 @@ pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
     register(broker, reports.next().unwrap_or_default()).await?;
     for report in reports {
         register(broker, report).await?;
+    }
+    Ok(())
+}
+
+/// Reports the replicas that the [`crash_check`] finds. Precedes the first heartbeat.
+///
+/// # Errors
+/// As [`join`].
+pub(crate) async fn report_incomplete_replicas(broker: &Arc<Broker>) -> Result<(), Refused> {
+    let previous_epoch = broker.flushers().iter().map(|flusher| flusher.dir().previous_broker_epoch()).min();
+    if crash_check::is_needed(&broker.topics.image(), broker.node_id(), previous_epoch.unwrap_or(-1)) {
+        for report in crash_check::incomplete_replicas(broker).await.chunks(REPORTED_AT_ONCE) {
+            register(broker, report).await?;
+        }
     }
     Ok(())
 }

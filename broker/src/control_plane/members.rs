@@ -21,6 +21,7 @@ use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
 use uuid::Uuid;
 
+use super::crash_check;
 use crate::broker::Broker;
 use crate::cluster::state::Observer;
 use crate::peer::{Peer, PeerConfig, PeerError};
@@ -69,28 +70,40 @@ pub(crate) fn register_with_suspects(
     // The former process of this node has ended, or we would not be here.
     let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, wish.broker) };
     let (mut enabling, mut removed) = (Vec::new(), 0);
-    let decide = |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, wish, defaults)
-    {
-        Ok(mut granted) => {
-            granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
-            if is_own && !granted.records.is_empty() {
-                let (broker, epoch) = (wish.broker, granted.epoch);
-                let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);
-                granted.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
+    let mut decide =
+        |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, wish, defaults) {
+            Ok(mut granted) => {
+                // First, so that the broker is never unfenced while it is eligible for them.
+                let mut records = suspects::removals(catalog.image(), wish, reported, defaults);
+                removed += records.len();
+                if records.len() == suspects::REPORTED_AT_ONCE {
+                    return (records, None);
+                }
+                granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
+                if is_own
+                    && !granted.records.is_empty()
+                    && !crash_check::is_needed(catalog.image(), wish.broker, wish.previous_epoch)
+                {
+                    let (broker, epoch) = (wish.broker, granted.epoch);
+                    let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);
+                    granted.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
+                }
+                let voters = broker.topics.quorum().voters_read();
+                enabling = features::enable_with_registration(catalog.image(), voters, wish.broker, wish.extras.reads);
+                granted.records.extend(enabling.iter().cloned());
+                records.append(&mut granted.records);
+                (records, Some(Ok(granted.epoch)))
             }
-            let voters = broker.topics.quorum().voters_read();
-            enabling = features::enable_with_registration(catalog.image(), voters, wish.broker, wish.extras.reads);
-            granted.records.extend(enabling.iter().cloned());
-            // First, so that the broker is never unfenced while it is eligible for them.
-            let mut records = suspects::removals(catalog.image(), wish, reported, defaults);
-            removed = records.len();
-            records.append(&mut granted.records);
-            (records, Ok(granted.epoch))
+            Err(refused) => (Vec::new(), Some(Err(refused))),
+        };
+    let granted = loop {
+        // This broker serves clients next, and leads nothing before its registration is published.
+        let decided =
+            if is_own { broker.topics.change(&mut decide) } else { broker.topics.store().change(&mut decide) };
+        if let Some(granted) = decided? {
+            break granted;
         }
-        Err(refused) => (Vec::new(), Err(refused)),
     };
-    // This broker serves clients next, and leads nothing before its registration is published.
-    let granted = if is_own { broker.topics.change(decide) } else { broker.topics.store().change(decide) }?;
     super::features::log_enabled(&enabling);
     if removed > 0 {
         tracing::warn!(

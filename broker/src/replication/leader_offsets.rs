@@ -21,7 +21,7 @@ use crate::tiering::reads::TieredReads;
 use crate::tiering::reads::is_remote;
 
 /// The first version with tagged fields.
-const LIST_OFFSETS_VERSION: i16 = 6;
+pub(crate) const LIST_OFFSETS_VERSION: i16 = 6;
 const LATEST_TIMESTAMP: i64 = -1;
 const EARLIEST_TIMESTAMP: i64 = -2;
 /// A consumer's replica id, for which the latest offset is the high watermark.

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use jackdaw_test_support::messages::BrokerId;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
@@ -95,4 +96,27 @@ fn replica_on_an_old_copy_of_one_of_two_disks_waits_for_the_intact_one() {
     });
     fs::write(&mark, old).unwrap();
     assert_nothing_is_lost(cluster);
+}
+
+#[test]
+fn replica_on_a_snapshot_of_a_running_broker_does_not_lead() {
+    let mut cluster = cluster_after_a_crash();
+    let (disk, snapshot) = (cluster.data_dir(3).to_owned(), cluster.data_dir(3).with_extension("snapshot"));
+    assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
+    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    let producer = Producer::new(&cluster);
+    for number in 0..COUNT {
+        cluster.produce("orders", 0, &producer.batch(number, 1));
+    }
+    // Broker 3 becomes the only eligible replica.
+    cluster.stop(2);
+    cluster.wait_for("broker 3 to lead", |cluster| (leader(cluster)? == 3).then_some(()));
+    cluster.kill(3);
+    fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
+    fs::remove_dir_all(&disk).unwrap();
+    fs::rename(&snapshot, &disk).unwrap();
+    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat(), "[DATA_LOSS]");
 }

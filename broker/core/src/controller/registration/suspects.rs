@@ -18,10 +18,8 @@ use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 
 use super::Application;
 
-/// The most replicas that one registration reports. A broker with more repeats its registration.
+/// The most replicas that one registration reports, and that one command changes. A broker with more repeats its registration.
 pub const REPORTED_AT_ONCE: usize = 10_000;
-/// The most records of each kind that only maintain the last known ELR, so that a registration fits into one command.
-const LISTINGS_MAX: usize = 10_000;
 /// The generation from which brokers report their logs for a comparison.
 const COMPARES_SINCE: u16 = 5;
 
@@ -31,7 +29,8 @@ pub fn is_counted_on(partition: &PartitionImage, broker: i32) -> bool {
 }
 
 /// The records that remove the suspect replicas of a registering broker from the ISR and the ELR, and note its missing disks.
-/// They precede the records of its registration, and every release can apply them.
+/// They precede the records of its registration, and every release can apply them. If there are [`REPORTED_AT_ONCE`], the caller
+/// commits them alone, and calls this again.
 pub fn removals(
     image: &Image,
     application: &Application,
@@ -72,27 +71,24 @@ pub fn removals(
         // It would add a member of the ELR to the last known ELR, like one without its disk.
         let would_be_listed =
             |partition: &PartitionImage| partition.elr().contains(&broker) && has_other_eligible(partition, broker);
-        let mut listed = Vec::new();
         for topic in image.topics().filter(|topic| is_cached(image, topic, broker, by_its_file)) {
-            let last = (0..).zip(&topic.partitions).filter(|(_, partition)| is_suspect(partition));
-            suspects.extend(last.map(|(index, _)| (topic.id, index)));
-            let others = (0..).zip(&topic.partitions).filter(|(_, partition)| would_be_listed(partition));
-            listed.extend(others.map(|(index, _)| (topic.id, index)));
+            let selected = (0..).zip(&topic.partitions).filter(|(_, it)| is_suspect(it) || would_be_listed(it));
+            suspects.extend(selected.map(|(index, _)| (topic.id, index)));
         }
-        suspects.extend(listed.into_iter().take(LISTINGS_MAX));
     }
     let removal = |(id, partition): (Uuid, i32)| {
         let state =
             without(image, image.topic_by_id(id)?, usize::try_from(partition).ok()?, broker, lacks_disk, defaults)?;
         Some(Record::PartitionChanged { id, partition, state })
     };
-    let mut records: Vec<Record> = suspects.iter().copied().filter_map(removal).collect();
+    let mut records: Vec<Record> = suspects.iter().copied().filter_map(removal).take(REPORTED_AT_ONCE).collect();
     if lacks_disk {
         // Without another eligible replica, the broker creates no log in place of a missing one, and that one is awaited.
         records.extend(missing_disk_records(image, broker, defaults, |id, partition| {
             has_other_eligible(partition, broker) && !(suspects.contains(&id) && is_counted_on(partition, broker))
         }));
     }
+    records.truncate(REPORTED_AT_ONCE);
     records
 }
 
@@ -111,7 +107,7 @@ fn missing_disk_records(
     for topic in image.topics() {
         let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
         for (index, partition) in (0..).zip(&topic.partitions) {
-            if records.len() < LISTINGS_MAX
+            if records.len() < REPORTED_AT_ONCE
                 && partition.replicas.contains(&broker)
                 && is_selected((topic.id, index), partition)
                 && let Some(last_known_elr) = with_missing_disk(partition, broker, min_isr)

@@ -172,3 +172,16 @@ fn logs_decide_after_several_eligible_replicas_with_write_caching_have_crashed()
     (1..=3).for_each(|broker| restart_with(&mut cluster, broker, &[], false));
     assert_eq!(cluster.partition("t", 0).last_known_elr(), [1, 2, 3]);
 }
+
+#[test]
+fn removals_that_exceed_one_command_come_in_several() {
+    let mut cluster = Cluster::of(2);
+    cluster.topic("t", &vec![&[1, 2][..]; REPORTED_AT_ONCE + 1]);
+    let older = Application { previous_epoch: 1, ..application(2) };
+    let sizes = [(); 3].map(|()| {
+        let records = removals(cluster.image(), &older, &[], DEFAULTS);
+        records.iter().for_each(|record| cluster.apply(record));
+        records.len()
+    });
+    assert_eq!(sizes, [REPORTED_AT_ONCE, 1, 0]);
+}
