@@ -2,7 +2,7 @@
 //!
 //! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
 //! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `mirrors`
-//! (topics that are copied from another cluster), `read_only` (what clients may not change of those),
+//! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
 //! `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
 //! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
@@ -40,6 +40,8 @@ pub mod placement;
 pub mod read_only;
 pub mod record;
 pub mod record_versions;
+#[doc(hidden)]
+pub mod rewinds;
 pub mod snapshot;
 pub mod tiered;
 

@@ -279,6 +279,7 @@ impl Catalog {
             Record::MirrorChanged { name, mirror } => self.image.mirrors.set(name, mirror.clone()),
             Record::MirrorTopicChanged { id, topic } => {
                 self.image.topic_by_id(*id).ok_or(ApplyError::UnknownTopic(*id))?;
+                super::rewinds::record(&mut self.image, *id, topic.as_ref());
                 self.image.mirrors.set_topic(*id, topic.clone());
             }
             Record::TieredHeadChanged { id, partition, head } => {
@@ -311,6 +312,7 @@ impl Catalog {
         if let Some(key) = names::collision_key(&topic.name) {
             self.colliding.remove(&(Arc::<str>::from(key), topic.name.clone()));
         }
+        self.image.rewinds.remove(&id);
         self.image.mirrors.remove_topic(id, &topic.name);
         self.image.tiered.remove_topic(id);
         Ok(())

@@ -14,6 +14,7 @@ use super::footprint::{self, Footprint};
 use super::mirrors::Mirrors;
 use super::persistent_map::PersistentMap;
 use super::record::{PartitionState, Registration};
+use super::rewinds::Rewinds;
 use super::tiered::Tiered;
 
 /// Overrides by Kafka's names.
@@ -53,6 +54,8 @@ pub struct Image {
     pub access: Access,
     /// Mirrors and their topics.
     pub mirrors: Mirrors,
+    /// Where mirrors have truncated partitions.
+    pub(super) rewinds: Rewinds,
     /// What partitions have in the object store.
     pub tiered: Tiered,
     /// The first producer id that no broker has.

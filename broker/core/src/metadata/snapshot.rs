@@ -16,6 +16,7 @@ use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, Ra
 use super::mirrors::Mirrors;
 use super::record::{Registration, uuid_text};
 use super::record_versions;
+use super::rewinds::Rewinds;
 use super::tiered::Tiered;
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of record that was ever applied, so that an
@@ -40,6 +41,8 @@ struct Stored<Topics> {
     access: Access,
     #[serde(default, skip_serializing_if = "Mirrors::is_empty")]
     mirrors: Mirrors,
+    #[serde(default, skip_serializing_if = "Rewinds::is_empty")]
+    rewinds: Rewinds,
     #[serde(default, skip_serializing_if = "Tiered::is_empty")]
     tiered: Tiered,
 }
@@ -116,6 +119,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         next_producer_id,
         access,
         mirrors,
+        rewinds,
         tiered,
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
@@ -133,6 +137,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         next_producer_id: *next_producer_id,
         access: access.clone(),
         mirrors: mirrors.clone(),
+        rewinds: rewinds.clone(),
         tiered: tiered.clone(),
     };
     serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
@@ -168,6 +173,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         next_producer_id: stored.next_producer_id,
         access: stored.access,
         mirrors: stored.mirrors,
+        rewinds: stored.rewinds,
         tiered: stored.tiered,
         ..Image::default()
     };
