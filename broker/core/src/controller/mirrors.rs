@@ -43,6 +43,8 @@ mod plan;
 mod reports;
 mod states;
 
+#[doc(hidden)]
+pub use definition::set_source_brokers;
 pub use definition::{Definition, alter, altered, create, defined, delete};
 pub use error::{MirrorError, TopicError};
 pub use follow::{SourceTopic, Surroundings, follow};

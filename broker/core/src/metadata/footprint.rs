@@ -101,7 +101,7 @@ pub(super) fn configs(configs: &BTreeMap<String, String>) -> usize {
 }
 
 pub(super) fn mirror(name: &str, mirror: &Mirror) -> usize {
-    let lists = [&mirror.bootstrap_servers, &mirror.topic_patterns, &mirror.group_patterns];
+    let lists = [&mirror.bootstrap_servers, &mirror.source_brokers, &mirror.topic_patterns, &mirror.group_patterns];
     let texts = lists.into_iter().flatten().chain(&mirror.released).map(|text| 32 + text.len());
     MAP_BYTES + name.len() + mirror.source_cluster_id.len() + configs(&mirror.properties.0) + texts.sum::<usize>()
 }

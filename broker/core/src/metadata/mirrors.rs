@@ -39,6 +39,9 @@ pub struct Mirror {
     pub state: MirrorState,
     /// `HOST:PORT` of brokers of the source.
     pub bootstrap_servers: Vec<String>,
+    /// `HOST:PORT` of the brokers that the source last listed, for when no bootstrap server responds.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub source_brokers: Vec<String>,
     /// The client properties for the source.
     pub properties: Properties,
     /// The cluster id that the source had when the mirror was created.

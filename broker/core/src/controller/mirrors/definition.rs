@@ -44,6 +44,10 @@ impl Definition {
         if topic_patterns.is_some() {
             mirror.released.clear();
         }
+        // New addresses may lead to another listener, and their credentials must not go to the former one.
+        if bootstrap_servers.as_ref().is_some_and(|servers| *servers != mirror.bootstrap_servers) {
+            mirror.source_brokers.clear();
+        }
         let mirror = Mirror {
             bootstrap_servers: bootstrap_servers.unwrap_or(mirror.bootstrap_servers),
             properties: properties.unwrap_or(mirror.properties),
@@ -175,6 +179,26 @@ pub fn alter(
     }
     follow_all(&mut draft, surroundings, name, source);
     Ok(draft.plan)
+}
+
+/// Stores the `HOST:PORT` of the source's brokers, as a client of `bootstrap_servers` has read them. The plan is empty if
+/// they are stored already, or if the mirror has other bootstrap servers by now.
+#[doc(hidden)]
+pub fn set_source_brokers(catalog: &Catalog, name: &str, bootstrap_servers: &[String], brokers: &[String]) -> Plan {
+    let mut source_brokers: Vec<String> = brokers.iter().filter(|it| it.len() <= MAX_ENTRY_BYTES).cloned().collect();
+    source_brokers.sort_unstable();
+    source_brokers.dedup();
+    source_brokers.truncate(MAX_ENTRIES);
+    let mut draft = Draft::on(catalog);
+    if let Some(mirror) = catalog.image().mirrors.get(name)
+        && mirror.bootstrap_servers == bootstrap_servers
+        && mirror.source_brokers != source_brokers
+        && !source_brokers.is_empty()
+    {
+        let mirror = Some(Mirror { source_brokers, ..mirror.clone() });
+        draft.push(vec![Record::MirrorChanged { name: name.to_owned(), mirror }]);
+    }
+    draft.plan
 }
 
 /// Deletes a mirror with its credentials. Its stopped topics stay, as ordinary topics.
