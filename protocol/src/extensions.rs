@@ -97,6 +97,10 @@ pub const START_OVER_TAG: i32 = FIRST_TAG + 2;
 /// and 8 bytes each. With these, a follower may find that it need not obey [`START_OVER_TAG`].
 #[doc(hidden)]
 pub const COPY_SOURCE_TAG: i32 = FIRST_TAG + 3;
+/// Internal. A partition in the Fetch response to a follower, with OFFSET_MOVED_TO_TIERED_STORAGE: the leader's local start
+/// offset, 8 bytes.
+#[doc(hidden)]
+pub const LOCAL_START_TAG: i32 = FIRST_TAG + 4;
 
 /// DescribeLogDirs: our tools ask for facts of logs with it, and each partition of the answer has them in it, see
 /// [`log_facts`](crate::log_facts). It is far from Kafka's tags, too.

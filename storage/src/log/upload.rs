@@ -1,5 +1,6 @@
 //! What may be uploaded to tiered storage: rolled segments below the last stable offset, from any batch on.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use jackdaw_protocol::records::{HEADER_LEN, Header};
@@ -81,6 +82,40 @@ impl Log {
         }))
     }
 
+    /// Verifies the batches of [`Log::next_upload`], and reports corruption as a read does. Blocks. Internal.
+    #[doc(hidden)]
+    pub fn verify_upload(&self, from: i64) -> Result<(), StorageError> {
+        let intact_until = Cell::new(from);
+        let verified = self.with_segments(|segments| {
+            let Some(segment) = first_from(segments, from) else { return Ok(()) };
+            let (file, end) = (segment.open_read()?, segment.end());
+            let mut walker = Walker::new(&file, position_of(segment, &file, from)?, end.size.into(), segment.base());
+            while let Some(step) = walker.next(|_| Want::Checked).map_err(|error| as_storage(segment, error))? {
+                if step.header.last_offset() >= end.offset {
+                    return Err(segment.corrupt(step.position, "the offsets of a batch exceed its segment"));
+                }
+                intact_until.set(step.header.last_offset() + 1);
+            }
+            Ok(())
+        });
+        if let (Err(error), Some(shared)) = (&verified, self.shared.upgrade()) {
+            shared.note_damage(self, intact_until.get(), error);
+        }
+        verified
+    }
+
+    /// When the segment with the next record from `offset` on got its first append, in ms; where that is unknown, as for a
+    /// rolled segment, its last one. Blocks. Internal.
+    #[doc(hidden)]
+    pub fn segment_written_ms(&self, offset: i64) -> Result<Option<i64>, StorageError> {
+        self.with_segments(|segments| {
+            let Some(segment) = first_from(segments, offset) else { return Ok(None) };
+            let writer = self.writer.try_lock().filter(|writer| Arc::ptr_eq(&writer.active, segment));
+            let first_append_ms = writer.and_then(|writer| writer.first_append_ms);
+            first_append_ms.map_or_else(|| self.disk.modified_ms(&segment.path("log")), Ok).map(Some)
+        })
+    }
+
     /// The leader epoch just below `end`, if every replica with these records has the same one there; otherwise -1. Where
     /// compaction has removed the last batch, replicas that copied the log before and after that differ. Blocks.
     pub fn certain_epoch_before(&self, end: i64) -> i32 {
@@ -117,6 +152,11 @@ impl Log {
             self.above_start(segments).iter().filter(|segment| segment.end().size > 0).map(describe).collect()
         })
     }
+}
+
+/// The first segment that has batches and ends after `offset`.
+fn first_from(segments: &[Arc<Segment>], offset: i64) -> Option<&Arc<Segment>> {
+    segments.iter().find(|segment| segment.end().offset > offset && segment.end().size > 0)
 }
 
 fn uploadable(segments: &[Arc<Segment>], last_stable_offset: i64) -> &[Arc<Segment>] {
