@@ -4,6 +4,8 @@
 //! group, and has a [`session`] for each member.
 
 pub mod coordinator;
+#[doc(hidden)]
+pub mod history;
 pub mod partition;
 pub mod session;
 pub mod state;

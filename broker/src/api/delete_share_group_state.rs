@@ -22,7 +22,7 @@ impl Handler for DeleteShareGroupStateRequest {
 }
 
 fn command(data: &PartitionData) -> Requested {
-    (data.partition, Ok(Command::Delete))
+    (data.partition, Ok(Command::Delete.into()))
 }
 
 fn result(executed: Executed) -> PartitionResult {

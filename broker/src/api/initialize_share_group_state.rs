@@ -22,7 +22,7 @@ impl Handler for InitializeShareGroupStateRequest {
 }
 
 fn command(data: &PartitionData) -> Requested {
-    (data.partition, Ok(Command::Initialize { state_epoch: data.state_epoch, start_offset: data.start_offset }))
+    (data.partition, Ok(Command::Initialize { state_epoch: data.state_epoch, start_offset: data.start_offset }.into()))
 }
 
 fn result(executed: Executed) -> PartitionResult {

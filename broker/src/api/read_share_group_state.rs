@@ -1,6 +1,7 @@
 //! ReadShareGroupState, 0: a leader loads the state of share partitions, and thereby fences former leaders.
 
 use jackdaw_broker_core::share::coordinator::Command;
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_protocol::messages::read_share_group_state_request::PartitionData;
 use jackdaw_protocol::messages::read_share_group_state_response::{PartitionResult, ReadStateResult, StateBatch};
 use jackdaw_protocol::messages::{ReadShareGroupStateRequest, ReadShareGroupStateResponse};
@@ -22,7 +23,7 @@ impl Handler for ReadShareGroupStateRequest {
 }
 
 fn command(data: &PartitionData) -> Requested {
-    (data.partition, Ok(Command::Read { leader_epoch: data.leader_epoch }))
+    (data.partition, Ok(Command::Read { leader_epoch: data.leader_epoch }.into()))
 }
 
 fn result(executed: Executed) -> PartitionResult {
@@ -40,4 +41,5 @@ fn result(executed: Executed) -> PartitionResult {
         .with_state_epoch(executed.state.state_epoch)
         .with_start_offset(executed.state.start_offset)
         .with_state_batches(batches.collect())
+        .with_unknown_tagged_fields(EpochHistory::to_tags(executed.history.as_ref()))
 }

@@ -23,7 +23,7 @@ impl Handler for ReadShareGroupStateSummaryRequest {
 }
 
 fn command(data: &PartitionData) -> Requested {
-    (data.partition, Ok(Command::Summary))
+    (data.partition, Ok(Command::Summary.into()))
 }
 
 fn result(executed: Executed) -> PartitionResult {

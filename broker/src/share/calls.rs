@@ -5,6 +5,7 @@ use std::mem::Discriminant;
 use std::sync::Arc;
 
 use jackdaw_broker_core::share::coordinator::{Command, State};
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{ShareKey, StateError};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -28,6 +29,19 @@ pub(crate) struct Destination {
 /// A command and its caller.
 pub(crate) struct Call {
     pub(crate) key: ShareKey,
-    pub(crate) command: Command,
-    pub(crate) result: oneshot::Sender<Result<State, StateError>>,
+    pub(crate) command: WithHistory<Command>,
+    pub(crate) result: oneshot::Sender<Result<WithHistory<State>, StateError>>,
+}
+
+/// A command or its result. A write can store the history of its leader's log, and a read returns the stored one.
+#[derive(Clone, Default)]
+pub(crate) struct WithHistory<T> {
+    pub(crate) value: T,
+    pub(crate) history: Option<EpochHistory>,
+}
+
+impl<T> From<T> for WithHistory<T> {
+    fn from(value: T) -> WithHistory<T> {
+        WithHistory { value, history: None }
+    }
 }

@@ -18,6 +18,7 @@ use uuid::Uuid;
 use crate::coordinator::limit_warning::Full;
 use crate::coordinator::outcome::Outcome;
 use crate::coordinator::shards::{Cell, Shards};
+use crate::share::calls::WithHistory;
 use crate::topics::{Registry, Topics};
 use machine::Outside;
 
@@ -51,7 +52,13 @@ impl ShareStates {
     }
 
     /// Runs `command`. The result is returned once the state that it reflects is durable and replicated.
-    pub(crate) fn execute(&self, key: &ShareKey, command: Command) -> Outcome<Result<State, StateError>> {
+    pub(crate) fn execute(
+        &self,
+        key: &ShareKey,
+        command: WithHistory<Command>,
+    ) -> Outcome<Result<WithHistory<State>, StateError>> {
+        let WithHistory { value: command, history } = command;
+        let is_read = matches!(command, Command::Read { .. });
         let name = coordinator_key(key);
         if command != Command::Summary
             && let Err(error) = self.shards.takes_writes(&name)
@@ -59,11 +66,12 @@ impl ShareStates {
             return Outcome::Now(Err(error.into()));
         }
         self.shards.step(&name, |shard, step| {
-            let result = shard.execute(key, command, step);
+            let result = shard.execute_with_history(key, command, history, step);
             if let Err(StateError::OverBudget(error)) = &result {
                 self.shards.outside.full.log_over_budget(&key.group, error);
             }
-            result
+            let history = if is_read { shard.history(key).cloned() } else { None };
+            result.map(|value| WithHistory { value, history })
         })
     }
 

@@ -5,6 +5,7 @@ mod dead_letters;
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use jackdaw_broker_core::config::group::ShareOffsetReset;
@@ -28,12 +29,14 @@ struct Task {
     broker: Arc<Broker>,
     led: Arc<LedPartition>,
     partition: Arc<Partition>,
+    /// Whether a write of this task has stored the epoch history of the log.
+    is_history_stored: AtomicBool,
 }
 
 /// Starts the task of a new share partition.
 pub(crate) fn start(broker: Arc<Broker>, led: Arc<LedPartition>, partition: Arc<Partition>) {
     spawn::task(async move {
-        let task = Task { broker, led, partition };
+        let task = Task { broker, led, partition, is_history_stored: AtomicBool::new(false) };
         let error = tokio::select! {
             biased;
             result = task.run() => result.err(),
@@ -115,7 +118,11 @@ impl Task {
         let Update { start_offset, delivery_complete_count, batches } = update;
         let leader_epoch = self.led.leader_epoch;
         let write = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
-        share::state::write(&self.broker, &self.led.key, write).await
+        let is_first = !self.is_history_stored.load(Ordering::Relaxed);
+        let history = is_first.then(|| share::state::truncation::history(&self.partition, leader_epoch)).transpose()?;
+        share::state::write(&self.broker, &self.led.key, write, history).await?;
+        self.is_history_stored.store(true, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Returns when the share partition is closed.

@@ -2,7 +2,7 @@
 //!
 //! A command goes directly to this broker's coordinator, or to another broker (`remote`). It is retried through failovers.
 //! `jobs` initializes, alters and deletes the state of a group, `lag` reads its start offsets, and `truncation` rewinds
-//! state after an unclean leader election.
+//! state whose log has lost records.
 //!
 //! The share coordinator (`broker/core/src/share/coordinator.rs`) is a third state machine of `coordinator`. It stores
 //! each share partition in `__share_group_state` as a snapshot and updates, in Kafka's formats. Leaders and group
@@ -21,6 +21,8 @@
 //! - Updates merge in any order: the start offset only rises, and for each offset the higher delivery count wins, then
 //!   the higher state.
 //! - A write must name the stored state epoch, and a leader epoch that is not below the last one that read the state.
+//! - A leader's first write stores the leader epochs of its log with the state, and a reset stores the current leader epoch.
+//!   The next leader compares them with its log before it delivers a record.
 //! - The log is deleted only below the oldest snapshot in use, and only after the records that supersede the deleted
 //!   ones are committed.
 //! - The whole state of a share partition fits into one record; a write that would exceed that is rejected.
@@ -39,12 +41,14 @@ use jackdaw_broker_core::group::assignors::Assignment;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::SHARE_GROUP_STATE;
 use jackdaw_broker_core::share::coordinator::{Command, State};
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{ShareKey, StateError, StateWrite, StoredState};
 use jackdaw_protocol::backoff::Backoff;
 
 use crate::broker::Broker;
 use crate::control_plane::auto_create;
 use crate::coordinator::partition_for;
+use crate::share::calls::WithHistory;
 use crate::share::coordinator::coordinator_key;
 use crate::spawn;
 
@@ -62,8 +66,13 @@ pub(crate) async fn read(broker: &Arc<Broker>, key: &ShareKey, leader_epoch: i32
 }
 
 /// Merges `write` into the state of a share partition. `Ok` means that it is durable and replicated.
-pub(crate) async fn write(broker: &Arc<Broker>, key: &ShareKey, write: StateWrite) -> Result<(), StateError> {
-    call(broker, key, Command::Write(write)).await.map(drop)
+pub(crate) async fn write(
+    broker: &Arc<Broker>,
+    key: &ShareKey,
+    write: StateWrite,
+    history: Option<EpochHistory>,
+) -> Result<(), StateError> {
+    call_with_history(broker, key, WithHistory { value: Command::Write(write), history }).await.map(drop)
 }
 
 /// The share partitions of `group` for `partitions`.
@@ -99,6 +108,14 @@ async fn call_each<T, F: Future<Output = Result<T, StateError>>>(
 
 /// Runs `command` on the coordinator of `key`. After [`StateError::NotAvailable`], it may still take effect.
 async fn call(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Result<State, StateError> {
+    Ok(call_with_history(broker, key, command.into()).await?.value)
+}
+
+async fn call_with_history(
+    broker: &Arc<Broker>,
+    key: &ShareKey,
+    command: WithHistory<Command>,
+) -> Result<WithHistory<State>, StateError> {
     let mut cause = String::from("it did not respond in time");
     let retrying = async {
         let mut backoff = BACKOFF;
@@ -117,14 +134,18 @@ async fn call(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Result<
     result.unwrap_or(Err(StateError::NotAvailable(cause)))
 }
 
-async fn attempt(broker: &Arc<Broker>, key: &ShareKey, command: Command) -> Result<State, StateError> {
+async fn attempt(
+    broker: &Arc<Broker>,
+    key: &ShareKey,
+    command: WithHistory<Command>,
+) -> Result<WithHistory<State>, StateError> {
     let coordinator = coordinator_of(&broker.topics.image(), key);
-    match (coordinator, command) {
-        (Some(node), command) if node == broker.node_id() => broker.share_states.execute(key, command).wait().await,
-        (Some(node), command) => remote::call(broker, node, key, command).await,
+    match (coordinator, &command.value) {
+        (Some(node), _) if node == broker.node_id() => broker.share_states.execute(key, command).wait().await,
+        (Some(node), _) => remote::call(broker, node, key, command).await,
         // Without the topic, no share partition has state.
         (None, Command::Read { .. } | Command::Write(_)) => Err(StateError::Uninitialized),
-        (None, Command::Delete | Command::Summary) => Ok(State::default()),
+        (None, Command::Delete | Command::Summary) => Ok(WithHistory::default()),
         (None, Command::Initialize { .. }) => {
             create_topic(broker);
             Err(StateError::NotAvailable(format!("{SHARE_GROUP_STATE} is being created")))

@@ -9,5 +9,6 @@ mod read_only;
 mod records;
 mod replicas;
 mod scripted;
+mod share_groups;
 mod stop;
 mod support;

@@ -4,7 +4,7 @@ use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssig
 use jackdaw_test_support::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_test_support::messages::{CreateTopicsRequest, ElectLeadersRequest};
 use jackdaw_test_support::share_consumer::{self, ACCEPT, REJECT, RELEASE, Range, ShareConsumer};
-use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+use jackdaw_test_support::{Broker, Cluster, ClusterOptions, DATA_LOSS, Options, requests};
 
 use crate::{another, numbered, texts};
 
@@ -47,6 +47,68 @@ fn with_separate_coordinator(groups: &[&str]) -> (Cluster, [i32; 3]) {
     (cluster, [coordinator, replicas[0], replicas[1]])
 }
 
+fn elect_unclean(cluster: &Cluster, through: i32, leader: i32) {
+    let partition = TopicPartitions::default().with_topic(requests::topic("jobs")).with_partitions(vec![0]);
+    let elect = ElectLeadersRequest::default().with_election_type(UNCLEAN_ELECTION).with_timeout_ms(5000);
+    let elect = elect.with_topic_partitions(Some(vec![partition]));
+    cluster.wait_for("an unclean election", |cluster| {
+        cluster.ask(through, 2, &elect)?;
+        cluster.high_watermark(leader, "jobs", 0)
+    });
+}
+
+/// Writes offsets 0 to 5 of `jobs`, runs `consume`, and restarts the broker as after a power loss, without 3 to 5.
+pub(crate) fn lose_unsynced_records(broker: &mut Broker, consume: impl FnOnce(&Broker)) {
+    requests::produce(&mut broker.client(), "jobs", 0, &numbered(0, 3));
+    let synced = requests::fetched(&broker.client().call(12, &requests::fetch_request("jobs", 0, 0, 0, 0)));
+    broker.client().call(9, &requests::produce_request("jobs", 0, 1, synced.clone()));
+    consume(broker);
+    broker.kill();
+    let segment = broker.data_dir().join("jobs-0/00000000000000000000.log");
+    std::fs::File::options().write(true).open(segment).unwrap().set_len(synced.len() as u64).unwrap();
+    broker.start_again();
+}
+
+#[test]
+fn records_that_reuse_offsets_after_the_first_power_loss_are_delivered() {
+    let mut broker = Options::new().set("share.coordinator.state.topic.num.partitions", 1).start();
+    requests::create_topic(&mut broker.client(), "jobs", 1);
+    for (group, offset) in [("finished", 0), ("reset", 6)] {
+        broker
+            .wait_for("share state", || share_consumer::try_initialize(&mut broker.client(), group, "jobs", 1, offset));
+    }
+    lose_unsynced_records(&mut broker, |broker| {
+        let mut consumer = ShareConsumer::new(broker.client(), "finished", "jobs");
+        assert_eq!(consumer.fetch(500), [(0, 5, 1)]);
+        assert_eq!(consumer.acknowledge(0, 5, &[ACCEPT]), 0);
+    });
+    assert_eq!(requests::produce(&mut broker.client(), "jobs", 0, &numbered(6, 5)), 3);
+    for group in ["finished", "reset"] {
+        assert_eq!(ShareConsumer::new(broker.client(), group, "jobs").fetch(500), [(3, 7, 1)], "{DATA_LOSS} {group}");
+    }
+}
+
+#[test]
+fn records_that_return_with_a_second_unclean_election_are_delivered() {
+    let (mut cluster, [coordinator, a, b]) = with_separate_coordinator(&["g"]);
+    cluster.produce("jobs", 0, &numbered(0, 3));
+    cluster.stop(b);
+    cluster.wait_isr("jobs", 0, &[a]);
+    cluster.produce("jobs", 0, &numbered(3, 5));
+    cluster.kill(a);
+    cluster.start_node(b);
+    elect_unclean(&cluster, coordinator, b);
+    assert_eq!(cluster.produce("jobs", 0, &numbered(8, 3)), 3);
+    let mut consumer = ShareConsumer::new(cluster.client(b), "g", "jobs");
+    assert_eq!(wait_for_records(&cluster, &mut consumer), [(0, 5, 1)]);
+    assert_eq!(consumer.acknowledge(0, 5, &[ACCEPT]), 0);
+    cluster.kill(b);
+    cluster.start_node(a);
+    elect_unclean(&cluster, coordinator, a);
+    let mut consumer = ShareConsumer::new(cluster.client(a), "g", "jobs");
+    assert_eq!(wait_for_records(&cluster, &mut consumer), [(3, 7, 1)], "{DATA_LOSS}");
+}
+
 #[test]
 fn a_new_session_does_not_pause_the_others_while_the_share_coordinator_is_unreachable() {
     let (cluster, [coordinator, leader, _]) = with_separate_coordinator(&["g"]);
@@ -78,13 +140,7 @@ fn records_that_reuse_offsets_after_an_unclean_election_are_delivered() {
     }
     cluster.kill(leader);
     cluster.start_node(follower);
-    let partition = TopicPartitions::default().with_topic(requests::topic("jobs")).with_partitions(vec![0]);
-    let elect = ElectLeadersRequest::default().with_election_type(UNCLEAN_ELECTION).with_timeout_ms(5000);
-    let elect = elect.with_topic_partitions(Some(vec![partition]));
-    cluster.wait_for("an unclean election", |cluster| {
-        cluster.ask(coordinator, 2, &elect)?;
-        cluster.high_watermark(follower, "jobs", 0)
-    });
+    elect_unclean(&cluster, coordinator, follower);
     // The log is longer than before when the groups return.
     assert_eq!(cluster.produce("jobs", 0, &numbered(6, 4)), 3);
 

@@ -10,6 +10,7 @@ pub mod records;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::history::EpochHistory;
 use super::state::{ShareKey, StateBatch, StateError, StateWrite, UNINITIALIZED_OFFSET};
 use crate::budget::{Account, Budget, Usage};
 use crate::group::limits::MAX_NAME;
@@ -157,6 +158,42 @@ impl Shard {
 
     /// Runs `command`. A rejected command changes nothing.
     pub fn execute(&mut self, key: &ShareKey, command: Command, step: &mut Step<'_>) -> Result<State, StateError> {
+        self.execute_with_history(key, command, None, step)
+    }
+
+    /// The history of the log that the state of `key` refers to. Internal.
+    #[doc(hidden)]
+    pub fn history(&self, key: &ShareKey) -> Option<&EpochHistory> {
+        self.entries.get(key)?.current.history.as_ref()
+    }
+
+    /// The records that bind Kafka's state to the imported logs, whose last leader epochs `epoch_of` returns. The stored
+    /// epochs do not serve for that: Kafka keeps the one in which it loaded the share partition. Internal.
+    #[doc(hidden)]
+    pub fn import_records(&self, epoch_of: &dyn Fn(&ShareKey) -> Option<i32>) -> Vec<Record> {
+        let record = |(key, Entry { current, .. }): (&ShareKey, &Entry)| {
+            let update = Update {
+                snapshot_epoch: current.epoch,
+                leader_epoch: current.state.leader_epoch,
+                start_offset: current.state.start_offset,
+                delivery_complete_count: current.state.delivery_complete_count,
+                batches: Vec::new(),
+                history: Some(EpochHistory::ending_in(epoch_of(key)?)),
+            };
+            Some(Record::Update(key.clone(), update))
+        };
+        self.entries.iter().filter_map(record).collect()
+    }
+
+    /// Like [`Shard::execute`], and a write also stores `history`. Internal.
+    #[doc(hidden)]
+    pub fn execute_with_history(
+        &mut self,
+        key: &ShareKey,
+        command: Command,
+        history: Option<EpochHistory>,
+        step: &mut Step<'_>,
+    ) -> Result<State, StateError> {
         if key.group.is_empty() || key.group.len() > MAX_NAME {
             return Err(StateError::Invalid(format!("the group id must have 1 to {MAX_NAME} bytes")));
         }
@@ -171,7 +208,7 @@ impl Shard {
                 self.initialize(key, state_epoch, start_offset, step)?
             }
             Command::Read { leader_epoch } => return self.read(key, leader_epoch, step),
-            Command::Write(write) => self.write(key, write, step)?,
+            Command::Write(write) => self.write(key, write, history, step)?,
             Command::Delete if self.entries.contains_key(key) => self.append(Record::Tombstone(key.clone()), step),
             Command::Delete | Command::Summary => {}
         }
@@ -207,7 +244,8 @@ impl Shard {
             batches: Vec::new(),
         };
         let epoch = stored.map_or(0, |stored| stored.epoch.wrapping_add(1));
-        let snapshot = Snapshot { epoch, created_ms: step.now_ms, written_ms: step.now_ms, state };
+        let history = leader_epoch_of(key, &step.config.image).map(EpochHistory::ending_in);
+        let snapshot = Snapshot { epoch, created_ms: step.now_ms, written_ms: step.now_ms, state, history };
         self.append(Record::Snapshot(key.clone(), snapshot), step);
         Ok(())
     }
@@ -218,7 +256,7 @@ impl Shard {
             let State { state_epoch, start_offset, delivery_complete_count, .. } = state;
             let batches = Vec::new();
             let write = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
-            self.write(key, write, step)?;
+            self.write(key, write, None, step)?;
         }
         Ok(State { leader_epoch: leader_epoch.max(state.leader_epoch), ..state })
     }
@@ -229,7 +267,13 @@ impl Shard {
         if is_fenced { Err(StateError::FencedLeaderEpoch) } else { Ok(entry) }
     }
 
-    fn write(&mut self, key: &ShareKey, write: StateWrite, step: &mut Step<'_>) -> Result<(), StateError> {
+    fn write(
+        &mut self,
+        key: &ShareKey,
+        write: StateWrite,
+        history: Option<EpochHistory>,
+        step: &mut Step<'_>,
+    ) -> Result<(), StateError> {
         let entry = self.entry_for_leader(key, write.leader_epoch)?;
         let current = &entry.current;
         // A higher epoch is stale too: the epochs of a recreated group start again.
@@ -245,8 +289,9 @@ impl Shard {
             start_offset: write.start_offset,
             delivery_complete_count: write.delivery_complete_count,
             batches: write.batches,
+            history,
         };
-        let state = current.state.updated(&update);
+        let (state, history) = (current.state.updated(&update), current.new_history(&update));
         // The whole state must fit into the next snapshot.
         if state.batches.len() > current.state.batches.len() {
             check_size(key, state.batches.len(), step)?;
@@ -254,10 +299,11 @@ impl Shard {
             self.account.check(Usage::stored(growth))?;
         }
         if entry.updates >= step.config.updates_per_snapshot && check_size(key, state.batches.len(), step).is_ok() {
-            let snapshot = current.next(state, step.now_ms);
+            let mut snapshot = current.next(state, step.now_ms);
+            snapshot.history = history.or(snapshot.history);
             self.append(Record::Snapshot(key.clone(), snapshot), step);
         } else {
-            self.set_updated(key, state);
+            self.set_updated(key, state, history);
             step.records.push(Record::Update(key.clone(), update));
         }
         Ok(())
@@ -345,18 +391,22 @@ impl Shard {
             }
             // Without an entry, the update's snapshot was deleted from the log. A later snapshot or tombstone supersedes it.
             Record::Update(key, update) => {
-                if let Some(state) = self.entries.get(&key).map(|entry| entry.current.state.updated(&update)) {
-                    self.set_updated(&key, state);
+                if let Some(Entry { current, .. }) = self.entries.get(&key) {
+                    let (state, history) = (current.state.updated(&update), current.new_history(&update));
+                    self.set_updated(&key, state, history);
                 }
             }
             Record::Tombstone(key) => self.remove(&key),
         }
     }
 
-    fn set_updated(&mut self, key: &ShareKey, state: State) {
+    fn set_updated(&mut self, key: &ShareKey, state: State, new_history: Option<EpochHistory>) {
         let Some(entry) = self.entries.get_mut(key) else { return };
         self.account.update(&mut entry.charged, Usage::stored(footprint(key, state.batches.len())));
         entry.current.state = state;
+        if new_history.is_some() {
+            entry.current.history = new_history;
+        }
         entry.updates += 1;
     }
 

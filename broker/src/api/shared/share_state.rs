@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use jackdaw_broker_core::share::coordinator::{Command, State};
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{ShareKey, StateError};
 use jackdaw_protocol::messages::StrBytes;
 use jackdaw_security::acl::Operation;
@@ -12,13 +13,14 @@ use super::group::{owned, reply};
 use super::response_budget::Room;
 use crate::api::{Context, Reply, errors};
 use crate::coordinator::Outcome;
+use crate::share::calls::WithHistory;
 
 /// The most partitions that one request runs commands for. Each record repeats the group id, so the records can be far larger
 /// than the request.
 const MAX_PARTITIONS: usize = 1024;
 
 /// The command of a request for one partition, or why it is invalid.
-pub(crate) type Requested = (i32, Result<Command, StateError>);
+pub(crate) type Requested = (i32, Result<WithHistory<Command>, StateError>);
 
 /// The result for one partition. After an error, `state` has default values.
 pub(crate) struct Executed {
@@ -26,6 +28,7 @@ pub(crate) struct Executed {
     pub(crate) error_code: i16,
     pub(crate) error_message: Option<StrBytes>,
     pub(crate) state: State,
+    pub(crate) history: Option<EpochHistory>,
 }
 
 /// Runs the commands of a request, and gives `respond` their results in the same order.
@@ -37,7 +40,7 @@ pub(crate) fn execute<R>(
 ) -> Reply<R> {
     let (group, allowed) = (owned(group), ctx.check_cluster(Operation::ClusterAction));
     let mut seen = HashSet::new();
-    let mut run = |key: ShareKey, command: Result<Command, StateError>| -> Result<_, StateError> {
+    let mut run = |key: ShareKey, command: Result<WithHistory<Command>, StateError>| -> Result<_, StateError> {
         // Retriable, because a broker merges the commands of independent callers.
         if seen.len() >= MAX_PARTITIONS || !seen.insert((key.topic_id, key.partition)) {
             let cause = format!("a request can name {MAX_PARTITIONS} partitions, and each only once");
@@ -49,7 +52,8 @@ pub(crate) fn execute<R>(
     for (topic_id, requested) in topics {
         let mut partitions = Vec::with_capacity(requested.len());
         for (partition, command) in requested {
-            let mut result = Executed { partition, error_code: 0, error_message: None, state: State::default() };
+            let mut result =
+                Executed { partition, error_code: 0, error_message: None, state: State::default(), history: None };
             let key = ShareKey { group: group.clone(), topic_id, partition };
             match allowed.clone().and_then(|()| run(key, command).map_err(|error| errors::share_state(&error))) {
                 Ok(outcome) => {
@@ -66,7 +70,7 @@ pub(crate) fn execute<R>(
         for ((topic, partition), result) in finished {
             let executed = &mut results[topic].1[partition];
             match result {
-                Ok(state) => executed.state = state,
+                Ok(state) => (executed.state, executed.history) = (state.value, state.history),
                 Err(error) => executed.fail(&errors::share_state(&error), &mut messages),
             }
         }

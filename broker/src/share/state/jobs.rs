@@ -121,8 +121,8 @@ async fn run(
             let Some((start_offset, stored_epoch)) = altered else {
                 return initialize_partition(broker, &key, state_epoch).await;
             };
-            // Imported state can have a higher epoch than its group.
-            alter_partition(broker, &key, state_epoch.max(stored_epoch?.saturating_add(1)), start_offset).await
+            // Imported state can have a higher epoch than its group. A concurrent rewind takes the next epoch, and must lose.
+            alter_partition(broker, &key, state_epoch.max(stored_epoch?.saturating_add(2)), start_offset).await
         }
     });
     for (key, result) in results.await {

@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::{TIMEOUT, coordinator_of};
 use crate::broker::Broker;
-use crate::share::calls::{Call, Destination};
+use crate::share::calls::{Call, Destination, WithHistory};
 use crate::spawn;
 use messages::{PartitionResult, StateRequest};
 
@@ -26,9 +26,9 @@ pub(super) async fn call(
     broker: &Arc<Broker>,
     node: i32,
     key: &ShareKey,
-    command: Command,
-) -> Result<State, StateError> {
-    let destination = Destination { node, group: key.group.clone(), kind: std::mem::discriminant(&command) };
+    command: WithHistory<Command>,
+) -> Result<WithHistory<State>, StateError> {
+    let destination = Destination { node, group: key.group.clone(), kind: std::mem::discriminant(&command.value) };
     let (sender, result) = oneshot::channel();
     let is_first = {
         let mut queued = broker.share_calls.queued.lock();
@@ -53,7 +53,7 @@ async fn send_queued(broker: Arc<Broker>, destination: Destination) {
     while !calls.is_empty() {
         let portion = calls.split_off(calls.len().saturating_sub(CALLS_PER_REQUEST));
         let (broker, destination) = (&broker, &destination);
-        match portion[0].command {
+        match portion[0].command.value {
             Command::Initialize { .. } => send::<InitializeShareGroupStateRequest>(broker, destination, portion).await,
             Command::Read { .. } => send::<ReadShareGroupStateRequest>(broker, destination, portion).await,
             Command::Write(_) => send::<WriteShareGroupStateRequest>(broker, destination, portion).await,

@@ -1,14 +1,17 @@
-//! Rewinds a share partition whose log has lost records, as in an unclean leader election.
+//! Rewinds a share partition whose log has lost records: in an unclean leader election, a power loss or a mirror's rewind.
 //!
-//! New records reuse the lost offsets, and would count as finished. The stored state names the last leader epoch that read it,
-//! and that leader delivered only committed records. So state above the end of that epoch in this log is of lost records.
+//! New records reuse the lost offsets, and would count as finished. The state is stored with the leader epochs of its log,
+//! and what it covers beyond their divergence from this log is lost. A mirror's records have the epochs of the source, so
+//! its rewinds are taken from the metadata.
 
 use std::sync::Arc;
 
-use jackdaw_broker_core::share::coordinator::Command;
+use jackdaw_broker_core::metadata::rewinds;
+use jackdaw_broker_core::share::coordinator::{Command, State};
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{DeliveryState, ShareKey, StateBatch, StateError, StateWrite};
 
-use super::{call, read, write};
+use super::{call, call_with_history, write};
 use crate::broker::Broker;
 use crate::partition::Partition;
 
@@ -20,25 +23,65 @@ fn concurrent_reset() -> StateError {
     StateError::NotAvailable("the group's offsets were reset while the share partition was loading".into())
 }
 
-/// Discards the state of offsets that `partition` has lost. A leader calls it before its first read, which replaces the stored
-/// leader epoch.
+/// The history that the leader of `partition` stores with the state.
+pub(crate) fn history(partition: &Partition, leader_epoch: i32) -> Result<EpochHistory, StateError> {
+    let history = if partition.mirror().is_read_only() {
+        EpochHistory::ending_in(leader_epoch)
+    } else {
+        let log_start = partition.log().log_start_offset();
+        EpochHistory::of_log(leader_epoch, log_start, &|epoch| partition.epoch_end_offset(epoch))
+    };
+    // A follower may already have replaced the records that it delivered as the leader.
+    partition.check_leader(leader_epoch).map_err(|_| StateError::FencedLeaderEpoch)?;
+    Ok(history)
+}
+
+/// The stored state, the leader epoch in which it last changed, and the offset up to which its log agrees with `partition`.
+async fn compare(
+    broker: &Arc<Broker>,
+    key: &ShareKey,
+    partition: &Partition,
+    leader_epoch: i32,
+) -> Result<(State, i32, Option<i64>), StateError> {
+    let read = |leader_epoch| call_with_history(broker, key, Command::Read { leader_epoch }.into());
+    let mut stored = read(NO_LEADER_EPOCH).await?;
+    if stored.history.as_ref().is_some_and(|history| history.leader_epoch < leader_epoch) {
+        // Fences the former leader, which could otherwise finish lost offsets after the comparison.
+        stored = read(leader_epoch).await?;
+    }
+    if let Some(history) = stored.history {
+        let end = history.common_end(&|epoch| partition.epoch_end_offset(epoch));
+        return Ok((stored.value, history.leader_epoch, end));
+    }
+    // The state of an earlier release has only the last leader epoch that read it.
+    let summary = call(broker, key, Command::Summary).await?;
+    if summary.state_epoch != stored.value.state_epoch {
+        return Err(concurrent_reset());
+    }
+    let end = match summary.leader_epoch {
+        // Kafka stores epoch 0 when it resets the offsets, so imported state of that epoch may be of any later one.
+        0 => Some(partition.log().log_end_offset()),
+        epoch => partition.epoch_end_offset(epoch).map(|(_, end)| end),
+    };
+    Ok((stored.value, summary.leader_epoch, end))
+}
+
+/// Discards the state of offsets that `partition` has lost. A leader calls it before it reads or writes the state.
 pub(crate) async fn discard_lost_offsets(
     broker: &Arc<Broker>,
     key: &ShareKey,
     partition: &Partition,
     leader_epoch: i32,
 ) -> Result<(), StateError> {
-    let summary = call(broker, key, Command::Summary).await?;
-    let last_epoch = summary.leader_epoch;
-    let Some((_, end)) = partition.epoch_end_offset(last_epoch).filter(|_| last_epoch < leader_epoch) else {
-        return Ok(());
-    };
-    // Kafka stores epoch 0 when it resets the offsets, so imported state of that epoch may be of any later one.
-    let end = if last_epoch == 0 { partition.log().log_end_offset() } else { end };
-    let stored = read(broker, key, NO_LEADER_EPOCH).await?;
-    if stored.state_epoch != summary.state_epoch {
-        return Err(concurrent_reset());
+    let (stored, last_epoch, end) = compare(broker, key, partition, leader_epoch).await?;
+    let Some(end) = end.filter(|_| last_epoch < leader_epoch) else { return Ok(()) };
+    let image = broker.topics.image();
+    let published = image.topic_by_id(key.topic_id).and_then(|topic| topic.partitions.get(key.partition as usize));
+    if published.is_some_and(|published| published.leader_epoch < leader_epoch) {
+        return Err(StateError::NotAvailable("the metadata of the leader epoch is not published yet".into()));
     }
+    let rewound_to = rewinds::truncated_since_epoch(&image, key.topic_id, key.partition, last_epoch);
+    let end = end.min(rewound_to.unwrap_or(end)).max(partition.log().log_start_offset());
     let is_intact = stored.start_offset <= end && stored.batches.iter().all(|batch| batch.last_offset < end);
     // If this broker has become a follower, its log proves nothing.
     if is_intact || partition.check_leader(leader_epoch).is_err() {
@@ -51,9 +94,12 @@ pub(crate) async fn discard_lost_offsets(
     );
     // Only a new state epoch can lower the start offset. If the write below fails, finished records are delivered again.
     let (state_epoch, start_offset) = (stored.state_epoch.saturating_add(1), stored.start_offset.min(end));
-    call(broker, key, Command::Initialize { state_epoch, start_offset }).await?;
-    // A concurrent reset can take the same state epoch, and then Initialize succeeds without effect. The response of a remote
-    // coordinator has no state, so this needs another call.
+    match call(broker, key, Command::Initialize { state_epoch, start_offset }).await {
+        Err(StateError::FencedStateEpoch) => return Err(concurrent_reset()),
+        result => result?,
+    };
+    // A concurrent reset by an earlier release takes the same state epoch, and then Initialize succeeds without effect.
+    // The response of a remote coordinator has no state, so this needs another call.
     let current = call(broker, key, Command::Summary).await?;
     if (current.state_epoch, current.start_offset, current.leader_epoch) != (state_epoch, start_offset, NO_LEADER_EPOCH)
     {
@@ -66,5 +112,6 @@ pub(crate) async fn discard_lost_offsets(
         batches.iter().filter(|it| matches!(it.state, DeliveryState::Acknowledged | DeliveryState::Archived));
     let finished: i64 = finished.map(|batch| batch.last_offset - batch.first_offset + 1).sum();
     let delivery_complete_count = i32::try_from(finished).unwrap_or(i32::MAX);
-    write(broker, key, StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches }).await
+    let rewound = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
+    write(broker, key, rewound, Some(history(partition, leader_epoch)?)).await
 }

@@ -1,7 +1,7 @@
 //! The records of `__share_group_state`, in Kafka's format.
 //!
 //! A key begins with its type: 0 for a snapshot, 1 for an update. A value begins with its version, which is 0. A snapshot key
-//! without a value deletes the share partition.
+//! without a value deletes the share partition. A tagged field of our own has the epoch history.
 
 use bytes::{Buf, BufMut, Bytes};
 use jackdaw_protocol::codec::{self, CodecError, Described, StrBytes};
@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::State;
 use super::merge::merge;
+use crate::share::history::{self, EpochHistory};
 use crate::share::state::{DeliveryState, ShareKey, StateBatch};
 
 const SNAPSHOT: i16 = 0;
@@ -73,11 +74,21 @@ pub struct Snapshot {
     pub(super) created_ms: i64,
     pub(super) written_ms: i64,
     pub(super) state: State,
+    pub(super) history: Option<EpochHistory>,
 }
 
 impl Snapshot {
     pub(super) fn next(&self, state: State, now_ms: i64) -> Snapshot {
-        Snapshot { epoch: self.epoch.wrapping_add(1), created_ms: self.created_ms, written_ms: now_ms, state }
+        let history = self.history.clone();
+        Snapshot { epoch: self.epoch.wrapping_add(1), created_ms: self.created_ms, written_ms: now_ms, state, history }
+    }
+
+    /// The history after `update`, if that replaces it.
+    pub(super) fn new_history(&self, update: &Update) -> Option<EpochHistory> {
+        // A leader of an earlier release changes the state without sending its history.
+        let is_outdated = self.history.as_ref().is_some_and(|history| history.leader_epoch < update.leader_epoch)
+            && (update.start_offset > self.state.start_offset || !update.batches.is_empty());
+        update.history.clone().or_else(|| is_outdated.then(|| EpochHistory::ending_in(update.leader_epoch)))
     }
 }
 
@@ -89,6 +100,7 @@ pub struct Update {
     pub(super) start_offset: i64,
     pub(super) delivery_complete_count: i32,
     pub(super) batches: Vec<StateBatch>,
+    pub(super) history: Option<EpochHistory>,
 }
 
 /// Why stored bytes are not a record of `__share_group_state`.
@@ -107,7 +119,7 @@ pub enum RecordError {
 
 /// At least the size of the key and value of a record with `batches` batches.
 pub(super) fn max_size(key: &ShareKey, batches: usize) -> usize {
-    FIXED_BYTES + key.group.len() + batches * BATCH_BYTES
+    FIXED_BYTES + history::MAX_BYTES + key.group.len() + batches * BATCH_BYTES
 }
 
 impl Record {
@@ -122,7 +134,7 @@ impl Record {
         let group_id = StrBytes::from_string(group.to_string());
         let key = Key { group_id, topic_id: *topic_id, partition: *partition, ..Key::default() };
         let (kind, value) = match self {
-            Record::Snapshot(_, Snapshot { epoch, created_ms, written_ms, state }) => {
+            Record::Snapshot(_, Snapshot { epoch, created_ms, written_ms, state, history }) => {
                 let value = SnapshotValue::default()
                     .with_snapshot_epoch(*epoch)
                     .with_state_epoch(state.state_epoch)
@@ -131,7 +143,8 @@ impl Record {
                     .with_delivery_complete_count(state.delivery_complete_count)
                     .with_create_timestamp(*created_ms)
                     .with_write_timestamp(*written_ms)
-                    .with_state_batches(batch_values(&state.batches));
+                    .with_state_batches(batch_values(&state.batches))
+                    .with_unknown_tagged_fields(EpochHistory::to_tags(history.as_ref()));
                 (SNAPSHOT, Some(prefixed(VERSION, &value)))
             }
             Record::Update(_, update) => {
@@ -140,7 +153,8 @@ impl Record {
                     .with_leader_epoch(update.leader_epoch)
                     .with_start_offset(update.start_offset)
                     .with_delivery_complete_count(update.delivery_complete_count)
-                    .with_state_batches(batch_values(&update.batches));
+                    .with_state_batches(batch_values(&update.batches))
+                    .with_unknown_tagged_fields(EpochHistory::to_tags(update.history.as_ref()));
                 (UPDATE, Some(prefixed(VERSION, &value)))
             }
             Record::Tombstone(_) => (SNAPSHOT, None),
@@ -166,6 +180,7 @@ impl Record {
                 start_offset: value.start_offset,
                 delivery_complete_count: value.delivery_complete_count,
                 batches: batches(&value.state_batches)?,
+                history: EpochHistory::from_tags(&value.unknown_tagged_fields),
             };
             return Ok(Some(Record::Update(key, update)));
         }
@@ -178,7 +193,8 @@ impl Record {
             batches: merge(batches(&value.state_batches)?.iter(), value.start_offset),
         };
         let (created_ms, written_ms) = (value.create_timestamp, value.write_timestamp);
-        Ok(Some(Record::Snapshot(key, Snapshot { epoch: value.snapshot_epoch, created_ms, written_ms, state })))
+        let (epoch, history) = (value.snapshot_epoch, EpochHistory::from_tags(&value.unknown_tagged_fields));
+        Ok(Some(Record::Snapshot(key, Snapshot { epoch, created_ms, written_ms, state, history })))
     }
 }
 

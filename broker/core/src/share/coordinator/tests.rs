@@ -180,7 +180,9 @@ fn records_have_the_layout_of_kafkas_schemas() {
     it.run(2, write(3, 4, 5, &[batch(6, 7, Archived, 1)])).unwrap();
     let key = |kind: u8| [&[0, kind, 0, 1, b'g'][..], TOPIC.as_bytes(), &[0, 0, 0, 2]].concat();
     let (int, long) = (i32::to_be_bytes, i64::to_be_bytes);
-    let snapshot = [&[0, 0][..], &int(0), &int(3), &int(-1), &long(-1), &long(9), &long(9), &[1, 0]].concat();
+    // One tagged field: our tag, its length, and the leader epoch of the history.
+    let tags = [1, 0xc4, 0x94, 0x01, 4, 0, 0, 0, 0];
+    let snapshot = [&[0, 0][..], &int(0), &int(3), &int(-1), &long(-1), &long(9), &long(9), &[1], &tags].concat();
     let batches = [&[2][..], &long(6), &long(7), &[4, 0, 1, 0]].concat();
     let update = [&[0, 0][..], &int(0), &int(4), &long(5), &batches, &[1, 0, 4], &int(2)].concat();
     assert_eq!(it.log, [(key(0), Some(snapshot)), (key(1), Some(update.clone()))]);

@@ -1,6 +1,7 @@
 //! Commands as requests to a share coordinator, and its responses as their results.
 
 use jackdaw_broker_core::share::coordinator::{Command, State};
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{DeliveryState, StateBatch, StateError};
 use jackdaw_protocol::messages::{
     DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
@@ -11,7 +12,7 @@ use jackdaw_protocol::messages::{
 };
 use uuid::Uuid;
 
-use crate::share::calls::Call;
+use crate::share::calls::{Call, WithHistory};
 
 /// The request for one kind of [`Command`].
 pub(super) trait StateRequest: Request {
@@ -28,7 +29,7 @@ pub(super) trait StateRequest: Request {
 pub(super) struct PartitionResult {
     pub(super) topic_id: Uuid,
     pub(super) partition: i32,
-    pub(super) result: Result<State, StateError>,
+    pub(super) result: Result<WithHistory<State>, StateError>,
 }
 
 /// The five APIs have the same structure, but no types in common. `$command => $data` gives the request's entry for a command, and
@@ -40,8 +41,11 @@ macro_rules! state_request {
 
             fn of(group: StrBytes, calls: &[Call]) -> Self {
                 let topics = calls.chunk_by(|a, b| a.key.topic_id == b.key.topic_id).map(|calls| {
-                    let partitions = calls.iter().filter_map(|call| match &call.command {
-                        $command => Some($data.with_partition(call.key.partition)),
+                    let partitions = calls.iter().filter_map(|call| match &call.command.value {
+                        $command => {
+                            let tags = EpochHistory::to_tags(call.command.history.as_ref());
+                            Some($data.with_partition(call.key.partition).with_unknown_tagged_fields(tags))
+                        }
                         _ => None,
                     });
                     <$topic>::default().with_topic_id(calls[0].key.topic_id).with_partitions(partitions.collect())
@@ -58,6 +62,8 @@ macro_rules! state_request {
                             Some(error) => Err(state_error(error, entry.error_message.as_deref())),
                             None => $state,
                         };
+                        let history = EpochHistory::from_tags(&entry.unknown_tagged_fields);
+                        let result = result.map(|value| WithHistory { value, history });
                         results.push(PartitionResult { topic_id: topic.topic_id, partition: entry.partition, result });
                     }
                 }

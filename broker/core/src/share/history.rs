@@ -1,0 +1,74 @@
+//! Which records the offsets in a share partition's state refer to. Internal.
+//!
+//! A log that loses records reuses their offsets in a later leader epoch. So the state is stored with the log's leader
+//! epochs, and the next leader finds the offset at which its log diverges from them, as a follower does (KIP-279).
+
+use std::collections::BTreeMap;
+
+use bytes::{Buf, BufMut, Bytes};
+
+/// The tagged field for the history in snapshots and updates, and in the partitions of WriteShareGroupState requests and
+/// ReadShareGroupState responses. Kafka and earlier releases ignore it.
+const TAG: i32 = 0x4a44;
+/// The most earlier epochs that a history has.
+const MAX_EARLIER: usize = 16;
+const ENTRY_BYTES: usize = 12;
+/// The most that a history adds to a record: the tag and the length, the leader epoch, and the entries.
+pub(super) const MAX_BYTES: usize = 5 + 4 + MAX_EARLIER * ENTRY_BYTES;
+
+/// The leader epochs of a log at the time when a share partition's state last changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EpochHistory {
+    /// The partition's leader epoch. The state covers no record of a later one.
+    pub leader_epoch: i32,
+    /// The epochs before it with their end offsets, latest first. Empty if they are unknown.
+    earlier: Vec<(i32, i64)>,
+}
+
+impl EpochHistory {
+    /// A history of which only the last epoch is known.
+    pub fn ending_in(leader_epoch: i32) -> EpochHistory {
+        EpochHistory { leader_epoch, earlier: Vec::new() }
+    }
+
+    /// The history of a leader's log. `epoch_end` responds as to OffsetForLeaderEpoch.
+    pub fn of_log(leader_epoch: i32, log_start: i64, epoch_end: &dyn Fn(i32) -> Option<(i32, i64)>) -> EpochHistory {
+        let previous = |&(epoch, end): &(i32, i64)| if end > log_start { epoch_end(epoch - 1) } else { None };
+        let earlier = std::iter::successors(epoch_end(leader_epoch - 1), previous).take(MAX_EARLIER).collect();
+        EpochHistory { leader_epoch, earlier }
+    }
+
+    /// The offset below which a later leader's log has the records of this history. `None` if the leader is not a later one.
+    pub fn common_end(&self, epoch_end: &dyn Fn(i32) -> Option<(i32, i64)>) -> Option<i64> {
+        let (found, end) = epoch_end(self.leader_epoch)?;
+        if found == self.leader_epoch || self.earlier.is_empty() {
+            return Some(end);
+        }
+        let common = self.earlier.iter().find_map(|&(epoch, stored_end)| {
+            epoch_end(epoch).filter(|(found, _)| *found == epoch).map(|(_, end)| end.min(stored_end))
+        });
+        Some(common.unwrap_or(0))
+    }
+
+    /// The tagged fields that carry `history`.
+    pub fn to_tags(history: Option<&EpochHistory>) -> BTreeMap<i32, Bytes> {
+        let Some(history) = history else { return BTreeMap::new() };
+        let mut bytes = history.leader_epoch.to_be_bytes().to_vec();
+        for &(epoch, end) in &history.earlier {
+            bytes.put_i32(epoch);
+            bytes.put_i64(end);
+        }
+        BTreeMap::from([(TAG, bytes.into())])
+    }
+
+    /// The history in `tags`, if they have one.
+    pub fn from_tags(tags: &BTreeMap<i32, Bytes>) -> Option<EpochHistory> {
+        let mut bytes = &tags.get(&TAG)?[..];
+        let leader_epoch = bytes.try_get_i32().ok()?;
+        let entries = bytes.chunks_exact(ENTRY_BYTES).take(MAX_EARLIER);
+        Some(EpochHistory { leader_epoch, earlier: entries.map(|mut it| (it.get_i32(), it.get_i64())).collect() })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,18 @@
+use super::EpochHistory;
+
+/// A log from offset 0 with these epochs and their end offsets.
+fn log(ends: &'static [(i32, i64)]) -> impl Fn(i32) -> Option<(i32, i64)> {
+    move |epoch| (epoch >= 0).then(|| ends.iter().copied().rfind(|it| it.0 <= epoch).unwrap_or((epoch, 0)))
+}
+
+#[test]
+fn a_stored_history_agrees_with_a_log_up_to_their_divergence() {
+    let history = EpochHistory::of_log(5, 0, &log(&[(1, 10), (3, 20)]));
+    let history = EpochHistory::from_tags(&EpochHistory::to_tags(Some(&history))).unwrap();
+    let common = |ends| history.common_end(&log(ends));
+    assert_eq!(common(&[(1, 10), (3, 20), (5, 30), (6, 90)]), Some(30));
+    assert_eq!(common(&[(1, 10), (3, 15), (6, 90)]), Some(15));
+    assert_eq!(common(&[(1, 10), (3, 50), (6, 90)]), Some(20));
+    assert_eq!(common(&[(1, 12), (2, 40), (4, 50), (6, 90)]), Some(10));
+    assert_eq!(common(&[(0, 40), (6, 90)]), Some(0));
+}

@@ -1,0 +1,31 @@
+//! Share groups that consume a mirror topic.
+
+use jackdaw_test_support::share_consumer::{self, ACCEPT, ShareConsumer};
+use jackdaw_test_support::{DATA_LOSS, requests};
+
+use super::proxy::Proxy;
+use super::support::{Destination, options, request};
+use crate::numbered;
+use crate::share_fetch::lose_unsynced_records;
+
+#[test]
+fn a_share_group_gets_the_records_that_replace_those_of_a_rewind() {
+    let mut source = options().start();
+    let mirror = options().set("share.coordinator.state.topic.num.partitions", 1).start();
+    requests::create_topic(&mut source.client(), "jobs", 1);
+    let proxy = Proxy::to(source.address());
+    mirror.create_mirror(proxy.address(), "jobs");
+    lose_unsynced_records(&mut source, |_| {
+        mirror.wait_end("jobs", 0, 6);
+        mirror.wait_for("share state", || share_consumer::try_initialize(&mut mirror.client(), "g", "jobs", 1, 0));
+        let mut consumer = ShareConsumer::new(mirror.client(), "g", "jobs");
+        assert_eq!(consumer.fetch(500), [(0, 5, 1)]);
+        assert_eq!(consumer.acknowledge(0, 5, &[ACCEPT]), 0);
+    });
+    assert_eq!(requests::produce(&mut source.client(), "jobs", 0, &numbered(6, 5)), 3);
+    proxy.redirect(Some(source.address()));
+    mirror.wait_state("jobs", "failed");
+    mirror.alter(&request("rewind"));
+    mirror.wait_end("jobs", 0, 8);
+    assert_eq!(ShareConsumer::new(mirror.client(), "g", "jobs").fetch(500), [(3, 7, 1)], "{DATA_LOSS}");
+}
