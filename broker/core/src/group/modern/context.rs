@@ -161,10 +161,10 @@ impl<'a> Context<'a> {
         self.write(changes)
     }
 
-    /// Writes records that cannot be too large: tombstones and epochs. It skips the tombstones of keys that are not stored.
+    /// Writes records that cannot be too large: tombstones and epochs. It skips needless tombstones.
     pub(crate) fn write_unchecked(&mut self, changes: impl IntoIterator<Item = Change>) {
         for Change { part, value, is_valid } in changes {
-            if !is_valid || value.is_none() && !self.stored.contains(&part) {
+            if !is_valid || value.is_none() && !self.stored.needs_tombstone(&part) {
                 continue;
             }
             self.stored.put(self.id, &part, value.as_ref().map(|value| value.len()));

@@ -30,6 +30,11 @@ impl Stored {
         self.sizes.contains_key(part)
     }
 
+    /// Whether `part` is stored, or is [tombstoned before](Part::tombstoned_before) a stored member.
+    pub(super) fn needs_tombstone(&self, part: &Part) -> bool {
+        self.contains(part) || matches!(part, Part::Current(member) if self.contains(&Part::Member(member.clone())))
+    }
+
     /// The keys, in the order in which they are tombstoned.
     pub(in crate::group) fn parts(&self) -> impl Iterator<Item = &Part> {
         self.sizes.keys()

@@ -54,6 +54,15 @@ pub enum Part {
 }
 
 impl Part {
+    /// The part whose tombstone must precede that of this one, even if it was never stored. Kafka does not load the log otherwise.
+    pub(in crate::group) fn tombstoned_before(&self) -> Option<Part> {
+        match self {
+            Part::Member(member) => Some(Part::Current(member.clone())),
+            Part::Metadata => Some(Part::TargetEpoch),
+            _ => None,
+        }
+    }
+
     /// The member id or regular expression in the key.
     pub(in crate::group) fn name(&self) -> Option<&Arc<str>> {
         match self {

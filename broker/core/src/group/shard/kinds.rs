@@ -4,6 +4,7 @@
 //! tombstoned afterwards. Such keys exist where a release that skipped them has used or deleted an imported group.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Shard;
@@ -36,7 +37,9 @@ fn tombstone(id: &GroupId, group_type: GroupType, part: Part) -> Record {
 pub(super) fn tombstones(id: &GroupId, membership: &Membership) -> Vec<Record> {
     match membership.modern() {
         Some(modern) => {
-            modern.stored.parts().map(|part| tombstone(id, membership.group_type(), part.clone())).collect()
+            let prerequisites = modern.stored.parts().filter_map(Part::tombstoned_before);
+            let parts: BTreeSet<Part> = modern.stored.parts().cloned().chain(prerequisites).collect();
+            parts.into_iter().map(|part| tombstone(id, membership.group_type(), part)).collect()
         }
         None => vec![Record::Group { group: id.clone(), value: None }],
     }
@@ -238,7 +241,12 @@ impl Shard {
 
     /// Tombstones the superseded keys, and starts the modern groups.
     pub(super) fn resume_modern(&mut self, step: &mut Step) {
-        let superseded = std::mem::take(&mut self.superseded).into_iter();
+        let stored = std::mem::take(&mut self.superseded);
+        // A group that has this kind again may use the keys that are not superseded.
+        let replaced = stored.iter().filter(|(id, group_type, _)| self.group_type(id) != Some(*group_type));
+        let prerequisites =
+            replaced.filter_map(|(id, group_type, part)| Some((id.clone(), *group_type, part.tombstoned_before()?)));
+        let superseded = prerequisites.chain(stored.iter().cloned()).collect::<BTreeSet<_>>().into_iter();
         step.effects.records.extend(superseded.map(|(id, group_type, part)| tombstone(&id, group_type, part)));
         let modern = self.groups.iter().filter(|(_, group)| group.membership.modern().is_some());
         for id in modern.map(|(id, _)| id.clone()).collect::<Vec<_>>() {

@@ -232,3 +232,17 @@ fn the_record_of_initialized_partitions_has_the_layout_of_kafkas_schema() {
     let initialized = [&[2][..], topic.as_bytes(), b"\x05jobs", &[3, 0, 0, 0, 0, 0, 0, 0, 1, 0]].concat();
     assert_eq!(value, [&[0, 0, 1][..], &initialized, &[1, 0]].concat());
 }
+
+#[test]
+fn a_group_that_never_had_a_target_is_deleted_with_the_tombstones_that_kafka_requires() {
+    use crate::group::records::{Part, Record};
+    let mut world = World::new();
+    let topic = world.create_topic("jobs", 1);
+    run(&mut world, &Job::Alter(partitions(topic, [0])));
+    run(&mut world, &Job::DeleteAll);
+    world.step(|shard, step| shard.delete_group(&GROUP.into(), step)).unwrap();
+    let tombstone = |part: Part| {
+        world.log.iter().position(|it| matches!(it, Record::Modern(it) if it.part == part && it.value.is_none()))
+    };
+    assert!(tombstone(Part::TargetEpoch).unwrap() < tombstone(Part::Metadata).unwrap());
+}
