@@ -2,7 +2,7 @@
 //!
 //! A record is archived only after its dead letter is durable and replicated. Until then it holds the start offset, so
 //! a dead-letter topic that is missing or rejects writes delays the partition and loses nothing. A retry or a failover
-//! may write a dead letter twice.
+//! may write a dead letter twice. Transaction markers and the gaps that compaction leaves get none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,7 +78,7 @@ async fn write(
     let topic = destination(broker, &name).await?;
     let copies = settings.config.dead_letter_copy_record;
     let mut downloaded = Bytes::new();
-    if let Some(range) = due.first().filter(|range| copies && is_remote(source, range.first)) {
+    if let Some(range) = due.first().filter(|range| is_remote(source, range.first)) {
         let offset = range.first.max(source.log().log_start_offset());
         let records = broker.cold_reads.tiered.read(source, offset, BATCH_BYTES).await;
         downloaded = records.map_err(|error| format!("cannot read offset {offset}: {error}"))?.bytes;
@@ -88,11 +88,13 @@ async fn write(
         source,
         downloaded,
         copies,
+        needs_keys: topic.config.compact,
         max_bytes: topic.config.max_message_bytes,
         now_ms: broker.clock.now_ms(),
     };
     let (batch, written) = source.on_disk_thread(|| letters.build(due)).await?;
     drop(letters);
+    let Some(batch) = batch else { return Ok(written) };
     let partitions = i32::try_from(topic.image.partitions.len()).unwrap_or(i32::MAX);
     let index = source.index() % partitions.max(1);
     let within = Duration::from_millis(broker.config().request_timeout_ms);
@@ -212,6 +214,8 @@ struct Letters<'a> {
     downloaded: Bytes,
     /// Whether they have the key and value of their record.
     copies: bool,
+    /// Whether the dead-letter topic is compacted, and so rejects records without a key.
+    needs_keys: bool,
     /// `max.message.bytes` of the dead-letter topic.
     max_bytes: usize,
     now_ms: i64,
@@ -220,11 +224,26 @@ struct Letters<'a> {
 /// A record's key and value.
 type Contents = (Option<Bytes>, Option<Bytes>);
 
+/// What one read has found at the offsets below `end`.
+#[derive(Default)]
+struct SourceRecords {
+    /// The records by offset. `None` if each offset counts as a record without contents.
+    records: Option<BTreeMap<i64, Contents>>,
+    end: i64,
+}
+
+impl SourceRecords {
+    /// `None` if no data record has this offset.
+    fn take(&mut self, offset: i64) -> Option<Contents> {
+        self.records.as_mut().map_or(Some((None, None)), |records| records.remove(&offset))
+    }
+}
+
 impl Letters<'_> {
-    /// One batch for the first of `due`, and the records that it covers. Blocks on the disk.
-    fn build(&self, due: &[Undeliverable]) -> Result<(Bytes, Vec<Undeliverable>), String> {
+    /// One batch for the first of `due`, unless they need no letter, and the offsets that it covers. Blocks on the disk.
+    fn build(&self, due: &[Undeliverable]) -> Result<(Option<Bytes>, Vec<Undeliverable>), String> {
         let (mut batch, mut written) = (BatchBuilder::new(Codec::None), Vec::new());
-        let (mut contents, mut read_end) = (BTreeMap::new(), 0);
+        let mut found = SourceRecords::default();
         let partition = self.source.index().to_string();
         for range in due {
             let delivery_count = range.delivery_count.to_string();
@@ -235,15 +254,16 @@ impl Letters<'_> {
             for offset in range.first..=range.last {
                 let finish = |batch: BatchBuilder, mut written: Vec<Undeliverable>| {
                     written.extend((offset > range.first).then_some(Undeliverable { last: offset - 1, ..*range }));
-                    Ok((batch.build(), written))
+                    Ok(((!batch.is_empty()).then(|| batch.build()), written))
                 };
-                if self.copies && offset >= read_end {
-                    (contents, read_end) = match self.read(offset) {
+                if offset >= found.end {
+                    found = match self.read(offset) {
                         // The next batch of dead letters begins here, after a download if that is needed.
-                        Err(_) if !batch.is_empty() => return finish(batch, written),
+                        Err(_) if offset > due[0].first => return finish(batch, written),
                         read => read?,
                     };
                 }
+                let Some((mut key, mut value)) = found.take(offset) else { continue };
                 let offset_text = offset.to_string();
                 let headers = [
                     ("__dlq.errors.topic", &**self.source.topic()),
@@ -255,7 +275,9 @@ impl Letters<'_> {
                 ];
                 let header_bytes = headers.iter().map(|(name, value)| name.len() + value.len() + HEADER_OVERHEAD);
                 let mut size = RECORD_OVERHEAD + header_bytes.sum::<usize>();
-                let (mut key, mut value) = contents.remove(&offset).unwrap_or_default();
+                let default_key =
+                    self.needs_keys.then(|| format!("{}:{}:{partition}:{offset}", self.group, self.source.topic()));
+                size += default_key.as_ref().map_or(0, String::len);
                 let copied = key.iter().chain(&value).map(Bytes::len).sum::<usize>();
                 if copied > 0 && HEADER_LEN + size + copied > self.max_bytes {
                     self.warn_not_copied(offset, &"it exceeds max.message.bytes of the dead-letter topic");
@@ -267,19 +289,19 @@ impl Letters<'_> {
                     return finish(batch, written);
                 }
                 let headers = headers.map(|(name, value)| (name, Some(value.as_bytes())));
-                batch.push(self.now_ms, key.as_deref(), value.as_deref(), &headers);
+                let key = key.as_deref().or(default_key.as_deref().map(str::as_bytes));
+                batch.push(self.now_ms, key, value.as_deref(), &headers);
             }
             written.push(*range);
         }
-        Ok((batch.build(), written))
+        Ok(((!batch.is_empty()).then(|| batch.build()), written))
     }
 
-    /// The records of one source batch from `offset` on, and the offset at which the next read begins. Deleted records
-    /// are missing.
-    fn read(&self, offset: i64) -> Result<(BTreeMap<i64, Contents>, i64), String> {
+    /// The records of one source batch from `offset` on.
+    fn read(&self, offset: i64) -> Result<SourceRecords, String> {
         let bytes = match self.source.log().read_copy(offset, 1, i64::MAX) {
             Ok(batch) if !batch.is_empty() => batch,
-            Ok(_) | Err(ReadError::OutOfRange { .. }) => return Ok((BTreeMap::new(), offset + 1)),
+            Ok(_) | Err(ReadError::OutOfRange { .. }) => return Ok(SourceRecords { records: None, end: offset + 1 }),
             Err(error) => {
                 self.downloaded_batch(offset).ok_or_else(|| format!("cannot read offset {offset}: {error}"))?
             }
@@ -287,23 +309,34 @@ impl Letters<'_> {
         let batch = Batch::from_log(bytes).map_err(|error| format!("cannot read offset {offset}: {error}"))?;
         let (mut contents, end) = (BTreeMap::new(), batch.header().last_offset() + 1);
         if batch.header().is_control() {
-            return Ok((contents, end));
+            return Ok(SourceRecords { records: Some(contents), end });
+        }
+        let base = batch.header().base_offset();
+        if !self.copies && base <= offset && i64::from(batch.header().record_count()) == end - base {
+            return Ok(SourceRecords { records: None, end });
         }
         let decoded = match records::records(&batch, (4 * limits::UNPACKED_AT_ONCE_BYTES).max(self.max_bytes)) {
             Ok(decoded) => decoded,
             Err(error) => {
                 self.warn_not_copied(offset, &error);
-                return Ok((contents, end));
+                return Ok(SourceRecords { records: None, end });
             }
         };
-        let share = |bytes: Option<&[u8]>| bytes.map(|bytes| decoded.body().slice_ref(bytes));
-        for record in decoded.iter().map_while(Result::ok).filter(|record| decoded.offset(record) >= offset) {
+        let share = |bytes: Option<&[u8]>| bytes.filter(|_| self.copies).map(|bytes| decoded.body().slice_ref(bytes));
+        for record in decoded.iter() {
+            let Ok(record) = record else {
+                self.warn_not_copied(offset, &"its batch has a malformed record");
+                return Ok(SourceRecords { records: None, end });
+            };
+            if decoded.offset(&record) < offset {
+                continue;
+            }
             if contents.len() == SOURCE_RECORDS {
-                return Ok((contents, decoded.offset(&record)));
+                return Ok(SourceRecords { records: Some(contents), end: decoded.offset(&record) });
             }
             contents.insert(decoded.offset(&record), (share(record.key), share(record.value)));
         }
-        Ok((contents, end))
+        Ok(SourceRecords { records: Some(contents), end })
     }
 
     /// The downloaded batch that holds `offset`, or follows it.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jackdaw_protocol::records::{self, Batch};
 use jackdaw_test_support::share_consumer::{self, ACCEPT, REJECT, RELEASE};
-use jackdaw_test_support::{batch, requests};
+use jackdaw_test_support::{batch, requests, transactions};
 
 use super::{Queue, options};
 
@@ -107,4 +107,21 @@ fn a_missing_topic_is_created_if_that_is_enabled() {
     assert_eq!(a.fetch(500), [(0, 0, 1)]);
     assert_eq!(a.acknowledge(0, 0, &[REJECT]), 0);
     assert_eq!(dead_letters(&mut queue, &topic, 1)[0][0], "record 0");
+}
+
+#[test]
+fn transaction_markers_get_no_dead_letters_and_a_compacted_topic_accepts_the_others() {
+    for settings in [&[COPY][..], &[]] {
+        let mut queue = Queue::new(settings);
+        let topic = name_topic(&mut queue, "dlq.");
+        requests::create_topic_with(&mut queue.admin, &topic, 1, &[(ENABLE, "true"), ("cleanup.policy", "compact")]);
+        assert_eq!(transactions::write(&mut queue.admin, &queue.name, 7, 0, "committed"), 0);
+        assert_eq!(transactions::end(&mut queue.admin, &queue.name, 7, true), 0);
+        queue.produce(1);
+        let mut a = queue.consumer();
+        assert_eq!(a.fetch(500), [(0, 2, 1)]);
+        assert_eq!(a.acknowledge(0, 2, &[REJECT]), 0);
+        let offsets = Vec::from_iter(dead_letters(&mut queue, &topic, 2).into_iter().map(|mut it| it.remove(3)));
+        assert_eq!(offsets, ["__dlq.errors.offset=0", "__dlq.errors.offset=2"]);
+    }
 }
