@@ -9,7 +9,7 @@ mod promote;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous};
+use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous, check_compared};
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_protocol::messages::alter_mirror_response::AlteredMirrorTopic;
 use jackdaw_protocol::messages::{AlterMirrorRequest, AlterMirrorResponse, ResponseError, StrBytes, TopicName};
@@ -24,11 +24,14 @@ use crate::mirror::discovery::{Found, NO_SETTINGS, inspect};
 use crate::mirror::source::SourceError;
 use crate::peer::PeerError;
 use crate::topics::Caller;
-use change::Change;
+use change::{Action, Change};
 use promote::Promote;
 
 /// Shorter than the time for which another broker waits for the response to a forwarded request.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a rewind waits for the leaders to compare their logs with the source's, and how often it checks.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(10);
+const COMPARISON_POLL: Duration = Duration::from_millis(50);
 
 impl Handler for AlterMirrorRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterMirrorResponse> {
@@ -68,6 +71,15 @@ async fn apply(
     api_key: i16,
     change: Change,
 ) -> Result<AlterMirrorResponse, Failure> {
+    if change.action == Action::Rewind {
+        let compared = async {
+            while check_compared(&broker.topics.image(), &change.name, &change.topics).is_err() {
+                tokio::time::sleep(COMPARISON_POLL).await;
+            }
+        };
+        // After a timeout, the decision names the partition.
+        let _ = tokio::time::timeout(COMPARISON_TIMEOUT, compared).await;
+    }
     let image = broker.topics.store().active_catalog().map_err(|error| errors::change(&error))?.image().clone();
     let found = match change.mirror_to_inspect(&image).map_err(|error| errors::mirror(&error))? {
         Some(mirror) => {

@@ -7,9 +7,13 @@
 //! - `fetcher`: one connection and its fetch session.
 //! - `request`: one Fetch request, and what its response means for each partition.
 //! - `append`: applies that to the log.
+//! - `compare`: finds where the two logs diverge.
+//! - `outcome`: how a partition continues after either.
 
 mod append;
+mod compare;
 mod fetcher;
+mod outcome;
 mod quota_limit;
 mod request;
 
@@ -24,14 +28,15 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
-use super::led::{Key, Led};
+use super::led::{Key, Led, Task};
 use super::reports::{REPEAT_AFTER, Reports};
 use super::source::{Source, SourceError, SourceMetadata};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
 use crate::spawn;
-use append::{Next, Outcome, Work};
+use append::Work;
 use fetcher::{Fetcher, Finished};
+use outcome::{Next, Outcome};
 use request::{Reply, Response};
 
 /// The first pause of a partition after an error.
@@ -44,7 +49,7 @@ const LOG_AFTER_FAILURES: u32 = 4;
 const LOG_EVERY: Duration = Duration::from_secs(60);
 /// The period of [`Copier::review`].
 const REVIEW_EVERY: Duration = Duration::from_secs(5);
-/// A compacted partition reports that it is caught up at most this often: each report is a metadata record.
+/// A partition reports that it is caught up at most this often: each report is a metadata record.
 const MIN_REPORT_MS: i64 = 60_000;
 /// A fetcher without partitions keeps its connection for this long.
 const KEEP_UNUSED: Duration = Duration::from_secs(10);
@@ -84,6 +89,8 @@ enum Resume {
     AwaitReplicas,
     /// Reports the end of its rewind if the followers have truncated too.
     ReportRewind,
+    /// Compares again unless the controller has stored the result.
+    ConfirmComparison,
 }
 
 /// One partition.
@@ -91,6 +98,8 @@ struct Entry {
     led: Arc<Led>,
     /// Its fetcher, and the leader epoch at the source.
     route: Option<(Place, i32)>,
+    /// The route with the highest leader epoch so far. A broker that has lost its controller keeps reporting an older one.
+    newest_route: Option<(Place, i32)>,
     pause: Option<(Duration, Resume)>,
     failures: u32,
     corrupt_batches: u32,
@@ -204,6 +213,7 @@ impl Copier {
                 reported_caught_up_ms: led.stored.caught_up_ms,
                 led: Arc::new(led),
                 route: None,
+                newest_route: None,
                 pause: None,
                 failures: 0,
                 corrupt_batches: 0,
@@ -251,15 +261,16 @@ impl Copier {
         wake_at
     }
 
-    /// Closes unused connections, and reports the compacted partitions that are caught up, for their next leaders.
+    /// Closes unused connections, refreshes the routes, and reports when partitions were caught up, for their next leaders.
     fn review(&mut self, now: Duration) {
         self.review_at = now + REVIEW_EVERY;
         self.fetchers.retain(|_, fetcher| !fetcher.is_unused() || now < fetcher.used_at + KEEP_UNUSED);
-        for entry in self.entries.values_mut() {
+        // A leader that has not learned of its successor keeps responding without an error.
+        self.unrouted.extend(self.entries.keys());
+        for entry in self.entries.values_mut().filter(|entry| entry.led.is_matched()) {
             let partition = &entry.led.partition;
-            let retention_ms = partition.with_config(|config| config.compact.then_some(config.delete_retention_ms));
-            let Some(period_ms) = retention_ms.map(|ms| (ms / 8).max(MIN_REPORT_MS)) else { continue };
-            if let Some(at_ms) = partition.mirror().track(|tracker| tracker.caught_up_ms())
+            let period_ms = (partition.with_config(|config| config.delete_retention_ms) / 8).max(MIN_REPORT_MS);
+            if let Some(at_ms) = partition.mirror().track(|tracker| tracker.needed_since_ms())
                 && entry.reported_caught_up_ms.is_none_or(|reported| at_ms - reported >= period_ms)
             {
                 entry.reported_caught_up_ms = Some(at_ms);
@@ -285,9 +296,20 @@ impl Copier {
         self.is_routing = false;
         let fetchers = self.broker.config().num_replica_fetchers.max(1);
         for key in keys {
-            let is_waiting = |entry: &&mut Entry| entry.route.is_none() && entry.pause.is_none();
-            let Some(entry) = self.entries.get_mut(&key).filter(is_waiting) else { continue };
-            match result.as_ref().map_err(ToString::to_string).and_then(|found| route(found, &entry.led, fetchers)) {
+            let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.pause.is_none()) else { continue };
+            let found =
+                result.as_ref().map_err(ToString::to_string).and_then(|found| route(found, &entry.led, fetchers));
+            let found = found.map(|found| {
+                let newer = entry.newest_route.take().filter(|newest| (0..newest.1).contains(&found.1));
+                entry.newest_route.insert(newer.unwrap_or(found)).clone()
+            });
+            if let Some((_, current_epoch)) = entry.route {
+                if found.is_ok_and(|(_, source_epoch)| source_epoch > current_epoch) {
+                    self.pause(key, Duration::ZERO, Resume::Route);
+                }
+                continue;
+            }
+            match found {
                 Ok((place, source_epoch)) => {
                     if is_epoch_too_close(entry.led.epoch, source_epoch) {
                         self.reports.send(&entry.led, Event::SourceEpoch(source_epoch));
@@ -308,7 +330,7 @@ impl Copier {
         else {
             return;
         };
-        let (led, source_epoch, end) = (led.clone(), *source_epoch, append::position(led));
+        let (led, source_epoch, end) = (led.clone(), *source_epoch, led.position());
         let new = || Fetcher::new(source.connect(&place.0, place.1), now);
         let fetcher = self.fetchers.entry(place.clone()).or_insert_with(new);
         if source_epoch < 0 || end.last_epoch <= source_epoch {
@@ -332,6 +354,14 @@ impl Copier {
             Resume::ReportRewind if led.leader().is_rewind_replicated() => {
                 self.reports.send(led, Event::Rewound);
                 self.pause(key, REPEAT_AFTER, resume);
+            }
+            Resume::ConfirmComparison => {
+                let image = self.broker.topics.image();
+                if image.mirrors.topic(key.0).is_some_and(|topic| topic.partition(key.1).is_done) {
+                    self.entries.remove(&key);
+                } else {
+                    self.resume(key, Resume::Route);
+                }
             }
             Resume::ReportRewind => self.pause(key, FIRST_PAUSE, resume),
             Resume::AwaitReplicas if !partition.is_acknowledged(partition.log().log_end_offset(), led.epoch) => {
@@ -417,10 +447,24 @@ impl Copier {
         }
     }
 
+    fn report_comparison(&mut self, led: &Arc<Led>, result: Event) {
+        led.partition.mirror().track(|tracker| tracker.set_error(None));
+        self.reports.send(led, result);
+        self.pause(led.key(), REPEAT_AFTER, Resume::ConfirmComparison);
+    }
+
     fn proceed(&mut self, led: &Arc<Led>, next: Next) {
         let key = led.key();
         let Some(entry) = self.entries.get_mut(&key) else { return };
+        if let (None, Some(&at_ms)) = (entry.reported_caught_up_ms, led.matched_ms.get()) {
+            entry.reported_caught_up_ms = Some(at_ms);
+            self.reports.send(led, Event::CaughtUp(at_ms));
+        }
         match next {
+            Next::Rewound if led.task == Task::Compare => self.report_comparison(led, Event::Rewound),
+            Next::Fail { cause, reason, diverged_at } if led.task == Task::Compare => {
+                self.report_comparison(led, Event::Failed { cause, reason, diverged_at });
+            }
             Next::Continue => {}
             // The job before this one has failed, and paused the partition.
             Next::Superseded if entry.pause.is_some() => {}
@@ -447,6 +491,8 @@ impl Copier {
                 self.back_off(key, Resume::Route, &reason);
             }
             Next::Fail { cause, reason, diverged_at } => {
+                // The error prevents a promotion until the controller has the report.
+                led.partition.mirror().track(|tracker| tracker.set_error(Some(reason.as_str().into())));
                 self.reports.send(led, Event::Failed { cause, reason, diverged_at });
                 self.pause(key, REPEAT_AFTER, Resume::Route);
             }

@@ -1,16 +1,17 @@
 //! Follows the metadata, and gives each mirror partition that this broker leads to the task that its state calls for.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState, MirrorTopic};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::copier::{self, Copier, Update};
-use super::led::{Key, Led};
+use super::led::{Key, Led, Task};
 use super::reports::Reports;
 use super::source::Source;
 use super::stop;
@@ -102,6 +103,11 @@ impl Leaders {
     }
 
     fn visit(&mut self, topic: &Topic, state: &MirrorTopic, mirror: &Mirror) {
+        let task = match state.state {
+            MirrorState::Failed => Task::Compare,
+            MirrorState::Rewinding => Task::Rewind,
+            _ => Task::Copy,
+        };
         // The leader epoch is that of the same metadata as the state. The partition may already be in a later one.
         let led = topic.partitions().filter(|partition| partition.is_leader()).filter_map(|partition| {
             let image = topic.image.partitions.get(usize::try_from(partition.index()).ok()?)?;
@@ -109,13 +115,19 @@ impl Leaders {
                 partition: partition.clone(),
                 epoch: image.leader_epoch,
                 source_id: state.source_id,
-                is_rewinding: state.state == MirrorState::Rewinding,
+                task,
+                since_ms: state.since_ms,
                 stored: state.partition(partition.index()),
+                diverged_at: Mutex::new(None),
+                matched_ms: OnceLock::new(),
             })
         });
         let led: Vec<Led> = led.collect();
         let copied = match state.state {
             MirrorState::Mirroring | MirrorState::Rewinding => led,
+            MirrorState::Failed if state.needs_comparison() => {
+                led.into_iter().filter(|led| !led.stored.is_done).collect()
+            }
             MirrorState::Stopping => {
                 led.into_iter().filter(|led| !led.stored.is_done).for_each(|led| self.stop(led));
                 Vec::new()

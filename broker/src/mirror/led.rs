@@ -1,8 +1,10 @@
 //! A mirror partition that this broker leads.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use jackdaw_broker_core::metadata::mirrors::MirrorPartition;
+use jackdaw_broker_core::mirroring::batches::Position;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::mirror::replica::MirrorLeader;
@@ -11,6 +13,17 @@ use crate::partition::Partition;
 /// The local topic id and the partition index.
 pub(super) type Key = (Uuid, i32);
 
+/// What a leader fetches from the source for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Task {
+    /// To append its records.
+    Copy,
+    /// To find where the logs diverge, without changing this one.
+    Compare,
+    /// To truncate this log there.
+    Rewind,
+}
+
 /// One leadership of a mirror partition. Each change of the topic's state begins another.
 pub(super) struct Led {
     pub(super) partition: Arc<Partition>,
@@ -18,13 +31,31 @@ pub(super) struct Led {
     pub(super) epoch: i32,
     /// Nil if the source has no topic ids.
     pub(super) source_id: Uuid,
-    /// Whether the log may be truncated to match the source's.
-    pub(super) is_rewinding: bool,
+    pub(super) task: Task,
+    /// When the topic became a mirror topic or last began to rewind, in milliseconds since the epoch.
+    pub(super) since_ms: i64,
     /// What the metadata had when the leadership began.
     pub(super) stored: MirrorPartition,
+    /// The lowest offset so far that a [`Task::Compare`] has found the source to lack.
+    pub(super) diverged_at: Mutex<Option<i64>>,
+    /// Set when an adopted log first matches the source's: a time at which it lacked nothing.
+    pub(super) matched_ms: OnceLock<i64>,
 }
 
 impl Led {
+    /// Where it fetches: the end of the log, or of the part that a comparison has not ruled out.
+    pub(super) fn position(&self) -> Position {
+        let (log, diverged_at) = (self.partition.log(), *self.diverged_at.lock());
+        let offset = diverged_at.unwrap_or_else(|| log.log_end_offset());
+        let epoch = || if diverged_at.is_some() { log.epoch_at(offset - 1) } else { log.latest_epoch() };
+        Position { offset, last_epoch: self.partition.read_locked(epoch).unwrap_or(-1) }
+    }
+
+    /// Whether the log's records are known to be the source's.
+    pub(super) fn is_matched(&self) -> bool {
+        self.stored.is_matched() || self.matched_ms.get().is_some()
+    }
+
     /// The operations on its log, which fail after this leader epoch.
     pub(super) fn leader(&self) -> MirrorLeader<'_> {
         MirrorLeader::new(&self.partition, self.epoch)

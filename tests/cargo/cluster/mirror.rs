@@ -3,6 +3,7 @@
 mod connection;
 mod failback;
 mod following;
+mod guards;
 mod offsets;
 mod proxy;
 mod read_only;

@@ -15,7 +15,7 @@
 //! | state | entered by | the leaders |
 //! |---|---|---|
 //! | `mirroring` | creation, failback, `resume`, the end of a rewind | fetch |
-//! | `paused`, `failed` | `pause`; a problem that needs an operator | wait |
+//! | `paused`, `failed` | `pause`; a problem that needs an operator | wait; before a rewind, find where the logs diverge, and report |
 //! | `rewinding` | `rewind` | truncate what the source lacks, and report |
 //! | `stopping` | `promote`, `failover` | abort open transactions, append the reset batch, and report |
 //! | `stopped` | the last of those reports | accept writes |
@@ -51,6 +51,8 @@ pub use follow::{SourceTopic, Surroundings, follow};
 pub use lineage::{EPOCH_MARGIN, is_epoch_too_close};
 pub use plan::{Outcome, Plan, Previous};
 pub use reports::{Event, Report, fail, report};
+#[doc(hidden)]
+pub use states::check_compared;
 pub use states::{failover, pause, promote, resume, rewind};
 
 #[cfg(test)]

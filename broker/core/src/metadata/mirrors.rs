@@ -97,13 +97,13 @@ pub struct MirrorTopic {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MirrorPartition {
-    /// Whether it has completed the topic's `Stopping` or `Rewinding`.
+    /// Whether it has completed the topic's `Stopping` or `Rewinding`, or its comparison with the source while `Failed`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_done: bool,
-    /// A time at which it had everything that the source had, in milliseconds since the epoch.
+    /// A time at which it had everything that the source had, or its first copy began, in milliseconds since the epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub caught_up_ms: Option<i64>,
-    /// Whether it existed before a failback, so that it may have lagged for long before its first `caught_up_ms`.
+    /// Whether it existed before a failback. It then has no `caught_up_ms` until it has matched the source's log.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_adopted: bool,
     /// The first local offset that the source does not have, while the topic is `Failed` or `Rewinding`.
@@ -193,7 +193,22 @@ impl Mirror {
     }
 }
 
+impl MirrorPartition {
+    /// Whether its records are known to be the source's.
+    #[doc(hidden)]
+    pub fn is_matched(&self) -> bool {
+        !self.is_adopted || self.caught_up_ms.is_some()
+    }
+}
+
 impl MirrorTopic {
+    /// Whether it awaits a rewind, so that each leader has to find the records that only this cluster has.
+    #[doc(hidden)]
+    pub fn needs_comparison(&self) -> bool {
+        let cause = self.problem.as_ref().map(|problem| problem.cause);
+        self.state == MirrorState::Failed && matches!(cause, Some(Cause::Diverged | Cause::TombstonesExpired))
+    }
+
     /// What is stored for the partition of that index.
     pub fn partition(&self, index: i32) -> MirrorPartition {
         usize::try_from(index).ok().and_then(|index| self.partitions.get(index)).copied().unwrap_or_default()

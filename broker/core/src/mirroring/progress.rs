@@ -5,8 +5,6 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 /// A partition that was caught up has no lag for this long after the last response. An idle source responds twice a second.
 const CONTACT_VALID_MS: i64 = 3_000;
-/// The first copy of a compacted topic may take this long however short `delete.retention.ms` is, or it could never finish.
-const FIRST_COPY_MS: i64 = 24 * 3_600_000;
 
 /// When a fetch session last responded. That counts for all of its partitions, so a response need not visit the idle ones.
 #[derive(Debug, Default)]
@@ -113,17 +111,20 @@ impl Tracker {
         if self.is_caught_up && self.session.is_some() { self.responded_ms() } else { self.caught_up_ms }
     }
 
+    /// When the log was last caught up or empty. The source's cleaner had not yet reached any tombstone or marker that the
+    /// log still needs, or it would have removed the records that these apply to.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needed_since_ms(&self) -> Option<i64> {
+        self.caught_up_ms().max(self.copy_began_ms)
+    }
+
     /// Whether the source may have removed a tombstone or a marker that this log needs. That takes `delete_retention_ms` from
-    /// its append, which was after the log last caught up. `stored_ms` is that time as an earlier leader reported it.
+    /// the time when the log was last caught up or empty. `stored_ms` is that time as an earlier leader reported it.
     #[must_use]
     pub fn may_miss_tombstones(&self, stored_ms: Option<i64>, delete_retention_ms: i64, now_ms: i64) -> bool {
-        let caught_up_ms = self.caught_up_ms().max(stored_ms);
-        let (since_ms, limit_ms) = if self.copy_began_ms > caught_up_ms {
-            (self.copy_began_ms, delete_retention_ms.max(FIRST_COPY_MS))
-        } else {
-            (caught_up_ms, delete_retention_ms)
-        };
-        since_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) > limit_ms)
+        let since_ms = self.needed_since_ms().max(stored_ms);
+        since_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) > delete_retention_ms)
     }
 
     /// The progress of a partition that is acknowledged up to `end_offset`.

@@ -130,7 +130,10 @@ impl Change {
             Action::Resume => mirrors::resume(catalog, name, topics),
             Action::Promote => mirrors::promote(catalog, name, topics, self.checked_partitions),
             Action::Failover => mirrors::failover(catalog, name, topics),
-            Action::Rewind => mirrors::rewind(catalog, surroundings, name, topics, source),
+            Action::Rewind => {
+                mirrors::check_compared(catalog.image(), name, topics)?;
+                mirrors::rewind(catalog, surroundings, name, topics, source)
+            }
         }
     }
 }

@@ -17,10 +17,11 @@ use jackdaw_protocol::messages::{FetchRequest, ResponseError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use uuid::Uuid;
 
-use super::append::{self, Next, Outcome, Work};
+use super::append::{self, Work};
+use super::outcome::{Next, Outcome};
 use super::quota_limit::QuotaLimit;
 use super::request::{self, Reply, Response, SessionTopics};
-use crate::mirror::led::{Key, Led};
+use crate::mirror::led::{Key, Led, Task};
 use crate::mirror::source::{SourceConnection, SourceError, topic_name};
 use crate::replication::session::{Ask, FetchSession};
 use crate::spawn;
@@ -271,7 +272,7 @@ impl Fetcher {
         let Some(member) = self.members.get_mut(&key) else { return false };
         let (led, from, source_epoch) = (member.led.clone(), member.next.offset, member.source_epoch);
         let has_advanced = match &reply {
-            Reply::Records { records, .. } if !led.is_rewinding => {
+            Reply::Records { records, .. } if led.task == Task::Copy => {
                 member.next = member.next.after(records);
                 self.session.set(key, member.params());
                 member.next.offset != from

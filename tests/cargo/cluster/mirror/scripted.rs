@@ -32,7 +32,7 @@ pub(crate) struct SourceLog {
 pub(crate) struct Scripted {
     pub(crate) proxy: Proxy,
     log: Arc<Mutex<SourceLog>>,
-    _broker: Broker,
+    broker: Broker,
 }
 
 /// A batch with the base offset and leader epoch that a source has assigned.
@@ -82,7 +82,17 @@ impl Scripted {
     pub(crate) fn start(log: SourceLog, configs: &[(&str, &str)]) -> Scripted {
         let broker = options().start();
         requests::create_topic_with(&mut broker.client(), TOPIC, 1, configs);
-        let (proxy, log) = (Proxy::to(broker.address()), Arc::new(Mutex::new(log)));
+        let log = Arc::new(Mutex::new(log));
+        Scripted { proxy: Scripted::serve(&broker, &log), log, broker }
+    }
+
+    /// A broker of the same cluster that has these batches, and leads in the leader epoch of the last one.
+    pub(crate) fn another_broker(&self, batches: &[Bytes]) -> Proxy {
+        Scripted::serve(&self.broker, &Arc::new(Mutex::new(SourceLog::of(batches))))
+    }
+
+    fn serve(broker: &Broker, log: &Arc<Mutex<SourceLog>>) -> Proxy {
+        let proxy = Proxy::to(broker.address());
         let shared = log.clone();
         proxy.edit::<MetadataRequest>(move |_, response| {
             let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
@@ -105,13 +115,12 @@ impl Scripted {
             (response.error_code, response.session_id) = (0, 0);
             response.responses = vec![topic.with_partitions(vec![data])];
         });
-        Scripted { proxy, log, _broker: broker }
+        proxy
     }
 
     /// With these batches, in the leader epoch of the last one.
     pub(crate) fn with(batches: &[Bytes]) -> Scripted {
-        let leader_epoch = batches.last().map_or(0, |batch| header(batch).leader_epoch().max(0));
-        Scripted::start(SourceLog { batches: batches.to_vec(), leader_epoch, ..SourceLog::default() }, &[])
+        Scripted::start(SourceLog::of(batches), &[])
     }
 
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut SourceLog) -> T) -> T {
@@ -124,6 +133,11 @@ impl Scripted {
 }
 
 impl SourceLog {
+    fn of(batches: &[Bytes]) -> SourceLog {
+        let leader_epoch = batches.last().map_or(0, |batch| header(batch).leader_epoch().max(0));
+        SourceLog { batches: batches.to_vec(), leader_epoch, ..SourceLog::default() }
+    }
+
     fn end(&self) -> i64 {
         self.batches.last().map_or(self.start, |batch| header(batch).last_offset() + 1)
     }

@@ -19,7 +19,7 @@ use crate::metadata::record::Record;
 pub enum Event {
     /// The abort markers and the reset batch are durable on all in-sync replicas.
     Stopped,
-    /// The log no longer diverges from the source's.
+    /// The log does not diverge from the source's, which ends its rewind or its comparison.
     Rewound,
     /// The partition cannot continue without an operator.
     Failed {
@@ -94,6 +94,17 @@ fn report_topic(topic: &TopicImage, before: &MirrorTopic, broker: i32, reports: 
         }
         match (&report.event, state) {
             (Event::Stopped, Stopping) | (Event::Rewound, Rewinding) => stored.is_done = true,
+            // The operator may have seen the result of the comparison.
+            (Event::Rewound | Event::Failed { .. }, Failed) if stored.is_done => {}
+            (Event::Rewound, Failed) => (stored.is_done, stored.diverged_at) = (true, None),
+            (Event::Failed { cause, reason, diverged_at }, Failed) if !is_late_failure => {
+                // A later round of the comparison has found a lower offset, or that truncation does not suffice.
+                let is_revised = *cause == Cause::TombstonesExpired || stored.diverged_at > *diverged_at;
+                if is_revised && after.problem.as_ref().is_some_and(|problem| problem.cause == Cause::Diverged) {
+                    after.problem = Some(problem(*cause, reason));
+                }
+                (stored.is_done, stored.diverged_at) = (true, *diverged_at);
+            }
             (Event::Failed { cause, reason, diverged_at }, Mirroring | Rewinding | Failed) => {
                 stored.diverged_at = diverged_at.or(stored.diverged_at);
                 failure.get_or_insert((*cause, reason.clone()));

@@ -10,12 +10,14 @@ use super::error::{MirrorError, TopicError};
 use super::follow::{Follower, SourceTopic, Surroundings};
 use super::plan::{Draft, Outcome, Plan, Previous, enter};
 use crate::metadata::catalog::Catalog;
-use crate::metadata::image::TopicImage;
+use crate::metadata::image::{Image, TopicImage};
 use crate::metadata::mirrors::MirrorState::{Failed, Mirroring, Paused, Rewinding, Stopped, Stopping};
 use crate::metadata::mirrors::{Cause, Mirror, MirrorState, MirrorTopic};
 use crate::metadata::record::Record;
 
 const IS_FINAL: &str = "nothing is copied to it any more";
+/// The generation (`record_versions`) from which leaders report their comparisons.
+const COMPARES: u16 = 5;
 
 /// What an action does with one topic.
 enum Step {
@@ -50,6 +52,8 @@ pub fn resume(catalog: &Catalog, name: &str, topics: &[String]) -> Result<Plan, 
     change(catalog, name, topics, Some(Mirroring), |_, _, mirrored| {
         Ok(match (mirrored.state, cause(mirrored)) {
             (Failed, Some(Cause::SourceRecreated)) => Step::Skip("the source has another topic now; use `rewind`"),
+            // A higher `delete.retention.ms` would let it pass the gap.
+            (Failed, Some(Cause::TombstonesExpired)) => Step::Skip("it may lack tombstones and markers; use `rewind`"),
             // Without topic ids, a new topic of that name would be taken for the deleted one.
             (Failed, Some(Cause::SourceDeleted)) if mirrored.source_id.is_nil() => {
                 Step::Skip("the source has deleted it; use `rewind` or `failover`")
@@ -134,6 +138,35 @@ pub fn rewind(
             (Stopping | Stopped, ..) => Step::Skip(IS_FINAL),
         })
     })
+}
+
+/// Checks that it is known what a [`rewind`] of these topics would truncate.
+///
+/// # Errors
+/// A partition of a diverged topic, or one that a failback has adopted, has not been compared with the source yet.
+#[doc(hidden)]
+pub fn check_compared(image: &Image, name: &str, topics: &[String]) -> Result<(), MirrorError> {
+    let named: BTreeSet<&str> = topics.iter().map(String::as_str).collect();
+    let compares = |leader: i32| image.brokers.get(&leader).is_none_or(|it| it.registration.reads >= COMPARES);
+    for (id, mirrored) in image.mirrors.topics_of(name) {
+        let topic = image.topic_by_id(id).filter(|topic| named.is_empty() || named.contains(&*topic.name));
+        let Some(topic) = topic else { continue };
+        for (index, partition) in (0..).zip(&topic.partitions) {
+            let is_pending = match (mirrored.state, cause(mirrored)) {
+                (Failed, Some(Cause::Diverged)) => !mirrored.partition(index).is_done,
+                (Mirroring, _) => !mirrored.partition(index).is_matched(),
+                _ => false,
+            };
+            if is_pending && compares(partition.leader) {
+                return Err(MirrorError::Invalid(format!(
+                    "partition {index} of topic {} has not been compared with the source, so it is unknown what a rewind \
+                     would delete: retry once it has a leader in both clusters; `jackdaw mirror describe` shows any error",
+                    topic.name
+                )));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn cause(mirrored: &MirrorTopic) -> Option<Cause> {

@@ -289,6 +289,28 @@ fn a_diverged_topic_waits_for_rewind_and_then_continues() {
 }
 
 #[test]
+fn a_rewind_awaits_every_comparison_and_its_truncations_outlast_the_mirror() {
+    use crate::metadata::rewinds::truncated_since_epoch;
+
+    let mut site = Site::mirroring(&[source("t", &[0, 0])]);
+    site.report(0, diverged(80));
+    site.report(0, diverged(70));
+    assert!(!site.mirrored().partition(1).is_done);
+    site.report(1, Event::Rewound);
+    assert_eq!(check_compared(site.image(), "m", &[]), Ok(()));
+    assert!(site.report(0, diverged(60)).commands.is_empty(), "the announced offset stays");
+
+    site.rewind(&[]);
+    let rewinding = site.epochs()[0];
+    site.report(0, Event::Rewound);
+    site.report(1, Event::Rewound);
+    site.stop();
+    site.run(|catalog, _| delete(catalog, "m").unwrap());
+    let truncated = |index, epoch| truncated_since_epoch(site.image(), site.id(), index, epoch);
+    assert_eq!([truncated(0, rewinding), truncated(0, rewinding + 1), truncated(1, 0)], [Some(70), None, None]);
+}
+
+#[test]
 fn repeated_reports_of_progress_change_nothing() {
     let mut site = Site::mirroring(&[source("t", &[0, 0])]);
     for event in [Event::Lost(5), Event::CaughtUp(1000)] {

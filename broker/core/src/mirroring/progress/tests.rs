@@ -42,9 +42,9 @@ fn tombstones_may_be_missing_after_a_lag_of_delete_retention_ms() {
 }
 
 #[test]
-fn a_first_copy_may_take_a_day() {
+fn a_first_copy_may_take_delete_retention_ms() {
     let mut tracker = Tracker::default();
     tracker.record(&Copied { is_first: true, ..copied(10, 80) }, 10_000, None);
-    assert!(!tracker.may_miss_tombstones(Some(1_000), 100, 10_000 + FIRST_COPY_MS));
-    assert!(tracker.may_miss_tombstones(Some(1_000), 100, 10_001 + FIRST_COPY_MS));
+    assert!(!tracker.may_miss_tombstones(Some(1_000), 100, 10_100));
+    assert!(tracker.may_miss_tombstones(Some(1_000), 100, 10_101));
 }

@@ -1,0 +1,136 @@
+//! A mirror notices a stale source leader, a log that it cannot compare, and a first copy that compaction has overtaken.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use jackdaw_protocol::messages::{FetchRequest, MetadataRequest};
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::{Broker, DATA_LOSS, requests};
+
+use super::proxy::Proxy;
+use super::records::mirror_of;
+use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, stored, ten};
+use super::support::{Destination, create_request, options, request};
+
+fn produce_ten(broker: &Broker, partition: i32, value: &str) {
+    requests::produce(&mut broker.client(), TOPIC, partition, &Batch::of([value; 10]));
+}
+
+/// A primary and its standby that share offsets 0 to 9 of each partition. The primary ends at 20, and the standby at 31.
+fn after_failover(partitions: i32) -> (Broker, Broker) {
+    let (primary, standby) = (options().start(), options().start());
+    requests::create_topic(&mut primary.client(), TOPIC, partitions);
+    standby.create_mirror(primary.address(), TOPIC);
+    for index in 0..partitions {
+        produce_ten(&primary, index, "shared");
+        standby.wait_end(TOPIC, index, 10);
+    }
+    standby.alter(&request("failover"));
+    standby.wait_state(TOPIC, "stopped");
+    for index in 0..partitions {
+        produce_ten(&primary, index, "only copy");
+        produce_ten(&standby, index, "new");
+        produce_ten(&standby, index, "newer");
+    }
+    (primary, standby)
+}
+
+/// The `diverged_at` of each partition after a dry run of `rewind`.
+fn announced(mirror: &Broker) -> Vec<i64> {
+    mirror.alter(&request("rewind").with_validate_only(true));
+    mirror.mirror_topic(TOPIC).unwrap().partitions.iter().map(|partition| partition.diverged_at).collect()
+}
+
+#[test]
+fn a_source_leader_that_was_replaced_is_left_although_it_returns_no_error() {
+    let source = Scripted::with(&[ten(0, 0)]);
+    let mirror = mirror_of(&source, 10);
+    let successor = source.another_broker(&[ten(0, 0), ten(10, 1)]);
+    let port = successor.address().port();
+    source.proxy.edit::<MetadataRequest>(move |_, response| {
+        response.brokers[0].port = port.into();
+        response.topics.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|it| it.leader_epoch = 1);
+    });
+    mirror.wait_end(TOPIC, 0, 20);
+}
+
+#[test]
+fn a_first_copy_that_outlasts_the_tombstones_fails_also_after_a_restart() {
+    for restarts in [false, true] {
+        let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
+        let log = SourceLog { batches: vec![record("deleted", 0)], high_watermark: Some(3), ..SourceLog::default() };
+        let source = Scripted::start(log, &[("cleanup.policy", "compact"), ("delete.retention.ms", "1")]);
+        let mut mirror = mirror_of(&source, 1);
+        if restarts {
+            mirror.kill();
+            mirror.start_again();
+        }
+        source.change(|log| log.batches = vec![record("kept", 2)]);
+        assert_eq!(mirror.wait_state(TOPIC, "failed").cause.as_deref(), Some("tombstones_expired"));
+        let resume = request("resume").with_topics(vec![requests::topic(TOPIC)]);
+        assert!(mirror.try_alter(&resume).error_message.unwrap().contains("use `rewind`"));
+    }
+}
+
+#[test]
+fn a_failback_keeps_records_below_the_log_start_of_the_standby_until_the_rewind() {
+    for standby_start in [15, 20, 25] {
+        let (primary, standby) = after_failover(1);
+        let before = batches_from(&mut primary.client(), 0);
+        requests::delete_records(&mut standby.client(), TOPIC, 0, standby_start);
+        primary.alter(&create_request(standby.address(), TOPIC).with_failback(true));
+        assert_eq!(announced(&primary), [0], "the standby starts at {standby_start}");
+        assert_eq!(batches_from(&mut primary.client(), 0), before, "{DATA_LOSS}");
+
+        primary.alter(&request("rewind"));
+        primary.wait_end(TOPIC, 0, 31);
+        let [ours, theirs] = [&primary, &standby].map(|broker| batches_from(&mut broker.client(), standby_start));
+        assert_eq!(ours, theirs, "{DATA_LOSS}");
+    }
+}
+
+#[test]
+fn a_failback_into_an_emptied_log_copies_all_records_of_the_standby() {
+    let (mut primary, standby) = after_failover(1);
+    requests::delete_records(&mut primary.client(), TOPIC, 0, 20);
+    primary.kill();
+    primary.start_again();
+    primary.alter(&create_request(standby.address(), TOPIC).with_failback(true));
+    primary.alter(&request("rewind"));
+    primary.wait_end(TOPIC, 0, 31);
+    assert_eq!(batches_from(&mut primary.client(), 0), batches_from(&mut standby.client(), 0), "{DATA_LOSS}");
+}
+
+#[test]
+fn a_partition_that_is_compared_after_its_topic_has_failed_reports_its_divergence() {
+    let (primary, standby) = after_failover(2);
+    let (proxy, is_withheld) = (Proxy::to(standby.address()), Arc::new(AtomicBool::new(true)));
+    let withholds = is_withheld.clone();
+    proxy.edit::<FetchRequest>(move |_, response| {
+        for topic in &mut response.responses {
+            topic.partitions.retain(|it| it.partition_index == 0 || !withholds.load(Ordering::SeqCst));
+        }
+    });
+    primary.alter(&create_request(proxy.address(), TOPIC).with_failback(true));
+    primary.wait_state(TOPIC, "failed");
+    is_withheld.store(false, Ordering::SeqCst);
+    assert_eq!(announced(&primary), [10, 10]);
+}
+
+#[test]
+fn a_rewind_deletes_only_the_offsets_that_it_has_announced() {
+    let source = Scripted::with(&[ten(0, 1), ten(10, 1), ten(20, 1), ten(30, 3)]);
+    let (mirror, before) = (mirror_of(&source, 40), source.batches());
+    // The first response shows only that leader epoch 3 has diverged.
+    source.change(|log| (log.leader_epoch, log.batches) = (4, [&before[..2], &[ten(20, 2), ten(30, 4)]].concat()));
+    mirror.wait_state(TOPIC, "failed");
+    assert_eq!(announced(&mirror), [20]);
+
+    source.change(|log| (log.leader_epoch, log.batches) = (5, vec![before[0].clone(), ten(10, 5)]));
+    mirror.alter(&request("rewind"));
+    mirror.wait_state(TOPIC, "failed");
+    assert_eq!(announced(&mirror), [10]);
+    assert_eq!(batches_from(&mut mirror.client(), 0), before, "{DATA_LOSS}");
+    mirror.alter(&request("rewind"));
+    mirror.until("the source's records", || (batches_from(&mut mirror.client(), 0) == source.batches()).then_some(()));
+}
