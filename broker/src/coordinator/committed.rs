@@ -63,6 +63,19 @@ impl Groups {
         self.step(group, |shard, step| shard.copy_offsets(group, offsets, history, step))
     }
 
+    /// The `Shard::unused_copies` of all loaded groups that have any.
+    pub(crate) fn unused_copies(
+        &self,
+        since_ms: &dyn Fn(&str) -> Option<i64>,
+    ) -> HashMap<GroupId, Vec<(Arc<str>, i32)>> {
+        let mut found = HashMap::new();
+        self.shards.each_available(|shard| {
+            let copies = shard.offsets().map(|(group, ..)| (group.clone(), shard.unused_copies(group, since_ms)));
+            found.extend(copies.filter(|(_, copies)| !copies.is_empty()));
+        });
+        found
+    }
+
     /// The committed offsets in one partition of `__consumer_offsets`, as records. `name` gets the leader epoch and the log
     /// end offset that they are current for, and returns `None` if they are not needed. Also `None` unless the partition is
     /// led here and loaded.

@@ -18,6 +18,7 @@ use jackdaw_broker_core::group::effects::JobKind;
 use jackdaw_broker_core::group::shard::{Commit, CommitApi, DescribedGroup, ListedGroup, Shard, Successors};
 use jackdaw_broker_core::group::{Answer, GroupError, GroupId, GroupType, JoinRefused, Joined, Step, Synced, Token};
 use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::rewinds;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use uuid::Uuid;
@@ -209,11 +210,16 @@ impl Groups {
         }
         let gone: Vec<_> = registry.image.topics_removed_since(&before).map(|topic| topic.name.clone()).collect();
         let (resized, list_changed) = registry.image.topics_resized_since(&before);
+        let is_rewound = !rewinds::all(&registry.image).eq(rewinds::all(&before));
+        let rewinding = is_rewound.then(|| before.mirrors.clone());
         *before = registry.image.clone();
         self.shards.outside.image.store(registry.image.clone());
         self.shards.outside.full.budget.set_limit(self.shards.with_config(|config| config.memory.group_bytes));
         self.shards.follow(registry, node);
         drop(before);
+        if let Some(before) = rewinding {
+            self.shards.housekeep_all(move |_, shard, step| shard.lower_rewound_offsets(Some(&before), step));
+        }
         if !resized.is_empty() {
             let list_version = list_changed.then_some(registry.image.version);
             self.shards.housekeep_all(move |_, shard, _| shard.topics_changed(&resized, list_version));

@@ -61,6 +61,7 @@ pub(crate) trait Machine: Default + Send + 'static {
     fn has_records(effects: &Self::Effects) -> bool;
     /// The records of a step, as batches.
     fn batches(
+        &self,
         effects: &Self::Effects,
         now_ms: i64,
         codec: Codec,

@@ -316,7 +316,7 @@ impl<M: Machine> Shards<M> {
     fn write(&self, cell: &Cell<M>, inner: &mut Inner<M>, effects: &M::Effects) -> Result<(), Unserved> {
         let now_ms = self.clock.now_ms();
         let max_bytes = batches::max_bytes(&cell.partition);
-        let batches = match M::batches(effects, now_ms, M::codec(&self.config.load()), max_bytes) {
+        let batches = match inner.machine.batches(effects, now_ms, M::codec(&self.config.load()), max_bytes) {
             Ok(batches) => batches,
             Err(error) => return Err(cell.fail(inner, &error)),
         };

@@ -23,8 +23,12 @@ struct Committed {
     value: OffsetValue,
     /// Position among all records applied to the shard. A transaction's offset takes effect when the transaction ends,
     /// and must not replace one that was committed after it was written.
+    /// The highest bit is [`COPY`].
     sequence: u64,
 }
+
+/// Marks an offset that a mirror has copied. A field of its own would add 8 bytes to every offset.
+const COPY: u64 = 1 << 63;
 
 impl Offsets {
     /// There are none.
@@ -39,7 +43,7 @@ impl Offsets {
             self.bytes += topic_bytes;
             BTreeMap::new()
         });
-        if partitions.get(&partition).is_none_or(|present| present.sequence < sequence) {
+        if partitions.get(&partition).is_none_or(|present| (present.sequence & !COPY) < sequence) {
             self.bytes += footprint::offset(&value.metadata);
             match partitions.insert(partition, Committed { value, sequence }) {
                 Some(old) => self.bytes -= footprint::offset(&old.value.metadata),
@@ -67,6 +71,19 @@ impl Offsets {
     /// The growth for a topic in which the group has no offset yet.
     pub(super) fn first_of_topic(group: &str, topic: &str, value: &OffsetValue) -> usize {
         footprint::topic(topic) + footprint::offset(&value.metadata) + group.len()
+    }
+
+    /// Marks an offset as a mirror's copy, until it is replaced.
+    pub(super) fn mark_as_copy(&mut self, topic: &str, partition: i32) {
+        if let Some(committed) = self.topics.get_mut(topic).and_then(|partitions| partitions.get_mut(&partition)) {
+            committed.sequence |= COPY;
+        }
+    }
+
+    /// Whether a mirror has copied this offset from its source.
+    pub(super) fn is_copy(&self, topic: &str, partition: i32) -> bool {
+        let committed = self.topics.get(topic).and_then(|partitions| partitions.get(&partition));
+        committed.is_some_and(|committed| committed.sequence & COPY != 0)
     }
 
     /// Forgets an offset.

@@ -36,6 +36,8 @@ const GROUP_VALUE_VERSION: i16 = 3;
 /// From this version on, values use compact lengths and tagged fields.
 const FIRST_FLEXIBLE_VALUE_VERSION: i16 = 4;
 const TOPIC_ID_TAG: u32 = 0;
+/// An empty field on an offset that a mirror has copied. Kafka and earlier releases skip it.
+const COPY_TAG: u32 = 0x4a44;
 
 /// One change of a group's persistent state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -321,6 +323,10 @@ impl MemberValue {
 
 impl OffsetValue {
     fn encode(&self) -> Vec<u8> {
+        self.encode_marked(false)
+    }
+
+    pub(super) fn encode_marked(&self, is_copy: bool) -> Vec<u8> {
         if let Some(expires) = self.expire_timestamp_ms {
             let mut out = Writer::new(false);
             out.i16(OFFSET_VALUE_VERSION_WITH_EXPIRY);
@@ -336,14 +342,22 @@ impl OffsetValue {
         out.i32(self.leader_epoch);
         out.string(&self.metadata);
         out.i64(self.commit_timestamp_ms);
-        match self.topic_id.is_nil() {
-            true => out.tags(&[]),
-            false => out.tags(&[(TOPIC_ID_TAG, self.topic_id.as_bytes())]),
-        }
+        let tags: [(u32, &[u8]); 2] = [(TOPIC_ID_TAG, self.topic_id.as_bytes()), (COPY_TAG, &[])];
+        out.tags(&tags[usize::from(self.topic_id.is_nil())..1 + usize::from(is_copy)]);
         out.finish()
     }
 
     fn decode(value: &[u8]) -> Result<OffsetValue, RecordError> {
+        OffsetValue::decode_marked(value).map(|(value, _)| value)
+    }
+
+    /// Whether a stored value is marked as a mirror's copy.
+    pub(super) fn is_marked(value: &[u8]) -> bool {
+        // The mark is the last field and has length 0, so most values need no decoding.
+        value.ends_with(&[0]) && OffsetValue::decode_marked(value).is_ok_and(|(_, is_copy)| is_copy)
+    }
+
+    fn decode_marked(value: &[u8]) -> Result<(OffsetValue, bool), RecordError> {
         let mut input = Reader::new(value);
         let version = input.i16("offset value version")?;
         if !(0..=4).contains(&version) {
@@ -355,14 +369,18 @@ impl OffsetValue {
         let metadata = input.string("metadata")?;
         let commit_timestamp_ms = input.i64("commit timestamp")?;
         let expires = if version == 1 { input.i64("expire timestamp")? } else { -1 };
-        let mut topic_id = Uuid::nil();
+        let (mut topic_id, mut is_copy) = (Uuid::nil(), false);
         input.tags(|tag, bytes| {
+            is_copy |= tag == COPY_TAG;
             if let (TOPIC_ID_TAG, Ok(id)) = (tag, Uuid::from_slice(bytes)) {
                 topic_id = id;
             }
         })?;
         let expire_timestamp_ms = (expires >= 0).then_some(expires);
-        Ok(OffsetValue { offset, leader_epoch, metadata, commit_timestamp_ms, expire_timestamp_ms, topic_id })
+        Ok((
+            OffsetValue { offset, leader_epoch, metadata, commit_timestamp_ms, expire_timestamp_ms, topic_id },
+            is_copy,
+        ))
     }
 }
 

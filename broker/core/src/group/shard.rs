@@ -54,6 +54,8 @@ pub struct Shard {
     topic_list_version: u64,
     /// During a load: the keys in the log that belong to no group's current kind.
     superseded: BTreeSet<(GroupId, GroupType, Part)>,
+    /// Whether any offset was marked as a mirror's copy since the load began.
+    has_copies: bool,
 }
 
 #[derive(Debug)]
@@ -457,14 +459,21 @@ impl Shard {
         groups.map(|(id, group)| (id, group.membership.group_type(), group.membership.member_count(), &group.offsets))
     }
 
-    /// ListGroups.
+    /// ListGroups. As in Kafka, it includes a group whose first offsets are in an open transaction.
     pub fn list(&self) -> impl Iterator<Item = ListedGroup> {
-        self.groups.iter().map(|(id, group)| ListedGroup {
+        let pending = self.transactions.groups().filter(|id| !self.groups.contains_key(*id)).map(|id| ListedGroup {
+            group: id.clone(),
+            protocol_type: Arc::default(),
+            state: StateName::Empty,
+            group_type: GroupType::Classic,
+        });
+        let present = self.groups.iter().map(|(id, group)| ListedGroup {
             group: id.clone(),
             protocol_type: group.membership.protocol_type(),
             state: group.membership.state(),
             group_type: group.membership.group_type(),
-        })
+        });
+        present.chain(pending)
     }
 
     /// DescribeGroups; `None` for a group that is missing or not classic.
@@ -582,6 +591,7 @@ impl Shard {
             group.charge(id, &mut self.account);
         }
         self.resume_modern(step);
+        self.lower_rewound_offsets(None, step);
     }
 
     /// The last step has stored the group, by a record that ends at this offset.

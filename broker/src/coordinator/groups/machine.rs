@@ -114,7 +114,7 @@ impl Machine for Shard {
                 Ok(Some(known)) if is_transactional => self.apply_transactional(producer_id, known),
                 Ok(Some(known)) => {
                     let group = known.group().clone();
-                    if let Err(error) = self.replay(known) {
+                    if let Err(error) = self.replay_stored(known, record.value) {
                         tracing::warn!(offset, %error, "skipping an unreadable record in __consumer_offsets");
                     }
                     self.was_read(&group, offset + 1);
@@ -177,8 +177,14 @@ impl Machine for Shard {
         !effects.records.is_empty()
     }
 
-    fn batches(effects: &Effects, now_ms: i64, codec: Codec, max_bytes: usize) -> Result<Vec<Batch>, BatchError> {
-        let records = effects.records.iter().map(|record| (record.key(), record.value()));
+    fn batches(
+        &self,
+        effects: &Effects,
+        now_ms: i64,
+        codec: Codec,
+        max_bytes: usize,
+    ) -> Result<Vec<Batch>, BatchError> {
+        let records = effects.records.iter().map(|record| (record.key(), self.stored_value(record)));
         batches::pack(records, now_ms, &BatchBuilder::new(codec), max_bytes)
     }
 

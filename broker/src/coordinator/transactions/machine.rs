@@ -118,7 +118,13 @@ impl Machine for Shard {
         !effects.records.is_empty()
     }
 
-    fn batches(effects: &Effects, now_ms: i64, codec: Codec, max_bytes: usize) -> Result<Vec<Batch>, BatchError> {
+    fn batches(
+        &self,
+        effects: &Effects,
+        now_ms: i64,
+        codec: Codec,
+        max_bytes: usize,
+    ) -> Result<Vec<Batch>, BatchError> {
         let records = effects.records.iter().map(|record| (record.key(), record.value()));
         batches::pack(records, now_ms, &BatchBuilder::new(codec), max_bytes)
     }

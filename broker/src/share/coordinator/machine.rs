@@ -108,7 +108,13 @@ impl Machine for Shard {
         !records.is_empty()
     }
 
-    fn batches(records: &Vec<Record>, now_ms: i64, codec: Codec, max_bytes: usize) -> Result<Vec<Batch>, BatchError> {
+    fn batches(
+        &self,
+        records: &Vec<Record>,
+        now_ms: i64,
+        codec: Codec,
+        max_bytes: usize,
+    ) -> Result<Vec<Batch>, BatchError> {
         batches::pack(records.iter().map(Record::encode), now_ms, &BatchBuilder::new(codec), max_bytes)
     }
 

@@ -1,8 +1,8 @@
 //! Copies the offsets that a group has committed at the source of a mirror.
 //!
 //! A copy follows the source in both directions, so a reset there arrives here too. An offset that a client committed here
-//! is replaced only when the source's offset changes and passes it. Which offsets are copies is known only in memory: a new
-//! coordinator takes an offset for a copy once it equals the source's.
+//! is replaced only when the source's offset changes and passes it. A copy is marked in its record. A new
+//! coordinator does not know the source's previous offset, so it keeps a local commit until it sees a change itself.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,8 +12,10 @@ use uuid::Uuid;
 use super::Shard;
 use crate::group::classic::Committer;
 use crate::group::commit::{Commit, CommitOffset, offset_records};
-use crate::group::records::OffsetValue;
+use crate::group::records::{OffsetValue, Record, RecordError};
 use crate::group::{GroupError, GroupId, Step};
+use crate::metadata::mirrors::{MirrorState, Mirrors};
+use crate::metadata::rewinds;
 
 /// An offset of the source, for a partition of a mirror topic.
 #[derive(Clone, Debug)]
@@ -22,7 +24,7 @@ pub struct MirroredOffset {
     pub commit: CommitOffset,
     /// The high watermark of the local partition. The copy is not above it.
     pub high_watermark: i64,
-    /// When the topic became a mirror topic or was last rewound. Earlier local commits may refer to truncated records.
+    /// The source's offset replaces a local commit from before this time, as a failback needs.
     pub since_ms: i64,
 }
 
@@ -32,9 +34,8 @@ pub struct CopyHistory(HashMap<(Uuid, i32), Seen>);
 
 #[derive(Clone, Copy, Debug)]
 struct Seen {
-    /// The source's offset, limited to the high watermark.
-    target: i64,
-    /// The offset and commit time of the local value, if that was a copy.
+    at_source: i64,
+    /// The offset and commit time of the local value, if it equalled the source's. Earlier releases marked no copies.
     copy: Option<(i64, i64)>,
 }
 
@@ -89,13 +90,14 @@ impl Shard {
             let (key, target) = ((commit.topic_id, commit.partition), commit.offset);
             let seen = history.0.get(&key).copied();
             if present.is_some_and(|it| !it.membership.is_empty() && it.membership.is_subscribed_to(&commit.topic)) {
-                history.0.entry(key).or_insert(Seen { target, copy: None });
+                history.0.entry(key).or_insert(Seen { at_source, copy: None });
                 not_copied.get_or_insert(NotCopied::HasMembers { topic: commit.topic });
                 continue;
             }
             let local = present.and_then(|present| present.offsets.get(&commit.topic, commit.partition));
+            let is_copy = present.is_some_and(|present| present.offsets.is_copy(&commit.topic, commit.partition));
             let copy = match local.filter(|local| !local.is_of_another(Some(commit.topic_id))) {
-                Some(local) if !may_replace(local, target, seen, since_ms) => {
+                Some(local) if !is_copy && !may_replace(local, at_source, target, seen, since_ms) => {
                     if local.offset != at_source {
                         let (topic, partition, local) = (commit.topic, commit.partition, local.offset);
                         not_copied.get_or_insert(NotCopied::CommittedHere { topic, partition, local, at_source });
@@ -108,23 +110,112 @@ impl Shard {
                     Some((target, step.now_ms))
                 }
             };
-            history.0.insert(key, Seen { target, copy });
+            history.0.insert(key, Seen { at_source, copy });
         }
         let commit = Commit { group: group.clone(), committer: Committer::default(), retention_ms: None, offsets: due };
         let mut failure = None;
         for record in offset_records(commit, step) {
             match record.and_then(|record| self.check_offset_budget(&record).map(|()| record)) {
-                Ok(record) => self.write(record, step),
+                Ok(record) => self.write_marked(record, true, step),
                 Err(error) => failure = Some(error),
             }
         }
         failure.map_or(Ok(not_copied), Err)
     }
+
+    /// The copies that go when the source no longer has them. `since_ms` returns [`MirroredOffset::since_ms`] for the topics
+    /// of one mirror. A group with members or local commits has moved here, and keeps its offsets.
+    #[doc(hidden)]
+    pub fn unused_copies(&self, group: &str, since_ms: &dyn Fn(&str) -> Option<i64>) -> Vec<(Arc<str>, i32)> {
+        let is_idle = self.has_copies && !self.transactions.hold_any(group);
+        let Some(present) = self.groups.get(group).filter(|it| is_idle && it.membership.is_empty()) else {
+            return Vec::new();
+        };
+        let mut copies = Vec::new();
+        for (topic, partition, value) in present.offsets.iter() {
+            if !present.offsets.is_copy(topic, partition) {
+                return Vec::new();
+            }
+            if since_ms(topic).is_some_and(|since_ms| value.commit_timestamp_ms >= since_ms) {
+                copies.push((topic.clone(), partition));
+            }
+        }
+        copies
+    }
+
+    /// Lowers the offsets that predate a rewind to where it truncated. They keep their commit time, so this can be repeated,
+    /// and the source's offsets still replace them in a failback.
+    ///
+    /// A rewind that was running in `before`, the previous metadata, has only just ended, so every offset predates it.
+    #[doc(hidden)]
+    pub fn lower_rewound_offsets(&mut self, before: Option<&Mirrors>, step: &mut Step) {
+        let image = step.config.environment.image.clone();
+        if rewinds::all(&image).next().is_none() {
+            return;
+        }
+        let mut lowered = Vec::new();
+        for (group, present) in &self.groups {
+            for (topic, partition, value) in present.offsets.iter() {
+                let Some(id) = image.topic(topic).map(|topic| topic.id) else { continue };
+                let running = before.and_then(|it| it.topic(id)).filter(|it| it.state == MirrorState::Rewinding);
+                let committed_ms = value.commit_timestamp_ms.min(running.map_or(i64::MAX, |it| it.since_ms));
+                let later = rewinds::of(&image, id, partition).iter().filter(|it| it.at_ms >= committed_ms);
+                if let Some(offset) = later.map(|rewind| rewind.offset).min().filter(|offset| *offset < value.offset) {
+                    let value = Some(OffsetValue { offset, leader_epoch: -1, ..value.clone() });
+                    let record = Record::Offset { group: group.clone(), topic: topic.clone(), partition, value };
+                    lowered.push((record, present.offsets.is_copy(topic, partition)));
+                }
+            }
+        }
+        for (record, is_copy) in lowered {
+            self.write_marked(record, is_copy, step);
+        }
+    }
+
+    /// [`Record::value`] for a record of the latest step, with the mark of a copy.
+    #[doc(hidden)]
+    pub fn stored_value(&self, record: &Record) -> Option<Vec<u8>> {
+        match record {
+            Record::Offset { group, topic, partition, value: Some(value) } if self.has_copies => Some(
+                value.encode_marked(self.groups.get(group).is_some_and(|it| it.offsets.is_copy(topic, *partition))),
+            ),
+            _ => record.value(),
+        }
+    }
+
+    /// [`Shard::replay`] for a record that was decoded from `stored`, which may have the mark of a copy.
+    #[doc(hidden)]
+    pub fn replay_stored(&mut self, record: Record, stored: Option<&[u8]>) -> Result<(), RecordError> {
+        if !matches!(record, Record::Offset { .. }) || !stored.is_some_and(OffsetValue::is_marked) {
+            return self.replay(record);
+        }
+        self.replay(record.clone())?;
+        self.mark_as_copy(&record);
+        Ok(())
+    }
+
+    fn write_marked(&mut self, record: Record, is_copy: bool, step: &mut Step) {
+        self.write(record.clone(), step);
+        if is_copy {
+            self.mark_as_copy(&record);
+        }
+    }
+
+    fn mark_as_copy(&mut self, record: &Record) {
+        if let Record::Offset { group, topic, partition, .. } = record
+            && let Some(present) = self.groups.get_mut(group)
+        {
+            present.offsets.mark_as_copy(topic, *partition);
+            self.has_copies = true;
+        }
+    }
 }
 
-fn may_replace(local: &OffsetValue, target: i64, seen: Option<Seen>, since_ms: i64) -> bool {
+/// Whether `target`, the source's offset limited to the high watermark, replaces an offset that is not marked as a copy.
+fn may_replace(local: &OffsetValue, at_source: i64, target: i64, seen: Option<Seen>, since_ms: i64) -> bool {
     local.commit_timestamp_ms < since_ms
-        || seen.is_none_or(|seen| seen.target != target) && target >= local.offset
+        || local.offset == at_source && target == at_source
+        || seen.is_some_and(|seen| seen.at_source != at_source) && target >= local.offset
         || seen.is_some_and(|seen| seen.copy == Some((local.offset, local.commit_timestamp_ms)))
 }
 

@@ -69,13 +69,25 @@ fn a_local_commit_stays_until_the_source_changes_and_passes_it() {
 }
 
 #[test]
-fn a_new_coordinator_copies_only_forward_until_the_offsets_are_equal() {
+fn a_new_coordinator_replaces_a_copy_and_keeps_a_local_commit_until_the_offsets_are_equal() {
     let mut copier = Copier::new();
     copier.copy(80);
     copier.history = CopyHistory::default();
-    assert_eq!(copier.copy(50), Some(80));
-    assert_eq!((copier.copy(80), copier.records), (Some(80), 0));
     assert_eq!(copier.copy(50), Some(50));
+    copier.world.commit("g", "t", 0, 20);
+    copier.history = CopyHistory::default();
+    assert_eq!(copier.copy(50), Some(20));
+    assert_eq!((copier.copy(20), copier.records), (Some(20), 0));
+    assert_eq!(copier.copy(10), Some(10));
+}
+
+#[test]
+fn a_rising_high_watermark_does_not_replace_a_local_commit() {
+    let mut copier = Copier { high_watermark: 30, ..Copier::new() };
+    copier.copy(80);
+    copier.world.commit("g", "t", 0, 20);
+    copier.high_watermark = 80;
+    assert_eq!(copier.copy(80), Some(20));
 }
 
 #[test]
