@@ -6,6 +6,7 @@
 mod change;
 mod promote;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use super::shared::group::wire;
 use super::shared::response_budget::Room;
 use super::{ConnectionInfo, Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
-use crate::mirror::discovery::{Found, NO_SETTINGS, inspect};
+use crate::mirror::discovery::{Found, NO_SETTINGS, effective_settings, inspect, min_isr_warning};
 use crate::mirror::source::SourceError;
 use crate::peer::PeerError;
 use crate::topics::Caller;
@@ -109,16 +110,22 @@ async fn apply(
     }
     let mut response = response(&change, &plan).with_source_cluster_id(wire(cluster_id));
     if let Some(found) = found.as_ref().filter(|_| change.skips_topics()) {
-        add_findings(&mut response, found);
+        add_findings(broker, &mut response, found);
     }
     Ok(response)
 }
 
-/// Adds the topics that the source does not let the mirror read, and a warning for those without settings.
-fn add_findings(response: &mut AlterMirrorResponse, found: &Found) {
+/// Adds the topics that the source does not let the mirror read, and the warnings about settings.
+fn add_findings(broker: &Broker, response: &mut AlterMirrorResponse, found: &Found) {
+    let image = broker.topics.image();
+    let at_source: HashMap<_, _> =
+        found.topics.iter().filter_map(|it| Some((it.name.as_str(), it.configs.as_ref()?))).collect();
     for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
         if found.without_settings.contains(topic.name.as_str()) {
             topic.error_message = Some(StrBytes::from_static_str(NO_SETTINGS));
+        } else if let Some(source) = at_source.get(topic.name.as_str()) {
+            let overrides = image.topic(&topic.name).map(|local| local.configs.clone()).unwrap_or_default();
+            topic.error_message = min_isr_warning(&effective_settings(broker, &overrides), source).as_deref().map(wire);
         }
     }
     for (name, reason) in &found.skipped {

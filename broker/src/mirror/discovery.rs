@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use jackdaw_broker_core::config::describe;
 use jackdaw_broker_core::controller::mirrors::SourceTopic;
 use jackdaw_broker_core::metadata::image::{Configs, Image};
@@ -22,6 +23,18 @@ const SETTINGS_INTERVAL: Duration = Duration::from_secs(2);
 /// The topics of one DescribeConfigs request, and the most whose settings one poll reads again.
 const BATCH: usize = 200;
 const TOPIC_RESOURCE: i8 = 2;
+/// The settings that decide which records are deleted. They are stored with each topic, because the defaults here may differ
+/// between the nodes, or change.
+pub(super) const DELETION_SETTINGS: [&str; 6] = [
+    "cleanup.policy",
+    "delete.retention.ms",
+    "max.compaction.lag.ms",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+];
+/// A local setting, which is read only for a warning.
+const MIN_ISR: &str = "min.insync.replicas";
 const NO_READ: &str = "the principal lacks the Read permission on this topic at the source";
 /// The warning for a topic of [`Found::without_settings`].
 pub(crate) const NO_SETTINGS: &str = "its settings are not copied, and it is created with unlimited retention: the \
@@ -48,7 +61,7 @@ struct Described {
 }
 
 enum Settings {
-    /// The topic's own settings, and the source's defaults where they differ from this cluster's.
+    /// The topic's own settings, [`DELETION_SETTINGS`], and the source's defaults where they differ from this cluster's.
     Known(Configs),
     /// The principal may consume the topic, but lacks DescribeConfigs.
     Hidden,
@@ -66,6 +79,41 @@ pub(super) struct Discovery {
 pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Result<Found, SourceError> {
     let source = Source::of(name, mirror)?;
     Discovery::default().read(broker, &source, name, mirror).await
+}
+
+/// The current settings of those of `topics` whose settings the principal may read.
+pub(super) async fn read_settings(
+    broker: &Broker,
+    source: &Source,
+    topics: &[Arc<str>],
+) -> Result<HashMap<Arc<str>, Configs>, SourceError> {
+    let (discovery, mut calls, mut known) = (Discovery::default(), Vec::new(), HashMap::new());
+    for topics in topics.chunks(BATCH) {
+        calls.push(discovery.describe(broker, source, topics));
+    }
+    for (topic, settings) in try_join_all(calls).await?.into_iter().flatten() {
+        match settings {
+            Settings::Known(configs) => _ = known.insert(topic, configs),
+            Settings::Hidden => {}
+            Settings::Unavailable(reason) => return Err(SourceError::Unavailable(format!("topic {topic}: {reason}"))),
+        }
+    }
+    Ok(known)
+}
+
+/// All settings of a topic with these overrides, on this node.
+pub(crate) fn effective_settings(broker: &Broker, overrides: &Configs) -> Configs {
+    let entries = describe::topic(overrides, &broker.config());
+    entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect()
+}
+
+/// The warning for a topic whose writes need fewer replicas here than at the source.
+pub(crate) fn min_isr_warning(local: &Configs, source: &Configs) -> Option<String> {
+    let value = |configs: &Configs| configs.get(MIN_ISR)?.parse::<i32>().ok();
+    let (local, source) = (value(local)?, value(source)?);
+    (local < source).then(|| {
+        format!("{MIN_ISR} is {source} at the source and {local} here, and is not copied: raise it with `jackdaw config set`")
+    })
 }
 
 impl Discovery {
@@ -171,8 +219,7 @@ impl Discovery {
             request.resources.push(resource.with_resource_name(topic_name(topic).0).with_configuration_keys(None));
         }
         let response = source.call_any(&request).await?;
-        let defaults = describe::topic(&Configs::new(), &broker.config());
-        let defaults: Configs = defaults.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect();
+        let defaults = effective_settings(broker, &Configs::new());
         results.extend(response.results.iter().map(|it| (it.resource_name.as_str().into(), settings(it, &defaults))));
         Ok(results)
     }
@@ -199,13 +246,15 @@ fn settings(result: &DescribeConfigsResult, local_defaults: &Configs) -> Setting
         let (name, value) = (config.name.as_str(), config.value.as_deref()?);
         let is_override = config.config_source == describe::Source::Topic as i8;
         let differs = local_defaults.get(name).is_some_and(|default| default != value);
-        (is_override || differs).then(|| (name.to_owned(), value.to_owned()))
+        (is_override || differs || DELETION_SETTINGS.contains(&name) || name == MIN_ISR)
+            .then(|| (name.to_owned(), value.to_owned()))
     });
     Settings::Known(copied.collect())
 }
 
 /// For a topic whose settings are unknown. It may be compacted, so this cluster's retention could delete current values
-/// after the promotion.
+/// after the promotion; or it may not be, so a default of `compact` here could delete records.
 fn unlimited_retention() -> Configs {
-    ["retention.ms", "retention.bytes"].into_iter().map(|name| (name.to_owned(), "-1".to_owned())).collect()
+    let settings = [("retention.ms", "-1"), ("retention.bytes", "-1"), ("cleanup.policy", "delete")];
+    settings.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }

@@ -3,6 +3,8 @@
 //! `Shard::copy_offsets` decides which offsets replace local ones. The copies of one mirror run one at a time, so an
 //! older reading never overwrites a newer one.
 
+mod deleted;
+
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +21,7 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 use uuid::Uuid;
 
-use super::source::{Source, SourceError, SourceGroup};
+use super::source::{Isolation, Source, SourceError, SourceGroup, SourceMetadata, Stability};
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::control_plane::auto_create;
@@ -33,6 +35,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A denied group that only a wildcard selects is read again after this time, because the source logs each denial.
 const DENIED_INTERVAL: Duration = Duration::from_secs(30);
+/// The time between two searches for offsets that the source has deleted, which visit all local groups.
+const PRUNE_INTERVAL: Duration = Duration::from_secs(5);
 const DENIED: &str = "the principal lacks the Describe permission on this group at the source";
 
 /// A mirror topic whose offsets are copied.
@@ -74,11 +78,23 @@ struct Copier<'a> {
     histories: HashMap<GroupId, (CopyHistory, Duration)>,
     /// When the source last denied each group that only a wildcard selects.
     denied: HashMap<GroupId, Duration>,
+    /// When the copies were last checked for deletions at the source.
+    pruned_at: Duration,
+    /// Whether the last copy was incomplete.
+    has_failed: bool,
 }
 
 /// Runs until it is dropped.
 pub(super) async fn run(broker: &Arc<Broker>, name: &str, source: &Source, mut requests: mpsc::Receiver<CopyRequest>) {
-    let mut copier = Copier { broker, name, source, histories: HashMap::new(), denied: HashMap::new() };
+    let mut copier = Copier {
+        broker,
+        name,
+        source,
+        histories: HashMap::new(),
+        denied: HashMap::new(),
+        pruned_at: Duration::ZERO,
+        has_failed: false,
+    };
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -134,7 +150,9 @@ impl Copier<'_> {
             targets.insert(topic.clone(), *target);
         }
         let mirror = image.mirrors.get(self.name).ok_or("the mirror does not exist")?;
-        self.copy(&image, mirror, &targets, true).await.error.map_or(Ok(()), Err)
+        let report = self.copy(&image, mirror, &targets, true).await;
+        self.broker.mirror_status.update(self.name, |status| status.skipped_groups.extend(report.skipped));
+        report.error.map_or(Ok(()), Err)
     }
 
     async fn copy(&mut self, image: &Image, mirror: &Mirror, targets: &Targets, is_exact: bool) -> Report {
@@ -144,12 +162,20 @@ impl Copier<'_> {
         }
         self.denied.keys().for_each(|group| report.skip(group, DENIED));
         let result = match self.read(image, mirror, targets, is_exact, &mut report).await {
-            Ok(groups) => self.store(groups, mirror, targets, &mut report).await,
+            Ok(groups) => {
+                let (now, mut missing) = (self.broker.clock.monotonic(), deleted::Copies::new());
+                if report.error.is_none() && (is_exact || self.pruned_at + PRUNE_INTERVAL <= now) {
+                    (self.pruned_at, missing) = (now, self.missing_copies(&groups, mirror, targets));
+                }
+                let stored = self.store(groups, mirror, targets, &mut report).await;
+                stored.and(self.delete_copies(missing, targets, &mut report).await)
+            }
             Err(error) => Err(error),
         };
         if let Err(error) = result {
             report.error = Some(error.to_string());
         }
+        self.has_failed = report.error.is_some();
         report
     }
 
@@ -164,8 +190,16 @@ impl Copier<'_> {
     ) -> Result<Vec<SourceGroup>, SourceError> {
         // No broker lists the groups of a partition without a leader. A principal that may not describe the topic cannot
         // detect that, and would fill the source's audit log by trying every second.
-        let checked: Vec<Arc<str>> = if is_exact { vec![CONSUMER_OFFSETS.into()] } else { Vec::new() };
-        let metadata = self.source.metadata(Some(&checked)).await?;
+        let (metadata, stability) = if is_exact {
+            let names: Vec<Arc<str>> = targets.keys().cloned().chain([CONSUMER_OFFSETS.into()]).collect();
+            let metadata = self.source.confirmed_metadata(Some(&names)).await?;
+            let stability = self.stability(metadata.clone(), targets).await;
+            (metadata, stability)
+        } else {
+            // The leader epochs reveal a broker whose list of brokers is stale.
+            let names: Vec<Arc<str>> = if self.has_failed { targets.keys().cloned().collect() } else { Vec::new() };
+            (self.source.metadata(Some(&names)).await?, Stability::Ignored)
+        };
         let partitions = metadata.topic(CONSUMER_OFFSETS).map_or(&[][..], |topic| &topic.partitions);
         if let Some(index) = partitions.iter().position(|partition| !metadata.brokers.contains_key(&partition.leader)) {
             return Err(SourceError::Unavailable(format!("{CONSUMER_OFFSETS}-{index} has no leader at the source")));
@@ -177,7 +211,7 @@ impl Copier<'_> {
         let connections: Vec<_> = metadata.brokers.keys().filter_map(|id| self.source.broker(*id)).collect();
         let mut calls = Vec::new();
         for connection in &connections {
-            calls.push(connection.groups(&is_wanted, targets, is_exact));
+            calls.push(connection.groups(&is_wanted, targets, &stability));
         }
         let mut groups = Vec::new();
         for result in join_all(calls).await {
@@ -186,9 +220,15 @@ impl Copier<'_> {
                 Err(error) => report.error = Some(error.to_string()),
             }
         }
-        // A group that moves to another coordinator may be listed twice.
+        // Of two brokers that list a group, one has stale offsets.
         groups.sort_by(|one, other| one.id.cmp(&other.id));
-        groups.dedup_by(|one, other| one.id == other.id);
+        groups.dedup_by(|duplicate, kept| {
+            let is_duplicate = duplicate.id == kept.id;
+            if is_duplicate {
+                kept.offsets = Err(ResponseError::NotCoordinator);
+            }
+            is_duplicate
+        });
         groups.retain(|group| is_wanted(&group.id));
         // A group that is not listed may exist, and be hidden from the principal.
         let is_listed = |name: &str| groups.binary_search_by(|group| (*group.id).cmp(name)).is_ok();
@@ -198,6 +238,19 @@ impl Copier<'_> {
             groups.extend(connection.denied_groups(unlisted).await?);
         }
         Ok(groups)
+    }
+
+    /// Naming every partition for every group is costly, and needless if the source shows that no transaction holds offsets.
+    async fn stability(&self, mut metadata: SourceMetadata, targets: &Targets) -> Stability {
+        let sizes =
+            targets.keys().filter_map(|name| Some((name.clone(), metadata.topic(name)?.partitions.len()))).collect();
+        metadata.topics.retain(|name, _| &**name == CONSUMER_OFFSETS);
+        let ends = self.source.ends(&metadata, Isolation::ReadUncommitted).await.unwrap_or_default();
+        let stable = self.source.ends(&metadata, Isolation::ReadCommitted).await.unwrap_or_default();
+        match ends.get(CONSUMER_OFFSETS).zip(stable.get(CONSUMER_OFFSETS)) {
+            Some((ends, stable)) if stable.iter().zip(ends).all(|(stable, end)| stable >= end) => Stability::Required,
+            _ => Stability::RequiredIn(sizes),
+        }
     }
 
     async fn store(
@@ -308,9 +361,12 @@ impl Copier<'_> {
 
 /// The topics that are mirroring. In a topic that has diverged, the source's offsets may refer to other records.
 fn targets(image: &Image, mirror: &str) -> Targets {
+    // Only a failback finds earlier commits. A rewind alone must not move a group that consumes here to the source's offset.
+    let is_failback = image.mirrors.get(mirror).is_some_and(|mirror| mirror.failback);
     let mirroring = image.mirrors.topics_of(mirror).filter(|(_, topic)| topic.state == MirrorState::Mirroring);
     let targets = mirroring.filter_map(|(id, topic)| {
-        Some((image.topic_by_id(id)?.name.clone(), Target { id, source_id: topic.source_id, since_ms: topic.since_ms }))
+        let since_ms = if is_failback { topic.since_ms } else { 0 };
+        Some((image.topic_by_id(id)?.name.clone(), Target { id, source_id: topic.source_id, since_ms }))
     });
     targets.collect()
 }

@@ -118,6 +118,11 @@ impl Poller<'_> {
         self.interval = MAX_INTERVAL.min(INTERVAL + Duration::from_secs((partitions / PARTITIONS_PER_SECOND) as u64));
         let mut polled = Polled { skipped: found.skipped, without_settings: found.without_settings };
         polled.skipped.extend(self.follow(image.version, found.topics).await?);
+        let addresses = found.metadata.addresses();
+        if addresses != mirror.source_brokers {
+            let (name, servers) = (self.name.to_owned(), mirror.bootstrap_servers.clone());
+            self.commit(move |catalog, _| mirrors::set_source_brokers(catalog, &name, &servers, &addresses)).await?;
+        }
         let deleted = self.deleted(running, &found.metadata, &mut polled).await.map_err(|error| error.to_string())?;
         self.fail(deleted, Cause::SourceDeleted, DELETED.to_owned()).await?;
         Ok(polled)

@@ -8,19 +8,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, try_join, try_join_all};
-use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState};
+use jackdaw_broker_core::config::topic::{stored, validate};
+use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
+use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::messages::describe_mirrors_response::{DescribedMirror, DescribedMirrorPartition};
 use jackdaw_protocol::messages::{DescribeMirrorsRequest, StrBytes};
 use uuid::Uuid;
 
+use super::discovery::{DELETION_SETTINGS, NO_SETTINGS, effective_settings, min_isr_warning, read_settings};
 use super::source::{Isolation, Source, SourceError, SourceMetadata, topic_name};
 use crate::broker::Broker;
+use crate::cluster::channel::Channel;
 use crate::control_plane::call::call_here;
+use crate::replication::leader_offsets::{ByPartition, Leaders, led_here};
 
 /// The time that a broker of this cluster has to respond, which may include a copy of offsets.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The most partitions that one warning lists.
+const MAX_LISTED: usize = 100;
 
 /// The end offsets of partitions, by topic and index.
 type Ends = HashMap<Arc<str>, Vec<i64>>;
@@ -36,7 +43,11 @@ pub(crate) enum NotReady {
 
 impl From<SourceError> for NotReady {
     fn from(error: SourceError) -> NotReady {
-        NotReady::Unknown(format!("cannot check the source: {error}; if it is lost, use `failover`"))
+        let advice = match error {
+            SourceError::Unavailable(_) | SourceError::Rejected { .. } => "retry when it has recovered",
+            _ => "retry, or correct its addresses with `alter`; only if it is lost, use `failover`",
+        };
+        NotReady::Unknown(format!("cannot check the source: {error}; {advice}"))
     }
 }
 
@@ -44,6 +55,7 @@ impl From<SourceError> for NotReady {
 pub(crate) struct Promotion {
     image: Arc<Image>,
     name: String,
+    /// Whether it stops the mirror itself, after which no topic is added.
     is_whole: bool,
     /// The selected topics that are mirroring, with their ids at the source.
     topics: Vec<(Arc<TopicImage>, Uuid)>,
@@ -52,8 +64,23 @@ pub(crate) struct Promotion {
 /// A promotion for which nothing was left to copy.
 pub(crate) struct Checked {
     source: Source,
-    topics: Vec<(Arc<TopicImage>, Uuid)>,
+    promotion: Promotion,
     ends: Ends,
+    /// What the operator must know before confirming, by topic.
+    pub(crate) warnings: BTreeMap<String, Vec<String>>,
+}
+
+/// What the comparison with the source has found, by topic.
+#[derive(Default)]
+struct Findings {
+    incomplete: BTreeMap<String, String>,
+    warnings: BTreeMap<String, Vec<String>>,
+}
+
+impl Findings {
+    fn warn(&mut self, topic: &str, warning: String) {
+        self.warnings.entry(topic.to_owned()).or_default().push(warning);
+    }
 }
 
 impl Promotion {
@@ -62,7 +89,9 @@ impl Promotion {
         let mirroring = image.mirrors.topics_of(name).filter(|(_, topic)| topic.state == MirrorState::Mirroring);
         let topics = mirroring.filter_map(|(id, topic)| Some((image.topic_by_id(id)?.clone(), topic.source_id)));
         let topics = topics.filter(|(topic, _)| selected.is_empty() || selected.contains(&*topic.name)).collect();
-        Promotion { image, name: name.to_owned(), is_whole: selected.is_empty(), topics }
+        let is_whole =
+            selected.is_empty() && image.mirrors.get(name).is_some_and(|it| it.state != MirrorState::Stopped);
+        Promotion { image, name: name.to_owned(), is_whole, topics }
     }
 
     /// The number of partitions that [`Promotion::check`] covers.
@@ -71,14 +100,15 @@ impl Promotion {
     }
 
     /// Checks that all records are copied and no transaction is open, and then copies the groups' offsets a last time.
-    /// Returns `None` if no selected topic is mirroring, as when a promotion is repeated.
+    /// Returns `None` if nothing is left to stop, as when a promotion is repeated.
     pub(crate) async fn check(self, broker: &Arc<Broker>) -> Result<Option<Checked>, NotReady> {
-        let Some(mirror) = self.image.mirrors.get(&self.name).filter(|_| !self.topics.is_empty()) else {
+        let Some(mirror) = self.image.mirrors.get(&self.name).filter(|_| self.is_whole || !self.topics.is_empty())
+        else {
             return Ok(None);
         };
         let source = Source::of(&self.name, mirror)?;
-        let (read, copied) = join(self.read_source(&source, mirror), self.progress(broker)).await;
-        let ((ends, mut incomplete), copied) = (read?, copied?);
+        let (read, copied) = join(self.read_source(broker, &source), self.progress(broker)).await;
+        let ((ends, Findings { mut incomplete, warnings }), copied) = (read?, copied?);
         for (name, ends) in &ends {
             let mut lagging =
                 (0..).zip(ends).filter_map(|(index, end)| lag(index, *end, copied.get(&(name.clone(), index))));
@@ -93,34 +123,17 @@ impl Promotion {
         if !incomplete.is_empty() {
             return Err(NotReady::Topics(incomplete));
         }
-        if !mirror.group_patterns.is_empty() {
+        if !mirror.group_patterns.is_empty() && !self.topics.is_empty() {
             self.copy_offsets(broker).await?;
         }
-        Ok(Some(Checked { source, topics: self.topics, ends }))
+        Ok(Some(Checked { source, promotion: self, ends, warnings }))
     }
 
     /// The high watermarks at the source, and the topics that are incomplete whatever was copied.
-    async fn read_source(
-        &self,
-        source: &Source,
-        mirror: &Mirror,
-    ) -> Result<(Ends, BTreeMap<String, String>), SourceError> {
-        let names = names(&self.topics);
-        let lists_all = self.is_whole && mirror.state == MirrorState::Mirroring;
-        let mut metadata = source.metadata(if lists_all { None } else { Some(names.as_slice()) }).await?;
-        let mut incomplete = BTreeMap::new();
-        for (name, topic) in &metadata.topics {
-            if mirror.matches_topic(name)
-                && self.image.topic(name).is_none()
-                && !topic.as_ref().is_ok_and(|it| it.is_internal)
-            {
-                let reason = "it matches the mirror, but is not mirrored yet; `describe` lists it if it is skipped";
-                incomplete.insert(name.to_string(), reason.to_owned());
-            }
-        }
-        incomplete.extend(changed(&self.topics, &metadata).map(|(topic, reason)| (topic.name.to_string(), reason)));
-        let names: BTreeSet<Arc<str>> = names.into_iter().collect();
-        metadata.topics.retain(|name, _| names.contains(name) && !incomplete.contains_key(&**name));
+    async fn read_source(&self, broker: &Broker, source: &Source) -> Result<(Ends, Findings), SourceError> {
+        // These follow the source's, so they are read first.
+        let local_starts = self.local_starts(broker).await;
+        let (metadata, mut incomplete) = self.compare_topics(source).await?;
         let (ends, stable) = try_join(
             source.ends(&metadata, Isolation::ReadUncommitted),
             source.ends(&metadata, Isolation::ReadCommitted),
@@ -133,7 +146,94 @@ impl Promotion {
                 incomplete.insert(name.to_string(), reason);
             }
         }
-        Ok((ends, incomplete))
+        let mut findings = Findings { incomplete, ..Findings::default() };
+        let names: Vec<Arc<str>> = metadata.topics.keys().cloned().collect();
+        let (starts, settings) = try_join(source.starts(&metadata), read_settings(broker, source, &names)).await?;
+        for (topic, _) in &self.topics {
+            let Some(starts) = starts.get(&topic.name) else { continue };
+            self.compare_starts(topic, &local_starts, starts, &mut findings);
+            match settings.get(&topic.name) {
+                Some(theirs) => {
+                    compare_settings(&topic.name, &effective_settings(broker, &topic.configs), theirs, &mut findings)
+                }
+                None => findings.warn(&topic.name, NO_SETTINGS.to_owned()),
+            }
+        }
+        Ok((ends, findings))
+    }
+
+    /// The source's metadata of the selected topics that are the same in both clusters, and the reasons for all others.
+    async fn compare_topics(&self, source: &Source) -> Result<(SourceMetadata, BTreeMap<String, String>), SourceError> {
+        let names = names(&self.topics);
+        let mut metadata = source.confirmed_metadata(if self.is_whole { None } else { Some(names.as_slice()) }).await?;
+        let listed = metadata.topics.iter().filter(|(_, topic)| !topic.as_ref().is_ok_and(|it| it.is_internal));
+        let mut reasons: BTreeMap<String, String> =
+            listed.filter_map(|(name, _)| Some((name.to_string(), self.left_out(name)?.to_owned()))).collect();
+        reasons.extend(changed(&self.topics, &metadata).map(|(topic, reason)| (topic.name.to_string(), reason)));
+        let names: BTreeSet<Arc<str>> = names.into_iter().collect();
+        metadata.topics.retain(|name, _| names.contains(name) && !reasons.contains_key(&**name));
+        Ok((metadata, reasons))
+    }
+
+    /// Why a topic of the source that matches the mirror has no copy here.
+    fn left_out(&self, name: &str) -> Option<&'static str> {
+        let mirrors = &self.image.mirrors;
+        let mirror = mirrors.get(&self.name).filter(|mirror| mirror.matches_topic(name))?;
+        let Some(local) = self.image.topic(name) else {
+            return Some("it matches the mirror, but is not mirrored yet; `describe` lists it if it is skipped");
+        };
+        let owner = mirrors.topic(local.id).and_then(|topic| mirrors.get(&topic.mirror));
+        owner.is_none_or(|owner| owner.source_cluster_id != mirror.source_cluster_id).then_some(
+            "it matches the mirror, but is not copied because a local topic has its name: leave it out with \
+             `alter --topics`, or delete the local topic if you do not need its records",
+        )
+    }
+
+    async fn local_starts(&self, broker: &Broker) -> ByPartition<i64> {
+        let (mut starts, mut remote) = (ByPartition::new(), Vec::new());
+        for (topic, _) in &self.topics {
+            for index in (0..).take(topic.partitions.len()) {
+                match led_here(broker, (topic.id, index)) {
+                    Some(local) => _ = starts.insert((topic.id, index), local.log().log_start_offset()),
+                    None => remote.push((topic.id, index)),
+                }
+            }
+        }
+        let leaders = Leaders { broker, connection: Channel::broker, timeout: BROKER_TIMEOUT };
+        starts.extend(leaders.log_start_offsets(remote).await);
+        starts
+    }
+
+    /// Finds the records below the local log start that the source has. Only a failback may lack any: those that this
+    /// cluster's own retention has deleted.
+    fn compare_starts(&self, topic: &TopicImage, local: &ByPartition<i64>, source: &[i64], findings: &mut Findings) {
+        let (mirrored, mut expired) = (self.image.mirrors.topic(topic.id), Vec::new());
+        for (index, theirs) in (0..).zip(source) {
+            let reason = match local.get(&(topic.id, index)) {
+                Some(ours) if ours <= theirs => continue,
+                Some(ours) if mirrored.is_some_and(|it| it.partition(index).is_adopted) => {
+                    expired.push(format!("offsets {theirs} to {} of partition {index}", ours - 1));
+                    continue;
+                }
+                Some(ours) => format!(
+                    "partition {index} starts at offset {ours} here, and at {theirs} at the source: delete the local \
+                     topic to copy it again, or trim the source's if you do not need those records"
+                ),
+                None => format!("the leader of partition {index} has not reported its log start offset"),
+            };
+            findings.incomplete.entry(topic.name.to_string()).or_insert(reason);
+        }
+        if expired.len() > MAX_LISTED {
+            let others = expired.split_off(MAX_LISTED).len();
+            expired.push(format!("and the start of {others} more partitions"));
+        }
+        if !expired.is_empty() {
+            let expired = expired.join(", ");
+            findings.warn(
+                &topic.name,
+                format!("only the source has {expired}, which were deleted here before the failback"),
+            );
+        }
     }
 
     /// What the local leaders report, by topic and index.
@@ -211,15 +311,13 @@ impl Promotion {
 
 impl Checked {
     /// The topics that have changed at the source since the check, each with what the operator must know.
-    pub(crate) async fn moved(&self) -> Result<Vec<(Arc<TopicImage>, String)>, SourceError> {
-        let mut metadata = self.source.metadata(Some(&names(&self.topics))).await?;
-        let mut moved: Vec<_> =
-            changed(&self.topics, &metadata).map(|(topic, reason)| (topic.clone(), reason)).collect();
-        for (topic, _) in &moved {
-            metadata.topics.remove(&topic.name);
+    pub(crate) async fn moved(&self) -> Result<BTreeMap<String, String>, SourceError> {
+        let (metadata, mut moved) = self.promotion.compare_topics(&self.source).await?;
+        for (_, reason) in moved.iter_mut().filter(|(name, _)| !self.ends.contains_key(name.as_str())) {
+            *reason = "it was created at the source during the promotion: copy it with a new mirror".to_owned();
         }
         let ends = self.source.ends(&metadata, Isolation::ReadUncommitted).await?;
-        for (topic, _) in &self.topics {
+        for (topic, _) in &self.promotion.topics {
             let (Some(before), Some(after)) = (self.ends.get(&topic.name), ends.get(&topic.name)) else { continue };
             if let Some((index, (before, after))) =
                 before.iter().zip(after).enumerate().find(|(_, (one, other))| one != other)
@@ -228,10 +326,29 @@ impl Checked {
                     "the source received records during the promotion, which may be missing here: its partition {index} \
                      ended at offset {before}, and now at {after}. Stop its producers, and copy those records with a consumer"
                 );
-                moved.push((topic.clone(), reason));
+                moved.insert(topic.name.to_string(), reason);
             }
         }
         Ok(moved)
+    }
+}
+
+/// Local retention begins with the promotion, so the source's latest settings must have arrived.
+fn compare_settings(topic: &str, local: &Configs, source: &Configs, findings: &mut Findings) {
+    for name in DELETION_SETTINGS {
+        let (Some(ours), Some(theirs)) = (local.get(name), source.get(name)) else { continue };
+        let theirs = stored(name, theirs);
+        if stored(name, ours) == theirs {
+            continue;
+        }
+        let difference = format!("{name} is {theirs} at the source and {ours} here");
+        match validate(name, &theirs) {
+            Ok(()) => _ = findings.incomplete.insert(topic.to_owned(), format!("{difference}, and is not copied yet")),
+            Err(error) => findings.warn(topic, format!("{difference}: {error}")),
+        }
+    }
+    if let Some(warning) = min_isr_warning(local, source) {
+        findings.warn(topic, warning);
     }
 }
 

@@ -26,7 +26,10 @@
 //!   not count.
 //! - A copied offset is not above the local high watermark, and is stored only while the topic is `mirroring` and has
 //!   its source id. It replaces a local commit only after the source's offset has changed and passed it, or if that
-//!   commit predates a failback or rewind.
+//!   commit predates a failback.
+//! - A copy is deleted only if the group's coordinator at the source lacks it, and the group has not moved here.
+//! - One broker's metadata may be stale without an error. Each reading is compared with a second broker's, and a
+//!   promotion needs a response from every broker that the newest metadata lists.
 
 mod connection;
 mod error;
@@ -36,10 +39,12 @@ mod offsets;
 mod settings;
 
 use std::collections::{HashMap, HashSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesUnordered;
 use jackdaw_broker_core::metadata::mirrors::Mirror;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -50,7 +55,7 @@ use crate::peer::PeerConfig;
 use connection::Identity;
 pub(crate) use connection::{SourceConnection, SourceRequest};
 pub(crate) use error::SourceError;
-pub(crate) use groups::SourceGroup;
+pub(crate) use groups::{SourceGroup, Stability};
 pub(crate) use metadata::SourceMetadata;
 pub(crate) use offsets::Isolation;
 
@@ -63,11 +68,14 @@ const NEXT_BROKER_AFTER: Duration = Duration::from_secs(2);
 pub(crate) struct Source {
     config: PeerConfig,
     identity: Arc<Identity>,
+    /// The bootstrap servers, and then the brokers that are stored with the mirror.
     bootstrap: Vec<Arc<SourceConnection>>,
     /// The brokers of the latest Metadata response, by node id.
     brokers: Mutex<HashMap<i32, Arc<SourceConnection>>>,
     /// The connection that served the latest request for any broker.
     preferred: Mutex<Option<Arc<SourceConnection>>>,
+    /// Selects the second broker of the next [`Source::metadata`].
+    rotation: AtomicUsize,
 }
 
 impl Source {
@@ -82,8 +90,11 @@ impl Source {
         let cluster_id = cluster_id.map_or_else(OnceLock::new, OnceLock::from);
         let identity = Arc::new(Identity { cluster_id });
         let connect = |(host, port)| Arc::new(SourceConnection::new(host, port, config.clone(), identity.clone()));
-        let bootstrap = settings::addresses(&mirror.bootstrap_servers)?.into_iter().map(connect).collect();
-        Ok(Source { config, identity, bootstrap, brokers: Mutex::default(), preferred: Mutex::default() })
+        let stored = settings::addresses(&mirror.source_brokers).unwrap_or_default();
+        let bootstrap =
+            settings::addresses(&mirror.bootstrap_servers)?.into_iter().chain(stored).map(connect).collect();
+        let (brokers, preferred, rotation) = Default::default();
+        Ok(Source { config, identity, bootstrap, brokers, preferred, rotation })
     }
 
     /// Whether the client of one mirror serves the other as well.
@@ -95,31 +106,75 @@ impl Source {
 
     /// Reads the metadata of `topics`, or of all topics that the principal may describe. It creates no topic.
     pub(crate) async fn metadata(&self, topics: Option<&[Arc<str>]>) -> Result<SourceMetadata, SourceError> {
-        self.read_metadata(topics, false).await
+        let request = metadata_request(topics);
+        // A response without topics has no leader epochs to compare.
+        let second = if topics.is_some_and(|names| names.is_empty()) { None } else { self.second_broker() };
+        let compared = async { prompt_metadata(second.as_ref()?, &request).await };
+        let (response, compared) = join(self.call_any(&request), compared).await;
+        let mut metadata = SourceMetadata::new(response?)?;
+        if compared.is_some_and(|compared| metadata.merge(compared)) {
+            *self.preferred.lock() = second;
+        }
+        self.set_brokers(&metadata);
+        Ok(metadata)
+    }
+
+    /// Like [`Source::metadata`], from all brokers.
+    ///
+    /// # Errors
+    /// A broker that the newest metadata lists does not respond, so it may know of a later election.
+    pub(crate) async fn confirmed_metadata(&self, topics: Option<&[Arc<str>]>) -> Result<SourceMetadata, SourceError> {
+        let request = metadata_request(topics);
+        let mut metadata = SourceMetadata::new(self.call_any(&request).await?)?;
+        self.set_brokers(&metadata);
+        let (candidates, mut calls, mut confirmed) = (self.candidates(), Vec::new(), HashSet::new());
+        if candidates.len() == 1 {
+            return Ok(metadata);
+        }
+        for connection in &candidates {
+            calls.push(prompt_metadata(connection, &request));
+        }
+        let responses = join_all(calls).await;
+        for (connection, response) in candidates.iter().zip(responses) {
+            let Some(response) = response else { continue };
+            confirmed.insert(connection.address());
+            if metadata.merge(response) {
+                *self.preferred.lock() = Some(connection.clone());
+            }
+        }
+        loop {
+            self.set_brokers(&metadata);
+            let next = self.brokers.lock().values().find(|it| !confirmed.contains(&it.address())).cloned();
+            let Some(connection) = next else { return Ok(metadata) };
+            let response = connection.call(&request).await.map_err(|error| {
+                SourceError::Unavailable(format!("the source lists a broker that does not respond: {error}"))
+            })?;
+            metadata.merge(SourceMetadata::new(response)?);
+            confirmed.insert(connection.address());
+        }
     }
 
     /// Like [`Source::metadata`], with the principal's permissions on each topic, which cost the source more.
     pub(crate) async fn permissions(&self, topics: &[Arc<str>]) -> Result<SourceMetadata, SourceError> {
-        self.read_metadata(Some(topics), true).await
+        let request = metadata_request(Some(topics)).with_include_topic_authorized_operations(true);
+        SourceMetadata::new(self.call_any(&request).await?)
     }
 
-    async fn read_metadata(
-        &self,
-        topics: Option<&[Arc<str>]>,
-        permissions: bool,
-    ) -> Result<SourceMetadata, SourceError> {
-        let named = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
-        let request = MetadataRequest::default()
-            .with_topics(topics.map(|names| names.iter().map(named).collect()))
-            .with_allow_auto_topic_creation(false)
-            .with_include_topic_authorized_operations(permissions);
-        let metadata = SourceMetadata::new(self.call_any(&request).await?)?;
+    /// The known brokers in turn, except the preferred one.
+    fn second_broker(&self) -> Option<Arc<SourceConnection>> {
+        let preferred = self.preferred.lock().as_ref()?.address();
+        let brokers = self.brokers.lock();
+        let others: Vec<_> = brokers.values().filter(|it| brokers.len() > 1 && it.address() != preferred).collect();
+        let index = self.rotation.fetch_add(1, Ordering::Relaxed).checked_rem(others.len())?;
+        Some(others[index].clone())
+    }
+
+    fn set_brokers(&self, metadata: &SourceMetadata) {
         let mut brokers = self.brokers.lock();
         brokers.retain(|id, known| metadata.brokers.get(id).is_some_and(|(host, port)| known.is_at(host, *port)));
         for (id, (host, port)) in &metadata.brokers {
             brokers.entry(*id).or_insert_with(|| Arc::new(self.connect(host, *port)));
         }
-        Ok(metadata)
     }
 
     /// The shared connection to a broker of the latest [`Source::metadata`], for requests that do not wait.
@@ -169,6 +224,26 @@ impl Source {
         let all = preferred.iter().chain(&self.bootstrap).chain(brokers.values());
         all.filter(|connection| seen.insert(connection.address())).cloned().collect()
     }
+}
+
+impl SourceConnection {
+    /// The metadata of `topics` as this broker has it.
+    pub(crate) async fn metadata(&self, topics: &[Arc<str>]) -> Result<SourceMetadata, SourceError> {
+        SourceMetadata::new(self.call(&metadata_request(Some(topics))).await?)
+    }
+}
+
+fn metadata_request(topics: Option<&[Arc<str>]>) -> MetadataRequest {
+    let named = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
+    MetadataRequest::default()
+        .with_topics(topics.map(|names| names.iter().map(named).collect()))
+        .with_allow_auto_topic_creation(false)
+}
+
+/// The metadata of one broker, if it responds within [`NEXT_BROKER_AFTER`].
+async fn prompt_metadata(connection: &SourceConnection, request: &MetadataRequest) -> Option<SourceMetadata> {
+    let response = tokio::time::timeout(NEXT_BROKER_AFTER, connection.call(request)).await.ok()?;
+    response.and_then(SourceMetadata::new).ok()
 }
 
 /// A topic's name as requests carry it.

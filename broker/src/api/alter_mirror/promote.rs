@@ -79,8 +79,8 @@ impl Promote {
                 return Ok(response);
             }
         };
-        let Some(change) = change else { return Ok(effect) };
-        let response = forward(&broker, &change, version).await?;
+        let Some(change) = change else { return Ok(with_warnings(effect, checked.as_ref())) };
+        let response = with_warnings(forward(&broker, &change, version).await?, checked.as_ref());
         match checked.filter(|_| response.error_code == 0) {
             Some(checked) => Ok(recheck(&broker, &checked, response).await),
             None => Ok(response),
@@ -113,25 +113,35 @@ async fn recheck(broker: &Arc<Broker>, checked: &Checked, response: AlterMirrorR
         }
     };
     let moved = tokio::time::timeout(CHECK_TIMEOUT, retrying).await;
-    let Ok(moved) = moved else {
+    let Ok(reasons) = moved else {
         let message = format!(
             "the topics are promoted, but the source could not be read again to confirm that it received nothing \
              meanwhile: {last_error}"
         );
         return response.with_error_code(SOURCE_MOVED.code()).with_error_message(Some(wire(&message)));
     };
-    if moved.is_empty() {
+    if reasons.is_empty() {
         return response;
     }
-    let (mut reports, mut reasons) = (Vec::new(), BTreeMap::new());
-    for (topic, reason) in moved {
-        reasons.insert(topic.name.to_string(), reason.clone());
+    let (mut reports, image) = (Vec::new(), broker.topics.image());
+    for (name, reason) in reasons.clone() {
+        let Some(topic) = image.topic(&name) else { continue };
         reports.push(Report { topic: topic.id, partition: 0, leader_epoch: -1, event: Event::SourceMoved { reason } });
     }
     if let Err(error) = report_request::send(broker, &reports).await {
         tracing::warn!(error, topics = ?reasons, "cannot store that the source moved during a promotion");
     }
     with_errors(response, SOURCE_MOVED, "the topics are promoted, but check topic", reasons)
+}
+
+/// A warning is a message without an error code.
+fn with_warnings(mut response: AlterMirrorResponse, checked: Option<&Checked>) -> AlterMirrorResponse {
+    for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
+        if let Some(warnings) = checked.and_then(|checked| checked.warnings.get(topic.name.as_str())) {
+            topic.error_message = Some(wire(&warnings.join("; ")));
+        }
+    }
+    response
 }
 
 /// Sets `error` on the topics of `reasons`, and on the response with the first of them.

@@ -7,16 +7,39 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use jackdaw_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use jackdaw_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
+};
 use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest, ResponseError, StrBytes};
 
-use super::{REQUEST_TIMEOUT, SourceConnection, SourceError};
+use super::{REQUEST_TIMEOUT, SourceConnection, SourceError, topic_name};
 
 /// The first version of OffsetFetch that takes several groups.
 const BATCHED_SINCE: i16 = 8;
 /// The groups of one request, and the requests in flight.
 const BATCH: usize = 128;
+/// The partitions that the requests in flight may name, unless one group has more.
+const MAX_NAMED_PARTITIONS: usize = 100_000;
 const SHARE_PROTOCOL: &str = "share";
+
+/// How a reading treats the offsets that open transactions hold.
+pub(crate) enum Stability {
+    /// It returns the last committed ones.
+    Ignored,
+    /// They are an error, in partitions where the group has committed before.
+    Required,
+    /// They are an error in all partitions of these topics, which have these partition counts. The source reports a
+    /// group's first offset in a partition only to a request that names the partition.
+    RequiredIn(Vec<(Arc<str>, usize)>),
+}
+
+impl Stability {
+    /// The topics of a request; `None` for all in which the group has offsets.
+    fn topics<T>(&self, topic: impl Fn(&str, Vec<i32>) -> T) -> Option<Vec<T>> {
+        let Stability::RequiredIn(topics) = self else { return None };
+        Some(topics.iter().map(|(name, count)| topic(name, (0..).take(*count).collect())).collect())
+    }
+}
 
 /// A group of the source.
 pub(crate) struct SourceGroup {
@@ -61,13 +84,12 @@ macro_rules! group {
 }
 
 impl SourceConnection {
-    /// The groups that `is_wanted` selects, with their offsets in the keys of `topics`. With `require_stable`, an offset
-    /// that an open transaction holds is an error; otherwise the last committed one is returned.
+    /// The groups that `is_wanted` selects, with their offsets in the keys of `topics`.
     pub(crate) async fn groups<T: Sync>(
         &self,
         is_wanted: &(dyn Fn(&str) -> bool + Sync),
         topics: &HashMap<Arc<str>, T>,
-        require_stable: bool,
+        stability: &Stability,
     ) -> Result<Vec<SourceGroup>, SourceError> {
         let listed = self.call(&ListGroupsRequest::default()).await?;
         SourceError::check("ListGroups", listed.error_code)?;
@@ -80,15 +102,27 @@ impl SourceConnection {
                 ids.push(group.group_id);
             }
         }
-        groups.extend(self.offsets_of(&ids, topics, require_stable).await?);
+        groups.extend(self.offsets_of(&ids, topics, stability).await?);
         Ok(groups)
     }
 
     /// Those of the named groups that the principal may not describe. Any broker reports that, not only the coordinator.
     pub(crate) async fn denied_groups(&self, names: Vec<String>) -> Result<Vec<SourceGroup>, SourceError> {
         let ids: Vec<GroupId> = names.into_iter().map(|name| GroupId(StrBytes::from_string(name))).collect();
-        let mut groups = self.offsets_of(&ids, &HashMap::<Arc<str>, ()>::new(), false).await?;
+        let mut groups = self.offsets_of(&ids, &HashMap::<Arc<str>, ()>::new(), &Stability::Ignored).await?;
         groups.retain(|group| matches!(group.offsets, Err(ResponseError::GroupAuthorizationFailed)));
+        Ok(groups)
+    }
+
+    /// Those of the named groups that this broker coordinates, including the ones that do not exist.
+    pub(crate) async fn coordinated_groups<T: Sync>(
+        &self,
+        names: &[Arc<str>],
+        topics: &HashMap<Arc<str>, T>,
+    ) -> Result<Vec<SourceGroup>, SourceError> {
+        let ids: Vec<GroupId> = names.iter().map(|name| GroupId(StrBytes::from_string(name.to_string()))).collect();
+        let mut groups = self.offsets_of(&ids, topics, &Stability::Ignored).await?;
+        groups.retain(|group| !matches!(group.offsets, Err(ResponseError::NotCoordinator)));
         Ok(groups)
     }
 
@@ -96,16 +130,16 @@ impl SourceConnection {
         &self,
         ids: &[GroupId],
         topics: &HashMap<Arc<str>, T>,
-        require_stable: bool,
+        stability: &Stability,
     ) -> Result<Vec<SourceGroup>, SourceError> {
         let mut groups = Vec::new();
-        let request = OffsetFetchRequest::default().with_require_stable(require_stable);
+        let named: usize = stability.topics(|_, partitions| partitions.len()).into_iter().flatten().sum();
         let is_batched = self.version::<OffsetFetchRequest>().await? >= BATCHED_SINCE;
         let per_request = if is_batched { BATCH } else { 1 };
-        for window in ids.chunks(per_request * BATCH) {
+        for window in ids.chunks((MAX_NAMED_PARTITIONS / named.max(1)).clamp(1, per_request * BATCH)) {
             let mut calls = Vec::new();
             for ids in window.chunks(per_request) {
-                calls.push(self.fetch_offsets(request.clone(), ids, is_batched, topics));
+                calls.push(self.fetch_offsets(stability, ids, is_batched, topics));
             }
             groups.extend(try_join_all(calls).await?.into_iter().flatten());
         }
@@ -114,18 +148,26 @@ impl SourceConnection {
 
     async fn fetch_offsets<T: Sync>(
         &self,
-        request: OffsetFetchRequest,
+        stability: &Stability,
         ids: &[GroupId],
         is_batched: bool,
         topics: &HashMap<Arc<str>, T>,
     ) -> Result<Vec<SourceGroup>, SourceError> {
+        let request = OffsetFetchRequest::default().with_require_stable(!matches!(stability, Stability::Ignored));
         if let (false, [id]) = (is_batched, ids) {
-            let request = request.with_group_id(id.clone()).with_topics(None);
+            let named = stability.topics(|name, partitions| {
+                OffsetFetchRequestTopic::default().with_name(topic_name(name)).with_partition_indexes(partitions)
+            });
+            let request = request.with_group_id(id.clone()).with_topics(named);
             let response = self.call_in(&request, BATCHED_SINCE - 1, REQUEST_TIMEOUT).await?;
             return Ok(vec![group!(id, response, topics)]);
         }
-        let all_topics = |id: &GroupId| OffsetFetchRequestGroup::default().with_group_id(id.clone()).with_topics(None);
-        let request = request.with_groups(ids.iter().map(all_topics).collect());
+        let named = stability.topics(|name, partitions| {
+            OffsetFetchRequestTopics::default().with_name(topic_name(name)).with_partition_indexes(partitions)
+        });
+        let requested =
+            |id: &GroupId| OffsetFetchRequestGroup::default().with_group_id(id.clone()).with_topics(named.clone());
+        let request = request.with_groups(ids.iter().map(requested).collect());
         let response = self.call(&request).await?;
         Ok(response.groups.iter().map(|group| group!(group.group_id, group, topics)).collect())
     }

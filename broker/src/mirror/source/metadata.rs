@@ -1,6 +1,6 @@
 //! The source's brokers, topics and leaders, validated and copied out of a Metadata response.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jackdaw_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -69,6 +69,59 @@ impl SourceMetadata {
         let topics = response.topics.iter().filter_map(|it| Some((Arc::from(it.name.as_ref()?.as_str()), topic(it))));
         let cluster_id = response.cluster_id.as_deref().unwrap_or_default().to_owned();
         Ok(SourceMetadata { cluster_id, brokers, topics: topics.collect() })
+    }
+
+    /// `HOST:PORT` of each broker, sorted.
+    pub(crate) fn addresses(&self) -> Vec<String> {
+        let address = |(host, port): &(String, u16)| match host.contains(':') {
+            true => format!("[{host}]:{port}"),
+            false => format!("{host}:{port}"),
+        };
+        self.brokers.values().map(address).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// Combines the responses of two brokers to one request, and returns whether `other` is the newer one. A broker that
+    /// has lost its controller responds without an error, and only its lower leader epochs reveal it.
+    pub(super) fn merge(&mut self, other: SourceMetadata) -> bool {
+        match (self.has_higher_epoch(&other), other.has_higher_epoch(self)) {
+            (true, false) => {}
+            (false, true) => {
+                *self = other;
+                return true;
+            }
+            _ => self.unite(other),
+        }
+        false
+    }
+
+    fn has_higher_epoch(&self, other: &SourceMetadata) -> bool {
+        let pairs = self.topics.iter().filter_map(|(name, topic)| Some((topic.as_ref().ok()?, other.topic(name)?)));
+        let same = pairs.filter(|(ours, theirs)| ours.id == theirs.id);
+        let mut partitions = same.flat_map(|(ours, theirs)| ours.partitions.iter().zip(&theirs.partitions));
+        partitions.any(|(ours, theirs)| ours.leader_epoch > theirs.leader_epoch)
+    }
+
+    /// Keeps every topic and partition that either response has, for when neither is known to be newer.
+    fn unite(&mut self, other: SourceMetadata) {
+        for (name, theirs) in other.topics {
+            let Ok(theirs) = theirs else { continue };
+            let united = match self.topics.remove(&name) {
+                Some(Ok(ours)) if ours.replaces(theirs.id) => Err(ResponseError::InconsistentTopicId),
+                Some(Err(error @ ResponseError::InconsistentTopicId)) => Err(error),
+                Some(Ok(mut ours)) => {
+                    for (index, partition) in theirs.partitions.into_iter().enumerate() {
+                        match ours.partitions.get_mut(index) {
+                            Some(known) if known.leader_epoch < partition.leader_epoch => *known = partition,
+                            Some(_) => {}
+                            None => ours.partitions.push(partition),
+                        }
+                    }
+                    Ok(ours)
+                }
+                Some(Err(_)) | None => Ok(theirs),
+            };
+            self.topics.insert(name, united);
+        }
     }
 
     /// A topic that the response lists without an error.

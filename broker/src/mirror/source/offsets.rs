@@ -1,4 +1,4 @@
-//! Reads where the partitions of the source end.
+//! Reads where the partitions of the source start and end.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use jackdaw_protocol::messages::{BrokerId, ListOffsetsRequest};
 use super::{Source, SourceError, SourceMetadata, topic_name};
 
 const LATEST_TIMESTAMP: i64 = -1;
+const EARLIEST_TIMESTAMP: i64 = -2;
 const CONSUMER: BrokerId = BrokerId(-1);
 
 /// Which end of a partition is read.
@@ -31,6 +32,20 @@ impl Source {
         metadata: &SourceMetadata,
         isolation: Isolation,
     ) -> Result<HashMap<Arc<str>, Vec<i64>>, SourceError> {
+        self.list_offsets(metadata, LATEST_TIMESTAMP, isolation).await
+    }
+
+    /// Like [`Source::ends`], for the log start offsets.
+    pub(crate) async fn starts(&self, metadata: &SourceMetadata) -> Result<HashMap<Arc<str>, Vec<i64>>, SourceError> {
+        self.list_offsets(metadata, EARLIEST_TIMESTAMP, Isolation::ReadUncommitted).await
+    }
+
+    async fn list_offsets(
+        &self,
+        metadata: &SourceMetadata,
+        timestamp: i64,
+        isolation: Isolation,
+    ) -> Result<HashMap<Arc<str>, Vec<i64>>, SourceError> {
         let mut ends = HashMap::new();
         let mut by_leader = BTreeMap::<i32, BTreeMap<&str, Vec<ListOffsetsPartition>>>::new();
         for (name, topic) in &metadata.topics {
@@ -41,7 +56,7 @@ impl Source {
                 let request = ListOffsetsPartition::default()
                     .with_partition_index(index)
                     .with_current_leader_epoch(partition.leader_epoch)
-                    .with_timestamp(LATEST_TIMESTAMP);
+                    .with_timestamp(timestamp);
                 by_leader.entry(partition.leader).or_default().entry(name).or_default().push(request);
             }
         }
