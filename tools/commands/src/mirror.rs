@@ -1,7 +1,7 @@
 //! `jackdaw mirror`: copies topics from another cluster with the same offsets.
 //!
 //! `change` has the commands that change a mirror, `describe` those that show it, and `source` those that connect to the
-//! source themselves.
+//! source themselves. `losses` lists what a change leaves behind.
 //!
 //! `tools/admin/src/mirrors.rs` takes the states from the broker with the latest metadata, and the progress from each
 //! leader. A command sends its change with `validate_only` to show the effect (`tools/commands/src/mirror/change.rs`). `verify`
@@ -16,6 +16,7 @@
 
 mod change;
 mod describe;
+mod losses;
 mod properties;
 mod source;
 
@@ -109,7 +110,7 @@ enum MirrorCommand {
     /// Read the topics from both clusters, and compare their batches byte for byte
     ///
     /// In a compacted topic, only the records that both clusters still have are compared. The exit code is 1 if there
-    /// is a difference, and 3 if there is none but some partitions could not be read.
+    /// is a difference, and 3 if there is none but some partitions could not be read or compared.
     Verify {
         #[command(flatten)]
         selection: Selection,

@@ -40,6 +40,8 @@ struct Fetched {
 /// The comparison of a range of offsets.
 pub(super) struct Comparison {
     pub(super) counts: Counts,
+    /// Whether both logs had a batch at some offset.
+    pub(super) has_common_batch: bool,
     end: i64,
     is_compacted: bool,
     source: Fetched,
@@ -49,7 +51,14 @@ pub(super) struct Comparison {
 impl Comparison {
     pub(super) fn new(offsets: Range<i64>, is_compacted: bool) -> Comparison {
         let fetched = || Fetched { batches: VecDeque::new(), position: offsets.start };
-        Comparison { counts: Counts::default(), end: offsets.end, is_compacted, source: fetched(), mirror: fetched() }
+        Comparison {
+            counts: Counts::default(),
+            has_common_batch: false,
+            end: offsets.end,
+            is_compacted,
+            source: fetched(),
+            mirror: fetched(),
+        }
     }
 
     /// The offset to fetch from that side before the comparison can continue. It is complete when neither side has one.
@@ -87,6 +96,7 @@ impl Comparison {
             let take = |fetched: &mut Fetched| {
                 if base(fetched) == Some(offset) { fetched.batches.pop_front() } else { None }
             };
+            self.has_common_batch |= base(&self.source) == base(&self.mirror);
             match (take(&mut self.source), take(&mut self.mirror)) {
                 (Some(source), Some(mirror)) if is_same(&source, &mirror) => {
                     self.counts.batches += 1;

@@ -76,6 +76,12 @@ pub async fn topic(source: &Client, mirror: &Client, request: &Request<'_>) -> R
             Err(error) => verified.error = Some(error.to_string()),
         }
         verified.counts = comparison.counts;
+        let is_uncopied = verified.lag > 0 && source_start < source_end && end <= source_start.max(start);
+        if !comparison.has_common_batch && (verified.counts.compacted_batches > 0 || is_uncopied) {
+            let cause =
+                if is_uncopied { "none is copied yet" } else { "compaction has left none that both clusters have" };
+            verified.error.get_or_insert(format!("no batch was compared: {cause}"));
+        }
         if request.is_following && verified.difference.is_none() {
             if end > source_end {
                 verified.difference = Some(format!("the mirror ends at offset {end}, and the source at {source_end}"));

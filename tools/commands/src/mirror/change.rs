@@ -12,6 +12,7 @@ use jackdaw_terminal::report::Report;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use super::losses::{self, Loss};
 use super::{TopicsArgs, cell, counted, find, seconds_cell, select};
 
 /// For how long the source must have received nothing before a promotion. A mirror that keeps up has no lag between two
@@ -66,6 +67,7 @@ struct Entry<'a> {
     result: &'a str,
     source_cluster_id: &'a str,
     topics: Vec<TopicEntry<'a>>,
+    losses: Vec<Loss>,
 }
 
 #[derive(Serialize)]
@@ -84,13 +86,20 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
     }
     if action == Action::Rewind {
         // A new leader finds a divergence with its first fetch, as after `create --failback`.
-        mirror = wait(client, &order, |topic| !topic.is(MirrorState::Mirroring) || is_following(topic)).await?;
+        mirror = wait(client, &order, is_compared).await?;
+        for topic in order.topics(&mirror).into_iter().filter(|topic| !is_compared(topic)) {
+            let problem = topic.problem().unwrap_or_else(|| "a partition has not fetched yet".to_owned());
+            report.failed(&format!(
+                "topic {} was not compared with the source, and may need a rewind: {problem}",
+                topic.name
+            ));
+        }
     }
 
     let is_previewed = order.confirmation.dry_run || order.needs_confirmation();
     if is_previewed {
         let effect = send(client, &order, &mut mirror, true).await?;
-        show(action, &effect, &mirror, report)?;
+        show(&order.change, &effect, &mirror, report)?;
         if order.confirmation.dry_run || is_idle_rewind(action, &effect) {
             topic_errors(&effect).into_iter().for_each(|error| report.failed(&error));
             return conclude(&order, &effect, &mirror, report);
@@ -101,13 +110,19 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
             // Another topic may have failed meanwhile, and its records were not in the question.
             order.change.topics = effect.changed().map(|topic| topic.name.clone()).collect();
         }
+    } else if action == Action::Rewind {
+        let effect = send(client, &order, &mut mirror, true).await?;
+        if is_idle_rewind(action, &effect) {
+            return conclude(&order, &effect, &mirror, report);
+        }
+        order.change.topics = effect.changed().map(|topic| topic.name.clone()).collect();
     }
 
     let mut effect = send(client, &order, &mut mirror, false).await?;
     topic_errors(&effect).into_iter().for_each(|error| report.failed(&error));
     let completed = complete(client, &order, &mut effect, report).await;
     if !is_previewed {
-        show(action, &effect, &mirror, report)?;
+        show(&order.change, &effect, &mirror, report)?;
     }
     completed?;
     conclude(&order, &effect, &mirror, report)
@@ -117,9 +132,10 @@ fn is_idle_rewind(action: Action, effect: &Effect) -> bool {
     action == Action::Rewind && effect.topics.is_empty()
 }
 
-/// Whether every partition has fetched from the source without a problem.
-fn is_following(topic: &MirrorTopic) -> bool {
-    topic.progress.lag.is_some() && topic.partitions.iter().all(|it| it.error.is_none())
+/// Whether every partition of a mirroring topic has fetched from the source without a problem.
+fn is_compared(topic: &MirrorTopic) -> bool {
+    !topic.is(MirrorState::Mirroring)
+        || topic.progress.lag.is_some() && topic.partitions.iter().all(|it| it.error.is_none())
 }
 
 /// Polls the mirror until the order's topics fulfil a condition, or the time is up.
@@ -143,11 +159,34 @@ async fn send(
 ) -> Result<Effect, CliError> {
     let effect = match order.change.action {
         Action::Promote => promote(client, order, mirror, validate_only).await?,
+        Action::Rewind if validate_only => plan_rewind(client, order, mirror).await?,
         _ => change::send(client, &order.change, validate_only).await?,
     };
     let Some(rejection) = effect.rejection.clone() else { return Ok(effect) };
     topic_errors(&effect).iter().for_each(|error| output::complain(&output::visible(error)));
     Err(rejection.into())
+}
+
+/// Validates a rewind, and reads into `mirror` what it would delete. Waits until that is known for every partition.
+async fn plan_rewind(client: &Client, order: &Order<'_>, mirror: &mut Mirror) -> Result<Effect, CliError> {
+    let deadline = Instant::now() + order.timeout;
+    loop {
+        let effect = change::send(client, &order.change, true).await?;
+        *mirror = find(client, order.change.mirror).await?;
+        let is_reported = |topic: &MirrorTopic| topic.partitions.len() >= topic.partition_count;
+        let unreported =
+            effect.changed().find(|it| !mirror.topic(&it.name).is_some_and(is_reported)).map(|it| it.name.clone());
+        let is_late = Instant::now() >= deadline;
+        match unreported.filter(|_| effect.rejection.is_none()) {
+            None if is_late || !effect.is_retriable() => return Ok(effect),
+            Some(topic) if is_late => {
+                return Err(CliError::Failed(format!(
+                    "cannot show what a rewind deletes from topic {topic}: retry when each of its partitions has a leader"
+                )));
+            }
+            _ => tokio::time::sleep(POLL_INTERVAL).await,
+        }
+    }
 }
 
 /// Sends a promotion once the source is quiet, and retries while something is left to copy. Keeps `mirror` up to date.
@@ -165,7 +204,14 @@ async fn promote(
         let growing = growing(&earlier, &order.topics(mirror));
         let is_late = Instant::now() >= deadline;
         let obstacle = if growing.is_empty() {
-            let effect = change::send(client, &order.change, validate_only).await?;
+            let mut effect = change::send(client, &order.change, true).await?;
+            if effect.rejection.is_none() {
+                // The check has found the groups that are skipped, which a stopped mirror no longer lists.
+                *mirror = find(client, order.change.mirror).await?;
+                if !validate_only {
+                    effect = change::send(client, &order.change, false).await?;
+                }
+            }
             if !effect.is_retriable() || is_late {
                 return Ok(effect);
             }
@@ -241,7 +287,8 @@ fn topic_errors(effect: &Effect) -> Vec<String> {
 }
 
 /// Prints the warnings and the affected topics, with what a failover or a rewind loses. `mirror` is the state before.
-fn show(action: Action, effect: &Effect, mirror: &Mirror, report: &Report) -> Result<(), CliError> {
+fn show(change: &Change<'_>, effect: &Effect, mirror: &Mirror, report: &Report) -> Result<(), CliError> {
+    let action = change.action;
     let mut headings = vec!["TOPIC", "PARTITIONS", "STATE", "NEW-STATE"];
     match action {
         Action::Failover => headings.extend(["OFFSETS-NOT-COPIED", "LAST-CONTACT-SECONDS"]),
@@ -274,11 +321,14 @@ fn show(action: Action, effect: &Effect, mirror: &Mirror, report: &Report) -> Re
             format!("the offsets of these groups are not copied: {groups}; see `jackdaw mirror describe {name}`");
         output::complain(&output::visible(&warning));
     }
+    for loss in losses::of(change, effect, mirror).iter().filter(|loss| !loss.is_empty_range()) {
+        output::complain(&output::visible(&loss.message));
+    }
     let rows: Vec<Vec<String>> = effect.changed().map(row).collect();
     if rows.is_empty() { Ok(()) } else { report.table(&headings, &rows) }
 }
 
-/// A topic fails with the first partition that diverges, so the others may diverge without having reported it.
+/// The number of offsets that a rewind deletes, once all partitions are compared.
 fn deleted_by_rewind(topic: &MirrorTopic) -> String {
     match topic.cause.as_deref() {
         None => return String::new(),
@@ -286,9 +336,7 @@ fn deleted_by_rewind(topic: &MirrorTopic) -> String {
         Some(_) => {}
     }
     let known = topic.partitions.iter().filter_map(|it| Some((it.end_offset? - it.diverged_at?).max(0)));
-    let known: Vec<i64> = known.collect();
-    let sum = known.iter().copied().fold(0, i64::saturating_add);
-    if known.len() < topic.partition_count { format!("{sum}+") } else { sum.to_string() }
+    known.fold(0, i64::saturating_add).to_string()
 }
 
 fn question(change: &Change<'_>, effect: &Effect) -> String {
@@ -310,6 +358,9 @@ fn question(change: &Change<'_>, effect: &Effect) -> String {
 fn conclude(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &mut Report) -> Result<(), CliError> {
     let (name, action) = (order.change.mirror, order.change.action);
     if is_idle_rewind(action, effect) {
+        if !order.topics(mirror).into_iter().all(is_compared) {
+            return Err(CliError::Failed("nothing was rewound: retry when the source responds".to_owned()));
+        }
         return report.say(format!("mirror {name} has nothing to rewind"));
     }
     let (verb, past) = match action {
@@ -334,5 +385,6 @@ fn conclude(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &mut Re
     let topics = effect.topics.iter().map(|effect| TopicEntry { effect, lag: lag(&effect.name) }).collect();
     let source_cluster_id =
         if action == Action::Create { &effect.source_cluster_id } else { &mirror.source_cluster_id };
-    report.done(line, Entry { mirror: name, result: &result, source_cluster_id, topics })
+    let losses = losses::of(&order.change, effect, mirror);
+    report.done(line, Entry { mirror: name, result: &result, source_cluster_id, topics, losses })
 }

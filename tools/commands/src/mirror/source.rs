@@ -70,6 +70,12 @@ pub(super) async fn verify(
     }
     let source = source.connect(&mirror).await?;
     let (mut all, mut rows, mut is_complete) = (Vec::new(), Vec::new(), true);
+    for (topic, reason) in mirror.skipped_topics.iter().filter(|(name, _)| mirror.topic(name).is_none()) {
+        if selection.topics.is_empty() {
+            output::complain(&output::visible(&format!("topic {topic} is not copied, and was not compared: {reason}")));
+            is_complete = false;
+        }
+    }
     for topic in topics {
         let is_following = !topic.is(MirrorState::Stopping) && !topic.is(MirrorState::Stopped);
         match verify::topic(&source, client, &Request { topic: &topic.name, is_following, last }).await {
@@ -103,14 +109,21 @@ pub(super) async fn verify(
         return Ok(());
     }
     let bytes = HumanBytes(all.iter().map(|it| it.counts.bytes).sum());
-    output::line(&format!("no difference in {}; compared {bytes}", counted(all.len(), "partition")))
+    let skipped = match all.iter().map(|it| it.counts.compacted_batches).sum::<u64>() {
+        0 => String::new(),
+        count => format!("; batches not fully compared because of compaction: {count}"),
+    };
+    output::line(&format!("no difference in {}; compared {bytes}{skipped}", counted(all.len(), "partition")))
 }
 
 fn row(topic: &str, partitions: &[Verified]) -> Vec<String> {
+    let is_compacted = partitions.iter().any(|it| it.counts.compacted_batches > 0);
     let result = if partitions.iter().any(|it| it.difference.is_some()) {
         "different"
     } else if partitions.iter().any(|it| it.error.is_some()) {
-        "incomplete"
+        if partitions.iter().all(|it| it.counts.batches == 0) { "not compared" } else { "incomplete" }
+    } else if is_compacted {
+        "partly compared"
     } else {
         "equal"
     };

@@ -1,0 +1,122 @@
+//! Lists what a promotion, a failover or a rewind leaves behind or deletes, from the mirror's state before it.
+
+use jackdaw_admin::mirrors::change::{Action, Change, Effect};
+use jackdaw_admin::mirrors::{Mirror, MirrorTopic};
+use jackdaw_protocol::mirror_state::{Cause, MirrorState};
+use serde::Serialize;
+
+/// One loss. A field that is missing is unknown, or does not apply.
+#[derive(Default, Serialize)]
+pub(super) struct Loss {
+    kind: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    topic: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partition: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    start_offset: Option<i64>,
+    /// Exclusive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    end_offset: Option<i64>,
+    pub(super) message: String,
+}
+
+impl Loss {
+    fn new(kind: &'static str, message: String) -> Loss {
+        Loss { kind, message, ..Loss::default() }
+    }
+
+    fn of_topic(kind: &'static str, topic: &str, text: &str) -> Loss {
+        Loss { topic: Some(topic.to_owned()), ..Loss::new(kind, format!("topic {topic}: {text}")) }
+    }
+
+    fn of_partition(kind: &'static str, topic: &str, index: i32, text: &str) -> Loss {
+        let loss = Loss::new(kind, format!("{topic}[{index}]: {text}"));
+        Loss { topic: Some(topic.to_owned()), partition: Some(index), ..loss }
+    }
+
+    /// Whether its partition was complete at the last contact with the source.
+    pub(super) fn is_empty_range(&self) -> bool {
+        self.start_offset.zip(self.end_offset).is_some_and(|(start, end)| start >= end)
+    }
+}
+
+pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror) -> Vec<Loss> {
+    let topics = effect.changed().filter_map(|it| mirror.topic(&it.name));
+    let topics: Vec<_> = topics.filter(|it| !it.is(MirrorState::Stopping) && !it.is(MirrorState::Stopped)).collect();
+    let mut losses = match change.action {
+        Action::Rewind => return topics.into_iter().flat_map(deleted).collect(),
+        Action::Failover => of_failover(mirror, &topics, change.topics.is_empty()),
+        Action::Promote => Vec::new(),
+        _ => return Vec::new(),
+    };
+    for topic in topics {
+        for it in topic.partitions.iter().filter(|it| it.lost_offsets > 0) {
+            let text = format!("the source deleted {} offsets before they were copied", it.lost_offsets);
+            losses.push(Loss::of_partition("expired", &topic.name, it.partition, &text));
+        }
+    }
+    losses.extend(mirror.skipped_groups.iter().map(|(group, reason)| Loss {
+        group: Some(group.clone()),
+        ..Loss::new("group_skipped", format!("group {group}: {reason}"))
+    }));
+    losses
+}
+
+fn of_failover(mirror: &Mirror, topics: &[&MirrorTopic], is_whole: bool) -> Vec<Loss> {
+    let mut losses: Vec<Loss> = topics.iter().flat_map(|topic| not_copied(topic)).collect();
+    // Only a source that still responds can show that nothing is missing.
+    let may_lack_records = mirror.poll_error.is_some() || losses.iter().any(|loss| !loss.is_empty_range());
+    if is_whole {
+        let skipped = mirror.skipped_topics.iter();
+        losses.extend(
+            skipped.map(|(name, reason)| Loss::of_topic("topic_skipped", name, &format!("not copied: {reason}"))),
+        );
+    }
+    if mirror.poll_error.is_some() || mirror.state == MirrorState::Paused.name() {
+        let message = "the topics, partitions and records that the source received after the last contact are missing";
+        losses.push(Loss::new("topics_unknown", message.to_owned()));
+    }
+    if let Some(error) = &mirror.offsets_error {
+        losses.push(Loss::new("offsets_outdated", format!("group offsets may be outdated or missing: {error}")));
+    }
+    if may_lack_records && !mirror.group_patterns.is_empty() {
+        let message = "an application that consumes and produces may resume after input whose output was not copied: \
+                       reset its group to a time before the lag";
+        losses.push(Loss::new("output_lost", message.to_owned()));
+    }
+    losses
+}
+
+fn not_copied(topic: &MirrorTopic) -> Vec<Loss> {
+    let loss = |index: i32| {
+        let found = topic.partitions.binary_search_by_key(&index, |it| it.partition).ok();
+        let reported = found.map(|at| &topic.partitions[at]);
+        let start_offset = reported.and_then(|it| it.diverged_at.or(it.end_offset));
+        // A topic that does not fetch has not seen the source's end since it was paused or failed.
+        let end_offset = reported.and_then(|it| it.source_end_offset).filter(|_| topic.is(MirrorState::Mirroring));
+        let text = match (start_offset, end_offset) {
+            (Some(start), Some(end)) if start < end => {
+                format!("offsets {start} to {}, and any later ones, are not copied", end - 1)
+            }
+            (Some(start), _) => format!("whatever the source has from offset {start} on is not copied"),
+            (None, _) => "its leader has not reported how much is copied".to_owned(),
+        };
+        Loss { start_offset, end_offset, ..Loss::of_partition("not_copied", &topic.name, index, &text) }
+    };
+    (0..).take(topic.partition_count).map(loss).collect()
+}
+
+fn deleted(topic: &MirrorTopic) -> Vec<Loss> {
+    if topic.cause.as_deref().is_some_and(|cause| cause != Cause::Diverged.name()) {
+        return vec![Loss::of_topic("deleted", &topic.name, "all local records and committed offsets are deleted")];
+    }
+    let losses = topic.partitions.iter().filter_map(|it| {
+        let text = format!("the records from offset {} on are deleted", it.diverged_at?);
+        let loss = Loss::of_partition("deleted", &topic.name, it.partition, &text);
+        Some(Loss { start_offset: it.diverged_at, end_offset: it.end_offset, ..loss })
+    });
+    losses.collect()
+}
