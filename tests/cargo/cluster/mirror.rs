@@ -5,6 +5,7 @@ mod failback;
 mod following;
 mod guards;
 mod offsets;
+mod promotion;
 mod proxy;
 mod read_only;
 mod records;

@@ -23,7 +23,7 @@ pub(super) fn source_with(topic: &str) -> Broker {
     source
 }
 
-fn setting(broker: &Broker, topic: &str, name: &str) -> Option<String> {
+pub(super) fn setting(broker: &Broker, topic: &str, name: &str) -> Option<String> {
     let resource = DescribeConfigsResource::default().with_resource_type(2).with_resource_name(text(topic));
     let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
     let configs = broker.client().call(4, &request).results.remove(0).configs;

@@ -7,19 +7,23 @@ use std::time::Duration;
 
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use jackdaw_protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
 use jackdaw_protocol::messages::{
-    AlterMirrorResponse, FetchRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
-    ResponseError,
+    AddOffsetsToTxnRequest, AlterMirrorResponse, DeleteGroupsRequest, EndTxnRequest, FetchRequest,
+    FindCoordinatorRequest, GroupId, InitProducerIdRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    OffsetForLeaderEpochRequest, ResponseError, TransactionalId, TxnOffsetCommitRequest,
 };
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Broker, Client, Cluster, DATA_LOSS, transactions};
 
 use super::proxy::Proxy;
-use super::support::{Destination, options, request};
+use super::support::{Destination, create_request, options, request};
 use crate::{expected, numbered};
 
 /// A broker whose topic `t` has ten records.
-fn source() -> Broker {
+pub(super) fn source() -> Broker {
     let source = options().set(transactions::UNVERIFIED.0, transactions::UNVERIFIED.1).start();
     requests::create_topic(&mut source.client(), "t", 1);
     requests::produce(&mut source.client(), "t", 0, &numbered(0, 10));
@@ -56,7 +60,7 @@ fn leader_epoch(broker: &Broker) -> i32 {
 }
 
 /// Waits until a promotion is rejected, with a retriable error, for this reason.
-fn wait_not_ready(target: &Broker, reason: &str) {
+pub(super) fn wait_not_ready(target: &Broker, reason: &str) {
     let has_reason =
         |response: &AlterMirrorResponse| response.error_message.as_ref().is_some_and(|it| it.contains(reason));
     let response = target.until(reason, || {
@@ -188,4 +192,82 @@ fn offsets_and_topics_follow_after_the_controller_is_killed_and_any_broker_promo
     target.until("the promotion", || (target.client(other).call(0, &request("promote")).error_code == 0).then_some(()));
     assert_eq!(groups.map(|group| committed(&target, group)), [Some((10, -1)); 3]);
     target.wait_state("t", "stopped");
+}
+
+#[test]
+fn a_restarted_coordinator_keeps_local_commits_and_follows_resets_and_deletions() {
+    let (source, mut target) = (source(), options().start());
+    let (groups, proxy) = (["moved", "reset", "deleted", "retired", "unlisted"], Proxy::to(source.address()));
+    groups.iter().for_each(|group| commit(source.address(), group, 6, -1));
+    target.create_mirror(proxy.address(), "t");
+    groups.iter().for_each(|group| wait_committed(&target, group, 6));
+    commit(target.address(), "moved", 1, -1);
+    commit(target.address(), "retired", 6, -1);
+
+    target.kill();
+    commit(source.address(), "reset", 2, -1);
+    let names = ["deleted", "retired"].map(|group| GroupId(text(group))).to_vec();
+    source.client().call(2, &DeleteGroupsRequest::default().with_groups_names(names));
+    proxy.edit::<ListGroupsRequest>(|_, response| response.groups.retain(|it| it.group_id.as_str() != "unlisted"));
+    target.start_again();
+    target.alter(&request("promote"));
+    let offsets = groups.map(|group| committed(&target, group).map(|(offset, _)| offset));
+    assert_eq!(offsets, [Some(1), Some(2), None, Some(6), Some(6)], "{DATA_LOSS}");
+}
+
+#[test]
+fn a_rewind_lowers_the_offsets_beyond_its_truncation_once() {
+    let (mut primary, standby) = (source(), options().start());
+    standby.create_mirror(primary.address(), "t");
+    standby.wait_end("t", 0, 10);
+    standby.alter(&request("failover"));
+    standby.wait_state("t", "stopped");
+    requests::produce(&mut primary.client(), "t", 0, &numbered(10, 5));
+    requests::produce(&mut standby.client(), "t", 0, &numbered(100, 9));
+    commit(primary.address(), "ahead", 15, 0);
+    commit(primary.address(), "behind", 4, 0);
+
+    primary.alter(&create_request(standby.address(), "t").with_failback(true).with_group_patterns(Some(Vec::new())));
+    primary.wait_state("t", "failed");
+    primary.alter(&request("rewind"));
+    primary.wait_end("t", 0, 20);
+    primary.alter(&request("promote"));
+    let offsets = ["ahead", "behind"].map(|group| committed(&primary, group));
+    assert_eq!(offsets, [Some((10, -1)), Some((4, 0))], "{DATA_LOSS}");
+
+    commit(primary.address(), "ahead", 18, -1);
+    primary.kill();
+    primary.start_again();
+    wait_committed(&primary, "ahead", 18);
+}
+
+#[test]
+fn promote_waits_for_a_transaction_that_holds_the_first_offset_of_a_group() {
+    let (source, target) = (source(), options().start());
+    let (client, id) = (&mut source.client(), TransactionalId(text("a producer")));
+    requests::coordinator(client, "app");
+    let init =
+        InitProducerIdRequest::default().with_transactional_id(Some(id.clone())).with_transaction_timeout_ms(600_000);
+    let producer = source.until("a producer id", || {
+        client.call(3, &FindCoordinatorRequest::default().with_key(id.0.clone()).with_key_type(1));
+        Some(client.call(2, &init)).filter(|it| it.error_code == 0)
+    });
+    let add = AddOffsetsToTxnRequest::default().with_transactional_id(id.clone()).with_group_id(GroupId(text("app")));
+    assert_eq!(client.call(3, &add.with_producer_id(producer.producer_id)).error_code, 0);
+    let partition =
+        TxnOffsetCommitRequestPartition::default().with_committed_offset(3).with_committed_metadata(Some(text("note")));
+    let topic = TxnOffsetCommitRequestTopic::default().with_name(requests::topic("t")).with_partitions(vec![partition]);
+    let pending = TxnOffsetCommitRequest::default()
+        .with_transactional_id(id.clone())
+        .with_group_id(GroupId(text("app")))
+        .with_producer_id(producer.producer_id)
+        .with_topics(vec![topic]);
+    assert_eq!(client.call(3, &pending).topics[0].partitions[0].error_code, 0);
+    target.create_mirror(source.address(), "t");
+    wait_not_ready(&target, "a transaction with its offsets is open");
+
+    let end = EndTxnRequest::default().with_transactional_id(id).with_producer_id(producer.producer_id);
+    assert_eq!(client.call(3, &end.with_committed(true)).error_code, 0);
+    target.alter(&request("promote"));
+    assert_eq!(committed(&target, "app"), Some((3, -1)), "{DATA_LOSS}");
 }
