@@ -220,7 +220,7 @@ pub(crate) fn read_failure(failure: &ReadFailure) -> i16 {
         ReadFailure::Deleted => ResponseError::UnknownTopicOrPartition,
         ReadFailure::Quarantined | ReadFailure::NotLocal => ResponseError::KafkaStorageError,
         ReadFailure::OutOfRange { .. } => ResponseError::OffsetOutOfRange,
-        ReadFailure::MovedToTieredStorage => ResponseError::OffsetMovedToTieredStorage,
+        ReadFailure::MovedToTieredStorage { .. } => ResponseError::OffsetMovedToTieredStorage,
         ReadFailure::Unconvertible => ResponseError::CorruptMessage,
         ReadFailure::Records(error) => read(&ReadError::Storage(error.clone())).error,
         ReadFailure::TransactionIndex(error) => storage(error).error,

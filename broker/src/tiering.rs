@@ -11,6 +11,7 @@
 //! log start offset, the tiered end, and the id of a manifest that lists the objects. Without `remote.log.storage.url`,
 //! neither this handle nor any task, thread or cache of tiered storage exists.
 
+mod catch_up;
 pub(crate) mod checkpoints;
 pub(crate) mod head_check;
 pub(crate) mod heads;

@@ -122,7 +122,9 @@ pub(crate) enum ReadFailure {
     /// This log is corrupt, and the follower may have the only intact copy.
     Quarantined,
     /// A follower requested an offset that is only in tiered storage.
-    MovedToTieredStorage,
+    MovedToTieredStorage {
+        local_start: i64,
+    },
     /// A follower gets the log start offset, at which it can resume.
     OutOfRange {
         log_start_offset: Option<i64>,
@@ -285,7 +287,7 @@ impl Partition {
         let source = if is_behind { self.copy_source(follower.id, params) } else { None };
         read_records(log, params, limit, false, read).map_err(|error| match error {
             ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
-            ReadError::NotLocal { .. } => ReadFailure::MovedToTieredStorage,
+            ReadError::NotLocal { local_start, .. } => ReadFailure::MovedToTieredStorage { local_start },
             ReadError::Storage(error) => ReadFailure::Records(error),
         })?;
         if !read.records.is_empty() {

@@ -505,8 +505,13 @@ impl Fetcher {
             RoundResult::Retry => self.session.remove(&key),
             RoundResult::Truncate(truncation) => self.start_truncation(key, followed, truncation),
             RoundResult::BackOff => self.back_off(key),
-            RoundResult::MovedToTieredStorage => {
-                followed.partition.tiered_replica().moved_to_tiered_storage(self.broker.topics.view(), followed.epoch);
+            RoundResult::MovedToTieredStorage { local_start } => {
+                let target = local_start.filter(|_| !self.broker.config().remote.follower_skips_tiered);
+                followed.partition.tiered_replica().moved_to_tiered_storage(
+                    self.broker.topics.view(),
+                    followed.epoch,
+                    target,
+                );
                 self.back_off(key);
             }
             RoundResult::Full => {

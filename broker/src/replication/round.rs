@@ -3,7 +3,9 @@
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::fetch::session::Params;
-use jackdaw_protocol::extensions::{COPY_SOURCE_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
+use jackdaw_protocol::extensions::{
+    COPY_SOURCE_TAG, LOCAL_START_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG,
+};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_protocol::records::Batch;
@@ -91,8 +93,8 @@ pub(super) enum RoundResult {
     Retry,
     /// The log must be truncated before the next request.
     Truncate(Truncation),
-    /// The leader has the next records only in tiered storage.
-    MovedToTieredStorage,
+    /// The leader has the next records only in tiered storage. An earlier release does not send its local start offset.
+    MovedToTieredStorage { local_start: Option<i64> },
     /// Nothing can be had at the moment.
     BackOff,
     /// There is no room for what the leader has sent.
@@ -131,7 +133,7 @@ pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) 
     if !log.flusher().is_available() || log.quarantine().is_some() {
         return Position::Unavailable;
     }
-    // Only this fetcher appends, so the end stays where it is.
+    // Only this fetcher appends records that are not tiered, so no others can arrive after this check.
     if partition.on_disk() < log.log_end_offset() {
         return if has_disk(partition) { Position::Unsynced } else { Position::Unavailable };
     }
@@ -249,7 +251,9 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
             tracing::info!(%topic, partition = index, end, offset, "truncating the whole log and resuming at the leader's log start offset: the leader has deleted the records before it");
             truncation(offset, true, Reason::Diverged)
         }
-        NextStep::RestartAtTieredEnd => RoundResult::MovedToTieredStorage,
+        NextStep::RestartAtTieredEnd => {
+            RoundResult::MovedToTieredStorage { local_start: offset_tag(&data, LOCAL_START_TAG) }
+        }
         NextStep::BackOff | NextStep::AwaitMetadata => {
             tracing::debug!(%topic, partition = index, epoch, error = %reason(data.error_code, None), "the leader returned a fetch error for the partition");
             RoundResult::BackOff

@@ -12,11 +12,11 @@
 //! - A read below the local start offset fails with `NotLocal`; it never skips ahead. Leader epochs cover both tiers.
 //! - Each replica deletes a local segment only below its high watermark and the committed tiered end, and only after
 //!   `local-start` is durable.
-//! - A follower that gets OFFSET_MOVED_TO_TIERED_STORAGE drops its log and continues at the tiered end, with the epochs
-//!   and producers of the last object.
-//! - A new leader whose log ends below the tiered end, or has another leader epoch there (`tiering/head_check.rs`),
-//!   does the same before it serves. It also writes the lost markers of tiered transactions. Only these cases need the
-//!   store; a clean election does not.
+//! - A follower that gets OFFSET_MOVED_TO_TIERED_STORAGE continues at or below the leader's local start offset
+//!   (`tiering/catch_up.rs`). So every replica has the records within the local limits when tiering is disabled.
+//! - A new leader whose log ends below the tiered end, or has another leader epoch there (`tiering/head_check.rs`), drops
+//!   its log and continues at the tiered end before it serves. It also writes the lost markers of tiered transactions. Only
+//!   these cases need the store; a clean election does not.
 //! - A replica whose head is empty has no remote part: its log start offset rises to its local start offset.
 
 use std::sync::Arc;
@@ -24,9 +24,10 @@ use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
-use jackdaw_storage::{AbortedTxn, AppendError, Boundary, Log, PausedLog, Tiering};
+use jackdaw_storage::{AppendError, Log, PausedLog, Tiering};
 
 use crate::partition::{Partition, View};
+use crate::tiering::catch_up::Downloaded;
 use crate::tiering::head_check::{HeadCheck, check_head, missed_disabling};
 use crate::tiering::state::TierState;
 
@@ -37,28 +38,14 @@ pub(crate) enum TierStep {
     RaiseStart(i64),
     /// [`HeadCheck::RestartAt`], before this broker leads in `epoch`.
     RestartAt { epoch: i32, offset: i64 },
-    /// Drop the log and continue at the tiered end, as a follower in `epoch` or before leading in it.
+    /// Drop the log and continue at the tiered end, before this broker leads in `epoch`.
     RestartAtTieredEnd { epoch: i32, head: Head },
+    /// Bring the log closer to `target`, from which the leader of `epoch` can serve this follower.
+    CatchUp { epoch: i32, head: Head, target: i64 },
     /// Append the lost markers of tiered transactions, before this broker leads in `epoch`.
     EndTransactions { epoch: i32, head: Head },
     /// Take the deferred leadership.
     Lead,
-}
-
-impl TierStep {
-    /// The head whose [`Footer`] the step needs.
-    pub(crate) fn needs_footer(&self) -> Option<&Head> {
-        match self {
-            TierStep::RestartAtTieredEnd { head, .. } | TierStep::EndTransactions { head, .. } => Some(head),
-            TierStep::RaiseStart(_) | TierStep::RestartAt { .. } | TierStep::Lead => None,
-        }
-    }
-}
-
-/// What the last tiered object records about its end.
-pub(crate) struct Footer {
-    pub(crate) end: Boundary,
-    pub(crate) aborted: Vec<AbortedTxn>,
 }
 
 /// The next step of a replica that is to lead in `epoch`; `None` if it may lead.
@@ -135,9 +122,10 @@ impl TieredReplica<'_> {
         Some(start.min(log.high_watermark())).filter(|start| *start > log.log_start_offset())
     }
 
-    /// The leader of `epoch` has the next records of this follower only in tiered storage.
-    pub(crate) fn moved_to_tiered_storage(&self, view: &View, epoch: i32) {
-        self.schedule_steps(view, |state| state.moved_in = Some(epoch));
+    /// The leader of `epoch` has the next records of this follower only in tiered storage. The follower is to fetch from
+    /// `target` on, or else from the tiered end.
+    pub(crate) fn moved_to_tiered_storage(&self, view: &View, epoch: i32, target: Option<i64>) {
+        self.schedule_steps(view, |state| state.moved_in = Some((epoch, target)));
     }
 
     /// Whether this broker must not take the leadership in `image` yet. The caller holds the role lock.
@@ -196,9 +184,12 @@ impl TieredReplica<'_> {
             return Some(step_before_leading(&log, &paused, &head, image.leader_epoch).unwrap_or(TierStep::Lead));
         }
         // With an older head than the leader's, the follower fetches again and gets the same error.
-        let is_behind = !head.is_empty() && log.log_end_offset() < head.end;
-        match state.moved_in.filter(|epoch| is_behind && self.partition.follows_in(*epoch)) {
-            Some(epoch) => Some(TierStep::RestartAtTieredEnd { epoch, head }),
+        let log_end = log.log_end_offset();
+        let moved = state.moved_in.map(|(epoch, target)| (epoch, target.unwrap_or(head.end).min(head.end)));
+        match moved
+            .filter(|(epoch, target)| head.contains(log_end) && log_end < *target && self.partition.follows_in(*epoch))
+        {
+            Some((epoch, target)) => Some(TierStep::CatchUp { epoch, head, target }),
             None => self.start_to_raise().map(TierStep::RaiseStart),
         }
     }
@@ -208,7 +199,7 @@ impl TieredReplica<'_> {
         &self,
         view: &Arc<View>,
         step: &TierStep,
-        footer: Option<&Footer>,
+        downloaded: Option<&Downloaded>,
         now_ms: i64,
     ) -> Result<(), AppendError> {
         let Some(tier) = self.partition.tier().get() else { return Ok(()) };
@@ -226,7 +217,7 @@ impl TieredReplica<'_> {
         }
         let changing = self.partition.lock_role();
         let end = log.log_end_offset();
-        match (step, footer) {
+        match (step, downloaded) {
             (TierStep::Lead, _) => {
                 let deferred = tier.lock().deferred.take();
                 if let Some(image) = deferred {
@@ -238,17 +229,29 @@ impl TieredReplica<'_> {
                 log.restart_at(*offset, *offset)?;
                 tracing::info!(topic, partition, end, offset, "restarted the log at the committed log start offset");
             }
-            (TierStep::RestartAtTieredEnd { epoch, head }, Some(footer)) if self.partition.follows_in(*epoch) => {
-                let is_follower = self.partition.leader_and_epoch().0 != PartitionImage::NO_LEADER;
-                // The leader has counted what a follower fetched meanwhile as replicated.
-                if !is_follower || end < head.end {
-                    log.restart_at_tiered(*epoch, head.log_start, &footer.end)?;
-                    report_restart(self.partition, is_follower, end, head);
-                }
-                tier.lock().moved_in = None;
+            (TierStep::RestartAtTieredEnd { epoch, head }, Some(Downloaded::Footer { end: boundary, .. }))
+                if self.partition.follows_in(*epoch) =>
+            {
+                log.restart_at_tiered(*epoch, head.log_start, boundary)?;
+                report_restart(self.partition, end, head);
             }
-            (TierStep::EndTransactions { epoch, head }, Some(footer)) if self.partition.follows_in(*epoch) => {
-                log.end_tiered_transactions(head.end, &footer.aborted, *epoch, now_ms)?;
+            // The leader has counted what a follower fetched meanwhile as replicated.
+            (TierStep::CatchUp { epoch, head, .. }, Some(Downloaded::Footer { end: boundary, .. }))
+                if self.partition.follows_in(*epoch) && end < boundary.offset =>
+            {
+                log.restart_at_tiered(*epoch, head.log_start, boundary)?;
+                let offset = boundary.offset;
+                tracing::info!(topic, partition, end, offset, "the log continues after records that are tiered");
+            }
+            (TierStep::CatchUp { epoch, .. }, Some(Downloaded::Batches { from, batches }))
+                if self.partition.follows_in(*epoch) && end == *from =>
+            {
+                self.partition.append_as_follower(*epoch, batches, now_ms)?;
+            }
+            (TierStep::EndTransactions { epoch, head }, Some(Downloaded::Footer { aborted, .. }))
+                if self.partition.follows_in(*epoch) =>
+            {
+                log.end_tiered_transactions(head.end, aborted, *epoch, now_ms)?;
                 log.flush()?;
                 tracing::info!(topic, partition, "wrote the missing markers of tiered transactions");
             }
@@ -261,9 +264,9 @@ impl TieredReplica<'_> {
     }
 }
 
-fn report_restart(replica: &Partition, is_follower: bool, end: i64, head: &Head) {
+fn report_restart(replica: &Partition, end: i64, head: &Head) {
     let (topic, partition, tiered_end) = (&**replica.topic(), replica.index(), head.end);
-    if is_follower || end == 0 {
+    if end == 0 {
         tracing::info!(topic, partition, end, tiered_end, "the log continues at the end of the tiered records");
     } else {
         tracing::warn!(

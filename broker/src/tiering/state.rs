@@ -36,8 +36,9 @@ pub(super) struct TierState {
     pub(super) head: Option<Head>,
     /// The metadata in which this broker is the leader, until it takes that role.
     pub(super) deferred: Option<PartitionImage>,
-    /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE.
-    pub(super) moved_in: Option<i32>,
+    /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE, and the offset from which to
+    /// fetch if that is not the tiered end.
+    pub(super) moved_in: Option<(i32, Option<i64>)>,
     /// The log's remote part reaches up to this offset, and its objects were deleted when tiering was disabled; else 0.
     pub(super) disabled_until: i64,
     /// A task is running the steps, or will be.

@@ -15,6 +15,7 @@ const LAYERS: &[&[&str]] = &[
         "partition",
         "spawn",
         "tiering/head_check",
+        "tiering/catch_up",
         "tiering/reads",
         "tiering/replica",
         "tiering/state",

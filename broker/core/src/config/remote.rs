@@ -51,6 +51,9 @@ pub struct RemoteSettings {
     pub fetch_max_wait_ms: u64,
     /// `remote.list.offsets.request.timeout.ms`
     pub list_offsets_timeout_ms: u64,
+    /// `follower.fetch.last.tiered.offset.enable`. Internal.
+    #[doc(hidden)]
+    pub follower_skips_tiered: bool,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -73,6 +76,7 @@ impl RemoteSettings {
             access_key_id: text(v, "remote.log.storage.access.key.id"),
             secret_access_key: text(v, "remote.log.storage.secret.access.key").map(Secret),
             request_timeout_ms: unsigned("remote.log.storage.request.timeout.ms"),
+            follower_skips_tiered: v.flag("follower.fetch.last.tiered.offset.enable"),
             cache_bytes: v.size("remote.log.cache.bytes"),
             checkpoint_interval_ms: unsigned("remote.log.checkpoint.interval.ms"),
             sweep_grace_ms: unsigned("remote.log.sweep.grace.ms"),

@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::{NO_SESSION, SessionError, TopicKey};
-use jackdaw_protocol::extensions::{COPY_SOURCE_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG};
+use jackdaw_protocol::extensions::{
+    COPY_SOURCE_TAG, LOCAL_START_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG,
+};
 use jackdaw_protocol::fetch::{
     BATCHES_SINCE, FLEXIBLE_SINCE, LEADER_HINTS_SINCE, PartitionBody, PartitionHead, ResponseHead, ResponseWriter,
 };
@@ -131,6 +133,9 @@ impl Encoder<'_> {
                             topic_failures::count(partition.traffic(), Flow::FailedFetchRequests, head.error_code);
                         }
                         let mut body = PartitionBody::default();
+                        if let ReadFailure::MovedToTieredStorage { local_start } = failure {
+                            body.extensions.push((LOCAL_START_TAG, Bytes::copy_from_slice(&local_start.to_be_bytes())));
+                        }
                         if self.version >= LEADER_HINTS_SINCE && needs_leader(head.error_code) {
                             let hints = hints.get_or_insert_with(|| LeaderHints::new(self.broker, self.connection));
                             body.current_leader = hints.leader(name, id, index);

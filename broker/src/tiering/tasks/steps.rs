@@ -7,24 +7,25 @@ use std::time::Duration;
 
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::backoff::Backoff;
-use jackdaw_storage::Boundary;
+use jackdaw_tiered::Error;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::spawn;
-use crate::tiering::replica::{Footer, TierStep};
+use crate::tiering::catch_up::{self, Downloaded};
+use crate::tiering::replica::TierStep;
 
-/// The footers that are downloaded or held at once.
-const FOOTERS_MAX: usize = 64;
+/// The footers and blocks that are downloaded or held at once.
+const DOWNLOADS_MAX: usize = 64;
 /// The threads that steps occupy at once in one log directory.
 const THREADS_MAX: usize = 16;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
 struct Steps {
     broker: Arc<Broker>,
-    footers: Semaphore,
+    downloads: Semaphore,
     /// In the order of the log directories, so that one that hangs delays only its own partitions.
     threads: Vec<Semaphore>,
 }
@@ -32,7 +33,7 @@ struct Steps {
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let threads = broker.flushers().iter().map(|_| Semaphore::new(THREADS_MAX)).collect();
-    let steps = Arc::new(Steps { broker, footers: Semaphore::new(FOOTERS_MAX), threads });
+    let steps = Arc::new(Steps { broker, downloads: Semaphore::new(DOWNLOADS_MAX), threads });
     let mut tasks = JoinSet::new();
     loop {
         tokio::select! {
@@ -67,31 +68,42 @@ impl Steps {
     }
 
     async fn run_one(&self, partition: &Arc<Partition>, step: TierStep) -> Result<(), String> {
-        let (_permit, footer) = match step.needs_footer() {
-            Some(head) => (self.footers.acquire().await.ok(), Some(self.footer(partition, head).await?)),
+        let needs = match &step {
+            TierStep::RestartAtTieredEnd { head, .. } | TierStep::EndTransactions { head, .. } => {
+                Some((head, head.end))
+            }
+            TierStep::CatchUp { head, target, .. } => Some((head, *target)),
+            _ => None,
+        };
+        let (_permit, downloaded) = match needs {
+            Some((head, target)) => {
+                (self.downloads.acquire().await.ok(), Some(self.download(partition, head, target).await?))
+            }
             None => (None, None),
         };
         let (view, now_ms) = (self.broker.topics.view().clone(), self.broker.clock.now_ms());
         let done = self.blocking(partition, move |partition| {
-            partition.tiered_replica().run_step(&view, &step, footer.as_ref(), now_ms)
+            partition.tiered_replica().run_step(&view, &step, downloaded.as_ref(), now_ms)
         });
         done.await.ok_or("the step was interrupted")?.map_err(|error| error.to_string())
     }
 
-    async fn footer(&self, partition: &Partition, head: &Head) -> Result<Footer, String> {
+    async fn download(&self, partition: &Partition, head: &Head, target: i64) -> Result<Downloaded, String> {
         let remote = &self.broker.tiering.as_ref().ok_or("remote.log.storage.url is not set on this broker")?.remote;
         let view = crate::tiering::view(partition.topic_id(), partition.index(), head);
         let view = view.ok_or("the head has no valid manifest id")?;
-        let manifest = remote.manifest(view.partition, view.manifest).await.map_err(|error| error.to_string())?;
-        let last = manifest.last().filter(|last| last.end_offset == head.end);
-        let last = last.ok_or_else(|| format!("manifest {} does not end at offset {}", view.manifest, head.end))?;
-        let (state, aborted) =
-            tokio::try_join!(remote.end_state(view.partition, last), remote.aborted(view.partition, last))
-                .map_err(|error| error.to_string())?;
-        Ok(Footer {
-            end: Boundary { offset: head.end, epochs: state.epochs, producers: state.producers.to_vec() },
-            aborted,
-        })
+        if target < head.end {
+            let log_end = partition.log().log_end_offset();
+            match catch_up::towards(remote, view, log_end, target).await {
+                // A replica that lacks tiered records is better than none.
+                Err(error @ (Error::NotFound { .. } | Error::Corrupt { .. })) => tracing::error!(
+                    topic = %partition.topic(), partition = partition.index(), %error, from = target, until = head.end,
+                    "the replica skips tiered records that the leader has locally: disabling tiering would delete them"
+                ),
+                result => return result.map_err(|error| error.to_string()),
+            }
+        }
+        catch_up::footer_at(remote, view, head.end).await.map_err(|error| error.to_string())
     }
 
     /// `None` at shutdown, or after a panic, which the panic hook has logged.

@@ -55,6 +55,7 @@ fn broker_settings_are_typed_and_the_secret_is_hidden() {
         fetch_max_bytes_per_second: Some(7),
         fetch_max_wait_ms: 8,
         list_offsets_timeout_ms: 9,
+        follower_skips_tiered: false,
     };
     assert_eq!(config.remote, expected);
     assert!(!format!("{:?}", config.remote).contains("hunter2"));

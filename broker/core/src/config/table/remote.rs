@@ -20,7 +20,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ClusterWide,
-        "Has no effect: a follower that is behind the leader's local log always skips the tiered records.",
+        "Whether a follower that is behind the leader's local log skips all tiered records instead of copying that log. It \
+         joins the ISR sooner, but disabling tiering then deletes the records that it skipped.",
     )
     .needs(TieredStorage),
     row(
