@@ -17,6 +17,7 @@
 //! - A new leader whose log ends below the tiered end, or has another leader epoch there (`tiering/head_check.rs`), drops
 //!   its log and continues at the tiered end before it serves. It also writes the lost markers of tiered transactions. Only
 //!   these cases need the store; a clean election does not.
+//! - A new leader serves no record below the log start offset of the head, even if a crash has lost its own.
 //! - A replica whose head is empty has no remote part: its log start offset rises to its local start offset.
 
 use std::sync::Arc;
@@ -44,6 +45,8 @@ pub(crate) enum TierStep {
     CatchUp { epoch: i32, head: Head, target: i64 },
     /// Append the lost markers of tiered transactions, before this broker leads in `epoch`.
     EndTransactions { epoch: i32, head: Head },
+    /// Apply the committed log start offset, before this broker leads in `epoch`.
+    DeleteBefore { epoch: i32, offset: i64 },
     /// Take the deferred leadership.
     Lead,
 }
@@ -55,6 +58,9 @@ fn step_before_leading(log: &Log, paused: &PausedLog<'_>, head: &Head, epoch: i3
         HeadCheck::RestartAtTieredEnd => Some(TierStep::RestartAtTieredEnd { epoch, head: head.clone() }),
         HeadCheck::Matches if !head.is_empty() && paused.has_open_transaction_before(head.end) => {
             Some(TierStep::EndTransactions { epoch, head: head.clone() })
+        }
+        HeadCheck::Matches if log.log_start_offset() < head.log_start => {
+            Some(TierStep::DeleteBefore { epoch, offset: head.log_start })
         }
         HeadCheck::Matches => None,
     }
@@ -224,6 +230,10 @@ impl TieredReplica<'_> {
                     self.partition.change_role(changing, view, &image, image.leader, Duration::MAX);
                 }
                 return Ok(());
+            }
+            (TierStep::DeleteBefore { epoch, offset }, _) if self.partition.follows_in(*epoch) => {
+                log.raise_high_watermark(*offset);
+                log.follow_log_start(*offset)?;
             }
             (TierStep::RestartAt { epoch, offset }, _) if self.partition.follows_in(*epoch) => {
                 log.restart_at(*offset, *offset)?;
