@@ -204,12 +204,14 @@ impl View {
         self.has_full.notified().await;
     }
 
-    /// Replicas that cannot take more, and that `count` for others.
+    /// Replicas that cannot take more or cannot upload, and that `count` for others.
     pub(crate) fn full_partitions(&self, counts: impl Fn(Uuid, i32) -> bool) -> Vec<(Uuid, i32)> {
         let mut full = self.full.lock();
         // Under another leader it may lack nothing. If it does, it says so again.
         full.retain(|(id, index), (partition, epoch)| {
-            partition.flusher().dir().is_full() && partition.leader_epoch() == *epoch && counts(*id, *index)
+            let is_blocked =
+                partition.flusher().dir().is_full() || (partition.is_leader() && partition.tier().blocks_uploads());
+            is_blocked && partition.leader_epoch() == *epoch && counts(*id, *index)
         });
         full.keys().copied().collect()
     }

@@ -21,6 +21,11 @@ impl LazyTierState {
         self.get()?.lock().head.clone()
     }
 
+    /// Whether the next segment to upload is corrupt on this replica, so that another should lead.
+    pub(crate) fn blocks_uploads(&self) -> bool {
+        self.get().is_some_and(|state| state.lock().blocks_uploads)
+    }
+
     pub(super) fn get(&self) -> Option<&Mutex<TierState>> {
         self.0.get().map(Box::as_ref)
     }
@@ -41,6 +46,8 @@ pub(super) struct TierState {
     pub(super) moved_in: Option<(i32, Option<i64>)>,
     /// The log's remote part reaches up to this offset, and its objects were deleted when tiering was disabled; else 0.
     pub(super) disabled_until: i64,
+    /// See [`LazyTierState::blocks_uploads`].
+    pub(super) blocks_uploads: bool,
     /// A task is running the steps, or will be.
     pub(super) has_task: bool,
     /// Something changed since that task last chose a step.

@@ -13,6 +13,7 @@
 //! - An upload counts only if it comes from the current leader epoch, has the next generation, and begins at the tiered
 //!   end. So objects have no gaps or overlaps, and a deposed leader leaves only garbage. Repeating a proposal is
 //!   harmless.
+//! - A leader whose next segment is corrupt reports it and steps down, so that an intact replica uploads those records.
 //! - A generation is never reused. Disabling tiering, and the expiry of the last object, empty the head in a new one.
 //! - Retention and DeleteRecords commit the log start offset to the head before any replica deletes records. Leaders
 //!   delete no objects.
