@@ -94,6 +94,19 @@ impl Remote {
         }
     }
 
+    /// The size of [`Remote::segments`], for which at most one page is downloaded; `None` unless an object begins or ends at
+    /// the view's start offset. Internal.
+    #[doc(hidden)]
+    pub async fn bytes_from(&self, view: View) -> Result<Option<u64>> {
+        let (manifest, offset) = (self.manifest(view.partition, view.manifest).await?, view.start_offset);
+        let mut rest = manifest.advance(offset, &[])?;
+        if let Some(first) = rest.pages.first_mut().filter(|page| page.base_offset < offset) {
+            let live = self.page(view.partition, first, offset).await?;
+            *first = PageRef::of(first.id, &live).unwrap_or(*first);
+        }
+        Ok((rest.base_offset().or(manifest.end_offset()) == Some(offset)).then(|| rest.bytes()))
+    }
+
     /// The keys of all objects that reads from the log start offset on can need, including the manifest.
     pub async fn reachable(&self, view: View) -> Result<Vec<String>> {
         let View { partition, start_offset, .. } = view;

@@ -4,6 +4,8 @@
 //! Only committed objects count, and records that await their upload never expire. The rounds are separate from those of
 //! local retention, which must not wait for the object store.
 
+mod oldest;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -22,12 +24,27 @@ use crate::partition::Partition;
 use crate::tasks::retention::round::{Round, committed_offsets, hold};
 use crate::tiering::heads;
 use crate::tiering::{self, Tiering};
+use oldest::Oldest;
 
 const CONCURRENT_LOOKUPS: usize = 8;
 
-/// The partitions in which nothing was nearly due, each with the time until which that holds if it does not change.
+/// The led partitions as of the last round, each with the time until which nothing is nearly due if it does not change.
 #[derive(Default)]
-pub(crate) struct Idle(HashMap<(Uuid, i32), (State, i64)>);
+pub(crate) struct Idle(HashMap<(Uuid, i32), Known>);
+
+struct Known {
+    leader_epoch: i32,
+    state: State,
+    oldest: Oldest,
+    until_ms: i64,
+}
+
+impl Idle {
+    fn keep(&mut self, led: Led, until_ms: i64) {
+        let Led { partition, leader_epoch, state, oldest } = led;
+        self.0.insert((partition.topic_id(), partition.index()), Known { leader_epoch, state, oldest, until_ms });
+    }
+}
 
 /// What the retention of a partition depends on, besides the time.
 #[derive(Clone, PartialEq)]
@@ -42,6 +59,7 @@ struct Led {
     partition: Arc<Partition>,
     leader_epoch: i32,
     state: State,
+    oldest: Oldest,
 }
 
 /// A partition with its records in both tiers.
@@ -54,8 +72,8 @@ struct Checked {
 impl Checked {
     /// The size of the objects that remain if the log starts at `offset`.
     fn remote_bytes(&self, offset: i64) -> u64 {
-        let remains = |span: &&Span| span.end_offset > offset && span.end_offset <= self.led.state.head.end;
-        self.history.spans.iter().filter(remains).map(|span| span.bytes).sum()
+        let Oldest { spans, later_bytes, .. } = &self.led.oldest;
+        later_bytes + spans.iter().filter(|span| span.end_offset > offset).map(|span| span.bytes).sum::<u64>()
     }
 
     fn is_near(&self) -> bool {
@@ -79,9 +97,7 @@ pub(crate) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idl
     while let Some(checked) = checks.next().await {
         match checked {
             Ok(checked) if checked.is_near() || checked.has_stale_size() => found.push(checked),
-            Ok(Checked { led, outlook, .. }) => {
-                idle.0.insert((led.partition.topic_id(), led.partition.index()), (led.state, outlook.look_at_ms));
-            }
+            Ok(Checked { led, outlook, .. }) => idle.keep(led, outlook.look_at_ms),
             Err(failure) => failures.push(failure),
         }
     }
@@ -90,6 +106,7 @@ pub(crate) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idl
     if let Some(committed) = &committed {
         failures.extend(expire(round, tiering, &found, committed).await);
     }
+    found.into_iter().for_each(|checked| idle.keep(checked.led, i64::MIN));
     if let Some((partition, error)) = failures.first()
         && LOG.is_due(broker.clock.coarse_ms())
     {
@@ -117,16 +134,22 @@ fn changed(broker: &Broker, idle: &mut Idle, now_ms: i64) -> Vec<Led> {
             continue;
         }
         let state = State { head, high_watermark: partition.log().high_watermark(), config };
-        match before.remove(&key).filter(|(known, until_ms)| *known == state && now_ms < *until_ms) {
-            Some(unchanged) => drop(idle.0.insert(key, unchanged)),
-            None => found.push(Led { partition: partition.clone(), leader_epoch, state }),
+        // Other settings or another leader may have replaced the objects.
+        let is_valid =
+            |known: &Known| known.leader_epoch == leader_epoch && Arc::ptr_eq(&known.state.config, &state.config);
+        match before.remove(&key).filter(is_valid) {
+            Some(known) if known.state == state && now_ms < known.until_ms => drop(idle.0.insert(key, known)),
+            known => {
+                let oldest = known.map(|known| known.oldest).unwrap_or_default();
+                found.push(Led { partition: partition.clone(), leader_epoch, state, oldest });
+            }
         }
     }
     found
 }
 
-async fn check(tiering: &Tiering, led: Led, now_ms: i64) -> Result<Checked, (Arc<Partition>, String)> {
-    match history(tiering, &led.partition, &led.state).await {
+async fn check(tiering: &Tiering, mut led: Led, now_ms: i64) -> Result<Checked, (Arc<Partition>, String)> {
+    match history(tiering, &mut led, now_ms).await {
         Ok(history) => {
             let (outlook, _) = history.expiry(&led.state.config.shared_log(), now_ms, &Hold::NONE);
             Ok(Checked { led, history, outlook })
@@ -135,23 +158,29 @@ async fn check(tiering: &Tiering, led: Led, now_ms: i64) -> Result<Checked, (Arc
     }
 }
 
-async fn history(tiering: &Tiering, partition: &Partition, state: &State) -> Result<History, String> {
+/// The partition's records, with single spans at least up to the first that is not nearly due.
+async fn history(tiering: &Tiering, led: &mut Led, now_ms: i64) -> Result<History, String> {
+    let (partition, state, oldest) = (&led.partition, &led.state, &mut led.oldest);
     let head = &state.head;
-    let mut history = History { log_start: head.log_start, ..History::default() };
+    let log_start = head.log_start.max(if head.is_empty() { partition.log().log_start_offset() } else { 0 });
+    let mut local = History { log_start, ..History::default() };
+    partition.on_disk_thread(|| add_local(partition, state, &mut local)).await.map_err(|error| error.to_string())?;
     if head.is_empty() {
-        history.log_start = head.log_start.max(partition.log().log_start_offset());
-    } else {
-        let view = tiering::view(partition.topic_id(), partition.index(), head);
-        let view = view.ok_or("the manifest id in the metadata is not of this release's format")?;
-        let segments = tiering.remote.segments(view).await.map_err(|error| error.to_string())?;
-        history.spans.extend(segments.iter().map(|segment| Span {
-            end_offset: segment.end_offset,
-            bytes: segment.bytes,
-            newest_ms: if segment.max_timestamp < 0 { segment.written_ms } else { segment.max_timestamp },
-        }));
+        *oldest = Oldest::default();
+        return Ok(local);
     }
-    let added = partition.on_disk_thread(|| add_local(partition, state, &mut history)).await;
-    added.map(|()| history).map_err(|error| error.to_string())
+    let view = tiering::view(partition.topic_id(), partition.index(), head);
+    let view = view.ok_or("the manifest id in the metadata is not of this release's format")?;
+    let local_bytes = local.later_bytes + local.spans.iter().map(|span| span.bytes).sum::<u64>();
+    oldest.update(&tiering.remote, view).await.map_err(|error| error.to_string())?;
+    while let Some(end) = oldest.end().filter(|end| *end < head.end) {
+        let history = History { log_start, spans: oldest.spans.clone(), later_bytes: oldest.later_bytes + local_bytes };
+        if history.expiry(&state.config.shared_log(), now_ms, &Hold::NONE).0.near_until < end {
+            return Ok(history);
+        }
+        oldest.extend(&tiering.remote, view).await.map_err(|error| error.to_string())?;
+    }
+    Ok(History { spans: [oldest.spans.as_slice(), local.spans.as_slice()].concat(), ..local })
 }
 
 /// Adds the local records after the tiered ones. They may expire only if they will never be uploaded.
@@ -184,7 +213,7 @@ async fn expire(
     };
     let (mut advances, mut expiring) = (Vec::new(), Vec::new());
     for checked in found {
-        let Checked { led: Led { partition, leader_epoch, state }, history, outlook } = checked;
+        let Checked { led: Led { partition, leader_epoch, state, .. }, history, outlook } = checked;
         // A slow store leaves time for an operator to raise the limits.
         if partition.topic_config() != state.config {
             continue;
