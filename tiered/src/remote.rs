@@ -144,7 +144,7 @@ impl Remote {
     }
 
     /// The segment objects of a page that end after `offset` and have not expired.
-    async fn page(&self, partition: PartitionId, page: &PageRef, offset: i64) -> Result<Vec<SegmentRef>> {
+    pub(crate) async fn page(&self, partition: PartitionId, page: &PageRef, offset: i64) -> Result<Vec<SegmentRef>> {
         let stored = self.manifest_or_page(partition, Kind::Page, page.id).await?;
         if PageRef::of(page.id, stored.tail_from(page.base_offset)) != Some(*page) {
             let error =

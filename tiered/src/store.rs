@@ -1,6 +1,7 @@
 //! The object store: a bucket or a directory, with deadlines, retries, counters and a runtime of its own.
 
 mod config;
+mod listing;
 mod multipart;
 mod ranges;
 mod stats;
@@ -18,6 +19,7 @@ use tokio::task::JoinHandle;
 
 use self::config::Provider;
 pub use self::config::StoreConfig;
+pub(crate) use self::listing::RETRY_PAUSE;
 pub(crate) use self::multipart::Multipart;
 pub use self::stats::StoreStats;
 use self::stats::{Recorder, describe};

@@ -2,19 +2,51 @@
 //!
 //! An object that is garbage for one version of the committed metadata is garbage for all later versions. So the result
 //! of a [`Scan`] stays true, however late a deposed controller acts on it.
+//!
+//! A scan holds the listings of a few partitions at a time, and a failed request costs it only that topic or partition.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+mod partition;
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
+use futures_util::{StreamExt, TryStreamExt, future, stream};
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, mpsc};
 use uuid::Uuid;
 
+use self::partition::{InUse, Object};
 use crate::checkpoint::{CheckpointId, OffsetsId};
 use crate::owner::{self, Fenced};
-use crate::{Error, ObjectId, PartitionId, Remote, Result, Store, TOPICS_DIR, View, parse_key, topic_dir};
+use crate::store::RETRY_PAUSE;
+use crate::{Error, Kind, ObjectId, PartitionId, Remote, Result, Store, TOPICS_DIR, View, parse_key, topic_dir};
 
-/// A scan marks at most this many objects that the previous one has not, about 150 bytes each. Later scans find the rest.
-const MAX_MARKED: usize = if cfg!(test) { 4 } else { 250_000 };
-const CONCURRENT_DELETES: usize = 8;
+/// A scan marks at most this many objects that the previous one has not, about 80 bytes each. Later scans find the rest.
+const MAX_MARKED: usize = if cfg!(test) { 4 } else { 1_000_000 };
+const CONCURRENT_LISTINGS: usize = 8;
+/// Half of the store's requests in flight, like the deletions, so that readers and uploads continue.
+const CONCURRENT_LOOKUPS: usize = 16;
+const CONCURRENT_DELETES: usize = 16;
+/// After so many failures in a row, a scan ends with what it has found.
+const MAX_FAILURES: usize = 64;
+
+/// An unused object. The key of a partition's object would take twice the memory.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Garbage {
+    Object(PartitionId, Kind, ObjectId),
+    Key(String),
+}
+
+impl Garbage {
+    fn key(self) -> String {
+        match self {
+            Garbage::Object(partition, kind, id) => partition.key(kind, id),
+            Garbage::Key(key) => key,
+        }
+    }
+}
 
 /// What the committed metadata says about a partition.
 #[derive(Clone, Copy, Debug)]
@@ -62,10 +94,11 @@ pub struct Inventory {
 pub struct Scan {
     /// No checkpoint from this one on needs the garbage.
     as_of: CheckpointId,
-    garbage: BTreeSet<String>,
+    garbage: BTreeSet<Garbage>,
+    in_use: HashMap<PartitionId, Arc<InUse>>,
     /// The garbage that the previous scan had not marked, including that beyond the limit.
     found: usize,
-    /// The first error with a manifest. No object of such a partition is marked.
+    /// The first error with a listing or a manifest. No object of such a partition is marked.
     pub unreadable: Option<Error>,
 }
 
@@ -99,41 +132,117 @@ impl Inventory {
         committed: impl Fn(PartitionId) -> Committed,
     ) -> Result<Scan> {
         let latest = offsets_topic.map(|id| OffsetsId::latest(&self.offsets, id, as_of.owner)).unwrap_or_default();
-        let mut scan = Scan { as_of, garbage: BTreeSet::new(), found: 0, unreadable: None };
+        let mut scan = Scan { as_of, garbage: BTreeSet::new(), in_use: HashMap::new(), found: 0, unreadable: None };
         for copy in self.offsets {
             if copy.owner <= as_of.owner && latest.get(&copy.partition) != Some(&copy) {
-                scan.mark(copy.key(), previous);
+                scan.mark(Garbage::Key(copy.key()), previous);
             }
         }
-        for topic_id in self.topics {
-            let mut candidates: BTreeMap<i32, Vec<String>> = BTreeMap::new();
-            for object in remote.store().list(&topic_dir(topic_id)).await? {
-                if let Some((partition, _, id)) = parse_key(&object.key)
-                    && !committed(partition).may_commit(as_of.owner, id)
-                {
-                    candidates.entry(partition.partition).or_default().push(object.key);
-                }
+        if let Some(previous) = previous {
+            let topics: HashSet<Uuid> = self.topics.iter().copied().collect();
+            scan.in_use.clone_from(&previous.in_use);
+            scan.in_use.retain(|id, _| topics.contains(&id.topic_id));
+        }
+        let (scan, lookups) = (Mutex::new(scan), Semaphore::new(CONCURRENT_LOOKUPS));
+        let scanner = Scanner { remote, owner: as_of.owner, previous, committed, scan, lookups, failures: 0.into() };
+        stream::iter(self.topics).for_each_concurrent(CONCURRENT_LISTINGS, |id| scanner.topic(id)).await;
+        Ok(scanner.scan.into_inner())
+    }
+}
+
+/// A scan in progress.
+struct Scanner<'a, C> {
+    remote: &'a Remote,
+    owner: u32,
+    previous: Option<&'a Scan>,
+    committed: C,
+    scan: Mutex<Scan>,
+    lookups: Semaphore,
+    /// The listings and lookups in a row for which the store was unavailable.
+    failures: AtomicUsize,
+}
+
+impl<C: Fn(PartitionId) -> Committed> Scanner<'_, C> {
+    async fn topic(&self, topic_id: Uuid) {
+        if self.is_store_down() {
+            return;
+        }
+        let (sender, listed) = mpsc::channel(1);
+        let (result, ()) = future::join(self.list(topic_id, sender), self.partitions(listed)).await;
+        self.record(result);
+    }
+
+    async fn partitions(&self, mut listed: mpsc::Receiver<(PartitionId, Vec<Object>)>) {
+        let listed = stream::poll_fn(move |context| listed.poll_recv(context));
+        listed.for_each_concurrent(CONCURRENT_LOOKUPS, |(id, objects)| self.partition(id, objects)).await;
+    }
+
+    /// Sends, partition by partition, the objects that no later commit can be the first to refer to.
+    async fn list(&self, topic_id: Uuid, partitions: mpsc::Sender<(PartitionId, Vec<Object>)>) -> Result<()> {
+        let mut keys = self.remote.store().stream_keys(topic_dir(topic_id));
+        let mut current: Option<(PartitionId, Vec<Object>)> = None;
+        loop {
+            let key = keys.recv().await.transpose()?;
+            let next = match key.as_deref().map(parse_key) {
+                Some(None) => continue,
+                next => next.flatten(),
+            };
+            if let Some(complete) = current.take_if(|(id, _)| next.is_none_or(|(next, ..)| next != *id)) {
+                // The receiver outlives this sender.
+                let _ = partitions.send(complete).await;
             }
-            for (partition, keys) in candidates {
-                let reachable = match committed(PartitionId { topic_id, partition }) {
-                    Committed::Partition { view: Some(view), .. } => remote.reachable(view).await,
-                    _ => Ok(Vec::new()),
-                };
-                match reachable.map(HashSet::<String>::from_iter) {
-                    Ok(reachable) => {
-                        keys.into_iter().filter(|key| !reachable.contains(key)).for_each(|key| scan.mark(key, previous))
-                    }
-                    Err(error @ Error::Unavailable { .. }) => return Err(error),
-                    Err(error) => scan.unreadable = scan.unreadable.or(Some(error)),
-                }
+            let Some((partition, kind, id)) = next else { return Ok(()) };
+            if !(self.committed)(partition).may_commit(self.owner, id) {
+                current.get_or_insert((partition, Vec::new())).1.push((kind, id));
             }
         }
-        Ok(scan)
+    }
+
+    async fn partition(&self, id: PartitionId, listed: Vec<Object>) {
+        let garbage = match (self.committed)(id) {
+            Committed::Partition { view: Some(view), .. } => self.unreachable(view, &listed).await.unwrap_or_default(),
+            _ => listed,
+        };
+        let mut scan = self.scan.lock();
+        garbage.into_iter().for_each(|(kind, object)| scan.mark(Garbage::Object(id, kind, object), self.previous));
+    }
+
+    /// Those of `listed` that `view` does not refer to; `None` if it was not read.
+    async fn unreachable(&self, view: View, listed: &[Object]) -> Option<Vec<Object>> {
+        let before = self.previous.and_then(|previous| previous.in_use.get(&view.partition)).map(Arc::as_ref);
+        if before.is_some_and(|before| before.is_all(view, listed)) || self.is_store_down() {
+            return None;
+        }
+        let _lookup = self.lookups.acquire().await;
+        let mut result = partition::split(self.remote, view, listed, before).await;
+        if matches!(result, Err(Error::Unavailable { .. })) {
+            tokio::time::sleep(RETRY_PAUSE).await;
+            result = partition::split(self.remote, view, listed, before).await;
+        }
+        let (garbage, in_use) = self.record(result)?;
+        self.scan.lock().in_use.insert(view.partition, Arc::new(in_use));
+        Some(garbage)
+    }
+
+    fn record<T>(&self, result: Result<T>) -> Option<T> {
+        if matches!(result, Err(Error::Unavailable { .. })) {
+            self.failures.fetch_add(1, Relaxed);
+        } else {
+            self.failures.store(0, Relaxed);
+        }
+        if let Err(error) = &result {
+            self.scan.lock().unreadable.get_or_insert_with(|| error.clone());
+        }
+        result.ok()
+    }
+
+    fn is_store_down(&self) -> bool {
+        self.failures.load(Relaxed) >= MAX_FAILURES
     }
 }
 
 impl Scan {
-    fn mark(&mut self, key: String, previous: Option<&Scan>) {
+    fn mark(&mut self, key: Garbage, previous: Option<&Scan>) {
         let is_new = previous.is_none_or(|previous| !previous.garbage.contains(&key));
         self.found += usize::from(is_new);
         if !is_new || self.found <= MAX_MARKED {
@@ -159,9 +268,9 @@ impl Scan {
         if let Err(fenced) = owner::check(store, self.as_of.owner, token).await? {
             return Ok(Swept::Fenced(fenced));
         }
-        let outdated: Vec<String> =
-            checkpoints.iter().filter(|(id, _)| *id < self.as_of).map(|(id, _)| id.key()).collect();
-        let garbage: Vec<String> = self.garbage.intersection(&later.garbage).cloned().collect();
+        let outdated: Vec<Garbage> =
+            checkpoints.iter().filter(|(id, _)| *id < self.as_of).map(|(id, _)| Garbage::Key(id.key())).collect();
+        let garbage: Vec<Garbage> = self.garbage.intersection(&later.garbage).cloned().collect();
         let count = outdated.len() + garbage.len();
         delete(store, outdated).await?;
         // A restore that has taken over meanwhile may have read one of those checkpoints.
@@ -174,9 +283,9 @@ impl Scan {
     }
 }
 
-async fn delete(store: &Store, keys: Vec<String>) -> Result<()> {
-    let delete = |key: String| async move { store.delete(&key).await };
-    stream::iter(keys).map(delete).buffer_unordered(CONCURRENT_DELETES).try_collect().await
+async fn delete(store: &Store, objects: Vec<Garbage>) -> Result<()> {
+    let delete = |object: Garbage| async move { store.delete(&object.key()).await };
+    stream::iter(objects).map(delete).buffer_unordered(CONCURRENT_DELETES).try_collect().await
 }
 
 #[cfg(test)]

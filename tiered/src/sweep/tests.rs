@@ -3,7 +3,8 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::*;
-use crate::Kind;
+use crate::SegmentRef;
+use crate::layout::tests::entry;
 use crate::mock::{Fault, MockS3, Op};
 
 const PARTITION: PartitionId = PartitionId { topic_id: Uuid::from_u128(7), partition: 0 };
@@ -49,6 +50,25 @@ impl Bucket {
     async fn sweep(&self, committed: Committed) -> Swept {
         let (first, mut second) = (self.scan(committed).await, self.scan(committed).await);
         first.sweep(self.remote.store(), TOKEN, &mut second).await.unwrap()
+    }
+
+    /// Commits `count` objects of one record each, in a generation each. Returns their keys and the view.
+    async fn history(&self, count: i64) -> (Vec<String>, View) {
+        let segment = |offset: i64| SegmentRef { id: ObjectId::new(1, 5, offset as u64), ..entry(offset, offset + 1) };
+        let segments: Vec<_> = (0..count).map(segment).collect();
+        let keys: Vec<_> = segments.iter().map(|segment| PARTITION.key(Kind::Segment, segment.id)).collect();
+        keys.iter().for_each(|key| self.s3.set_object(key, Some(Bytes::new())));
+        let manifest = ObjectId::new(1, 5, count as u64);
+        self.remote.publish(PARTITION, None, manifest, 0, &segments).await.unwrap();
+        (keys, View { partition: PARTITION, manifest, start_offset: 0 })
+    }
+
+    /// Scans with an empty cache, and counts the downloads.
+    async fn cold_scan(&mut self, previous: Option<&Scan>, view: View) -> (Scan, u64) {
+        self.remote = Remote::new(self.remote.store().clone(), 8 << 20);
+        let committed = Committed::Partition { leader_epoch: 5, generation: u64::MAX, view: Some(view) };
+        let before = self.s3.requests(Op::Get);
+        (self.scan_after(previous, committed).await, self.s3.requests(Op::Get) - before)
     }
 
     fn has(&self, key: &str) -> bool {
@@ -156,4 +176,41 @@ async fn a_takeover_during_the_deletion_of_checkpoints_saves_their_objects() {
     let (swept, ()) = tokio::join!(bucket.sweep(Committed::Deleted), take_over);
     assert_eq!(swept, Swept::Fenced(Fenced::Restored(2)));
     assert!(bucket.has(&segment));
+}
+
+fn marked(scan: &Scan) -> Vec<String> {
+    scan.garbage.iter().cloned().map(Garbage::key).collect()
+}
+
+#[tokio::test]
+async fn a_scan_downloads_only_the_pages_that_may_have_new_garbage() {
+    let mut bucket = Bucket::new();
+    let (keys, view) = bucket.history(4 * 256 + 1).await;
+    let (scan, downloads) = bucket.cold_scan(None, view).await;
+    assert_eq!((marked(&scan), downloads), (vec![], 5));
+    let (scan, downloads) = bucket.cold_scan(Some(&scan), view).await;
+    assert_eq!((marked(&scan), downloads), (vec![], 0));
+
+    let view = View { start_offset: 1, ..view };
+    let (scan, downloads) = bucket.cold_scan(Some(&scan), view).await;
+    assert_eq!((marked(&scan), downloads), (vec![keys[0].clone()], 2), "[DATA_LOSS]");
+    let orphan = bucket.segment(1, 5, 600);
+    let (scan, downloads) = bucket.cold_scan(Some(&scan), view).await;
+    assert_eq!((marked(&scan), downloads), (vec![keys[0].clone(), orphan], 3), "[DATA_LOSS]");
+}
+
+#[tokio::test]
+async fn a_failed_request_does_not_discard_the_garbage_of_other_partitions() {
+    let bucket = Bucket::new();
+    bucket.segment(1, 5, 1);
+    let other = PartitionId { partition: 1, ..PARTITION }.key(Kind::Segment, ObjectId::new(1, 5, 1));
+    bucket.s3.set_object(&other, Some(Bytes::new()));
+    bucket.s3.inject(Op::Get, ".manifest", Fault::Throttle);
+    let view = View { partition: PARTITION, manifest: ObjectId::new(1, 5, 3), start_offset: 0 };
+    let committed =
+        |id| Committed::Partition { leader_epoch: 5, generation: 3, view: (id == PARTITION).then_some(view) };
+    let inventory = Inventory::take(bucket.remote.store()).await.unwrap();
+    let scan = inventory.scan(&bucket.remote, AS_OF, None, None, committed).await.unwrap();
+    assert_eq!(marked(&scan), [other], "[DATA_LOSS]");
+    assert!(matches!(scan.unreadable, Some(Error::Unavailable { .. })));
 }
