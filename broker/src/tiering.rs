@@ -56,7 +56,8 @@ impl Tiering {
     pub(crate) fn open(config: &Config, cluster_id: &str) -> Result<Option<Arc<Tiering>>, Error> {
         let Some(store) = store_config(config) else { return Ok(None) };
         Ok(Some(Arc::new(Tiering {
-            remote: Remote::new(Store::open(&store)?.within(cluster_id), config.remote.cache_bytes),
+            remote: Remote::new(Store::open(&store)?.within(cluster_id), config.remote.cache_bytes)
+                .with_upload_memory(config.remote.upload_buffer_bytes),
             progress: Progress::default(),
             checkpoints: CheckpointStatus::default(),
             uploaded_bytes: AtomicU64::default(),

@@ -6,7 +6,7 @@ mod read_ahead;
 mod upload;
 mod verify;
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use jackdaw_storage::AbortedTxn;
 use parking_lot::Mutex;
@@ -43,6 +43,7 @@ pub struct Remote {
     cache_bytes: usize,
     readers: Arc<Mutex<Readers>>,
     upload_memory: Arc<Semaphore>,
+    spare_part: Arc<Mutex<Weak<upload::Spare>>>,
 }
 
 impl Remote {
@@ -55,6 +56,7 @@ impl Remote {
             cache_bytes,
             readers: Arc::default(),
             upload_memory: Arc::new(Semaphore::new(upload::MEMORY_BYTES)),
+            spare_part: Arc::default(),
         }
     }
 

@@ -37,7 +37,7 @@
 //!   those of which more than about 4 MiB were read are unmapped, which frees their page tables.
 //! - **Tiered reads**: `remote.log.cache.bytes`: three quarters for blocks, one for manifests and indexes; a larger
 //!   batch is cached alone; 32 downloads in flight.
-//! - **Tiered uploads**: 64 MiB of parts for all partitions, and one batch and 64 KiB for each upload.
+//! - **Tiered uploads**: `remote.log.upload.buffer.bytes` and a spare part in all; a batch and 64 KiB for each upload.
 //! - **Open segment files**: half of the process's limit for all directories; the least recently used are evicted, and
 //!   after a minute or two all unused ones.
 //! - **Indexes of an active segment**: 8 bytes for each `index.interval.bytes`, and about 1 for the time index: 2.3 MiB

@@ -51,7 +51,7 @@ fn write(new: NewSegment, data: &[u8], part_len: usize) -> Result<(SegmentRef, B
     let mut object = Vec::new();
     loop {
         let bound = writer.remaining_bound();
-        let part = writer.next_part(part_len)?;
+        let part = writer.next_part(part_len, Vec::new())?;
         assert!(part.len() as u64 <= bound);
         object.extend_from_slice(&part);
         if let Some(segment) = writer.finished() {

@@ -90,9 +90,10 @@ impl<R: Read> SegmentWriter<R> {
         self.segment.bytes - self.position + (footer + self.piece.len() - self.returned) as u64
     }
 
-    /// Returns the next `len` bytes of the object, or fewer at its end.
-    pub(crate) fn next_part(&mut self, len: usize) -> Result<Vec<u8>> {
-        let mut part = Vec::with_capacity(len);
+    /// Returns the next `len` bytes of the object, or fewer at its end, in the memory of `part`.
+    pub(crate) fn next_part(&mut self, len: usize, mut part: Vec<u8>) -> Result<Vec<u8>> {
+        part.clear();
+        part.reserve_exact(len);
         while part.len() < len && self.finished().is_none() {
             if self.returned == self.piece.len() {
                 self.returned = 0;

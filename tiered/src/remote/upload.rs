@@ -4,7 +4,8 @@ use std::io::{BufReader, Read};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use tokio::sync::OwnedSemaphorePermit;
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Remote;
 use crate::error::{Error, Result};
@@ -16,7 +17,7 @@ use crate::store::Multipart;
 
 /// The size of each part but the last. A smaller object takes a single request.
 const PART_BYTES: usize = 16 << 20;
-/// The limit on the parts of all uploads in memory.
+/// The default limit on the parts of all uploads in memory.
 pub(super) const MEMORY_BYTES: usize = 4 * PART_BYTES;
 /// The size of reads from the local segment.
 const READ_BYTES: u64 = 64 << 10;
@@ -28,7 +29,44 @@ struct Part<R> {
     writer: SegmentWriter<R>,
 }
 
+/// The memory of a full part that was sent, kept while any upload runs. A new allocation would fault in every page.
+pub(super) type Spare = Mutex<Vec<u8>>;
+
+/// The bytes of a part, which become the [`Spare`] when they are dropped.
+struct Reusable {
+    bytes: Vec<u8>,
+    spare: Arc<Spare>,
+}
+
+impl AsRef<[u8]> for Reusable {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl Drop for Reusable {
+    fn drop(&mut self) {
+        if self.bytes.capacity() >= PART_BYTES {
+            std::mem::swap(&mut self.bytes, &mut *self.spare.lock());
+        }
+    }
+}
+
 impl Remote {
+    /// Sets the limit on the parts of all uploads in flight, which is at least one part. Internal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_upload_memory(self, bytes: usize) -> Remote {
+        Remote { upload_memory: Arc::new(Semaphore::new(bytes.clamp(PART_BYTES, Semaphore::MAX_PERMITS))), ..self }
+    }
+
+    fn spare(&self) -> Arc<Spare> {
+        let mut shared = self.spare_part.lock();
+        let spare = shared.upgrade().unwrap_or_default();
+        *shared = Arc::downgrade(&spare);
+        spare
+    }
+
     /// Uploads the batches in `data` as the segment object `id`. Each batch is verified, and `data` is read on a blocking
     /// thread. If the future is dropped, the upload ends before its next part.
     pub async fn upload(
@@ -87,6 +125,7 @@ impl Remote {
         writer: SegmentWriter<R>,
         caller: &Weak<()>,
     ) -> Result<SegmentRef> {
+        let _keeps_spare = self.spare();
         let first = self.next_part(key, writer, caller).await?;
         if let Some(segment) = first.writer.finished() {
             return self.store.put(key, first.bytes).await.map(|()| segment);
@@ -128,7 +167,12 @@ impl Remote {
         let Some(memory) = memory.ok().filter(|_| caller.strong_count() > 0) else {
             return Err(Error::unavailable(key, "the upload was cancelled"));
         };
-        let read = move || writer.next_part(len as usize).map(|bytes| Part { bytes: bytes.into(), memory, writer });
+        let spare = self.spare();
+        let read = move || {
+            let buffer = if len as usize == PART_BYTES { std::mem::take(&mut *spare.lock()) } else { Vec::new() };
+            let bytes = writer.next_part(len as usize, buffer);
+            bytes.map(|bytes| Part { bytes: Bytes::from_owner(Reusable { bytes, spare }), memory, writer })
+        };
         self.store.blocking(key, read).await?
     }
 }

@@ -35,6 +35,9 @@ pub struct RemoteSettings {
     pub request_timeout_ms: u64,
     /// `remote.log.cache.bytes`
     pub cache_bytes: usize,
+    /// `remote.log.upload.buffer.bytes`. Internal.
+    #[doc(hidden)]
+    pub upload_buffer_bytes: usize,
     /// `remote.log.checkpoint.interval.ms`
     pub checkpoint_interval_ms: u64,
     /// `remote.log.sweep.grace.ms`
@@ -77,6 +80,7 @@ impl RemoteSettings {
             secret_access_key: text(v, "remote.log.storage.secret.access.key").map(Secret),
             request_timeout_ms: unsigned("remote.log.storage.request.timeout.ms"),
             follower_skips_tiered: v.flag("follower.fetch.last.tiered.offset.enable"),
+            upload_buffer_bytes: v.size("remote.log.upload.buffer.bytes"),
             cache_bytes: v.size("remote.log.cache.bytes"),
             checkpoint_interval_ms: unsigned("remote.log.checkpoint.interval.ms"),
             sweep_grace_ms: unsigned("remote.log.sweep.grace.ms"),

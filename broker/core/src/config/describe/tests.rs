@@ -65,6 +65,7 @@ const OWN: &[&str] = &[
     "remote.log.storage.secret.access.key",
     "remote.log.storage.url",
     "remote.log.sweep.grace.ms",
+    "remote.log.upload.buffer.bytes",
     "remote.upload.max.age.ms",
     "retention.hold.groups",
     "retention.hold.max.bytes",

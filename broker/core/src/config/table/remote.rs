@@ -338,6 +338,15 @@ pub(super) const DEFS: &[Def] = &[
         "Jackdaw only. The maximum time of one request to the object store, including its retries.",
     ),
     row(
+        "remote.log.upload.buffer.bytes",
+        Long,
+        Some("67108864"),
+        Check::Range(16 << 20, 256 << 20),
+        Medium,
+        ReadOnly,
+        "Jackdaw only. The memory for uploads in flight. Large segments are uploaded over one connection for each 16 MiB.",
+    ),
+    row(
         "remote.log.cache.bytes",
         Long,
         Some("67108864"),
