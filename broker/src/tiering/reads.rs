@@ -14,11 +14,13 @@
 //!   retriable, and does not end a fetch's wait, because clients repeat a failed fetch at once.
 //! - Records and their aborted transactions come from the same tier.
 //! - One fetch takes about a quarter of the cache at most, and a session holds downloaded records for at most two
-//!   seconds. So one client that stops reading cannot exhaust the cache.
+//!   seconds. All unsent responses hold at most half of it; further ones are small copies. So clients that stop reading
+//!   cannot exhaust the cache.
 
 pub(crate) mod download;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -54,6 +56,8 @@ pub(crate) struct TieredReads {
     clock: Arc<Clock>,
     /// `remote.log.manager.fetch.max.bytes.per.second`.
     quota: Throttle,
+    /// The part of the cache that responses hold until they are sent.
+    lent_bytes: Arc<AtomicUsize>,
     /// The earliest time of the next warning.
     warns_from: Mutex<Duration>,
 }
@@ -88,7 +92,14 @@ fn tiered_view(partition: &Partition) -> Result<View, Error> {
 
 impl TieredReads {
     pub(crate) fn new(remote: Option<Remote>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> Arc<TieredReads> {
-        Arc::new(TieredReads { remote, config, clock, quota: Throttle::default(), warns_from: Mutex::default() })
+        Arc::new(TieredReads {
+            remote,
+            config,
+            clock,
+            quota: Throttle::default(),
+            lent_bytes: Arc::default(),
+            warns_from: Mutex::default(),
+        })
     }
 
     /// Whole batches from the one that holds `offset` on, at least one.

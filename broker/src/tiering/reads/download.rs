@@ -4,6 +4,8 @@
 //! that memory. It does so only briefly, because the client may never return.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -96,7 +98,7 @@ impl TieredReads {
         if let Some(download) = download.as_ref().filter(|download| download.offset == wanted.offset) {
             match &mut *download.state.lock() {
                 State::InFlight(polled) => return *polled,
-                State::Done(records) => return fill(read, records, partition, wanted),
+                State::Done(records) => return self.fill(read, records, partition, wanted),
                 State::Failed { is_new } => return Polled::Failed { is_new: std::mem::take(is_new) },
                 // The client gets the error until a retry succeeds, which may take as long as the store's timeout.
                 State::Over { has_failed: true } => first = Polled::Failed { is_new: false },
@@ -111,7 +113,7 @@ impl TieredReads {
         if !self.has_quota() {
             first = Polled::Delayed;
         } else if let Some(records) = self.cached(partition, wanted) {
-            let polled = fill(read, &records, partition, wanted);
+            let polled = self.fill(read, &records, partition, wanted);
             self.spend(read.records.len());
             return polled;
         }
@@ -123,7 +125,10 @@ impl TieredReads {
 
     /// The part of the cache that one response may hold, so that a client that stops reading leaves enough for the others.
     pub(crate) fn share_of_cache(&self) -> usize {
-        (self.config.load().remote.cache_bytes / 4).max(1)
+        let share = (self.config.load().remote.cache_bytes / 4).max(1);
+        // Copies are outside of the cache's budget.
+        let copies = self.lent_bytes.load(Relaxed) + BLOCK_BYTES > self.lending_limit();
+        if copies { share.min(BLOCK_BYTES) } else { share }
     }
 
     fn cached(&self, partition: &Partition, wanted: Wanted) -> Option<Records> {
@@ -179,22 +184,56 @@ impl TieredReads {
             self.quota.spend(bytes);
         }
     }
+
+    /// Reserves `bytes` of the cache for a response, unless responses would then hold more than half of it.
+    fn try_lend(&self, bytes: usize) -> bool {
+        let limit = self.lending_limit();
+        self.lent_bytes.fetch_update(Relaxed, Relaxed, |lent| (lent + bytes <= limit).then_some(lent + bytes)).is_ok()
+    }
+
+    fn lending_limit(&self) -> usize {
+        self.config.load().remote.cache_bytes / 2
+    }
+
+    /// Gives `read` the batches that fit. Their aborted transactions come from the same object, never from the local log.
+    fn fill(&self, read: &mut PartitionRead, records: &Records, partition: &Partition, wanted: Wanted) -> Polled {
+        let max_bytes = wanted.max_bytes.min(wanted.limit.max_bytes);
+        if records.bytes.is_empty() && records.next_offset > wanted.offset {
+            let local = partition.read_after_gap(records.next_offset, Limit { max_bytes, ..wanted.limit }, read);
+            return local.map_or(Polled::Failed { is_new: false }, |()| Polled::Ready);
+        }
+        let (mut len, mut end) = fitting(&records.bytes, max_bytes, wanted.limit.at_least_one, read.bound);
+        let charge = len.max(BLOCK_BYTES);
+        read.records = if len >= COPIED_BYTES && self.try_lend(charge) {
+            Bytes::from_owner(Lent { bytes: records.bytes.slice(..len), charge, total: self.lent_bytes.clone() })
+        } else {
+            (len, end) = fitting(&records.bytes[..len], COPIED_BYTES, true, read.bound);
+            Bytes::copy_from_slice(&records.bytes[..len])
+        };
+        if let Some(aborted) = &mut read.aborted {
+            *aborted = records.aborted.iter().filter(|txn| txn.first_offset < end).copied().collect();
+        }
+        Polled::Ready
+    }
 }
 
-/// Gives `read` the batches that fit. Their aborted transactions come from the same object, never from the local log.
-fn fill(read: &mut PartitionRead, records: &Records, partition: &Partition, wanted: Wanted) -> Polled {
-    let max_bytes = wanted.max_bytes.min(wanted.limit.max_bytes);
-    if records.bytes.is_empty() && records.next_offset > wanted.offset {
-        let local = partition.read_after_gap(records.next_offset, Limit { max_bytes, ..wanted.limit }, read);
-        return local.map_or(Polled::Failed { is_new: false }, |()| Polled::Ready);
+/// Records in a response that keep their block in the cache.
+struct Lent {
+    bytes: Bytes,
+    charge: usize,
+    total: Arc<AtomicUsize>,
+}
+
+impl AsRef<[u8]> for Lent {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
-    let (len, end) = fitting(&records.bytes, max_bytes, wanted.limit.at_least_one, read.bound);
-    read.records =
-        if len < COPIED_BYTES { Bytes::copy_from_slice(&records.bytes[..len]) } else { records.bytes.slice(..len) };
-    if let Some(aborted) = &mut read.aborted {
-        *aborted = records.aborted.iter().filter(|txn| txn.first_offset < end).copied().collect();
+}
+
+impl Drop for Lent {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.charge, Relaxed);
     }
-    Polled::Ready
 }
 
 /// The size and the end offset of the first batches that are within `max_bytes` and below `bound`.
