@@ -26,6 +26,11 @@ impl LazyTierState {
         self.get().is_some_and(|state| state.lock().blocks_uploads)
     }
 
+    /// On the leader: since when the oldest record that is not tiered has waited, in ms, as of the last round of uploads.
+    pub(crate) fn untiered_since_ms(&self) -> Option<i64> {
+        self.get()?.lock().untiered_since.map(|(_, since_ms)| since_ms)
+    }
+
     pub(super) fn get(&self) -> Option<&Mutex<TierState>> {
         self.0.get().map(Box::as_ref)
     }
@@ -48,6 +53,8 @@ pub(super) struct TierState {
     pub(super) disabled_until: i64,
     /// See [`LazyTierState::blocks_uploads`].
     pub(super) blocks_uploads: bool,
+    /// The first offset that is not tiered, if the log has it, and when it was appended.
+    pub(super) untiered_since: Option<(i64, i64)>,
     /// A task is running the steps, or will be.
     pub(super) has_task: bool,
     /// Something changed since that task last chose a step.

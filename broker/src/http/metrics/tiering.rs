@@ -16,6 +16,7 @@ struct Led {
     remote_bytes: u64,
     lag_bytes: u64,
     lag_ms: i64,
+    untiered_ms: i64,
     is_failing: bool,
 }
 
@@ -27,6 +28,8 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, hosted: &Registry) {
     scrape.gauge_rows("jackdaw_tiered_upload_lag_bytes", "Bytes that wait for an upload", &led, |it| it.lag_bytes);
     let help = "How long the oldest segment that is due for upload has waited";
     scrape.gauge_rows("jackdaw_tiered_upload_lag_seconds", help, &led, |it| seconds(it.lag_ms));
+    let help = "Age of the oldest record that is not uploaded";
+    scrape.gauge_rows("jackdaw_tiered_not_uploaded_age_seconds", help, &led, |it| seconds(it.untiered_ms));
     scrape.gauge_rows("jackdaw_tiered_upload_failing", "Whether the last upload failed", &led, |it| it.is_failing);
     collect_totals(scrape, tiering);
     collect_store(scrape, tiering);
@@ -50,6 +53,7 @@ fn led_partitions(broker: &Broker, tiering: &Tiering, hosted: &Registry) -> Vec<
                 remote_bytes: tiered.head(topic.id(), index).map_or(0, |head| head.bytes),
                 lag_bytes: progress.as_ref().map_or(0, |progress| progress.lag_bytes),
                 lag_ms: progress.as_ref().map_or(0, |progress| now_ms.saturating_sub(progress.pending_since_ms)),
+                untiered_ms: partition.tier().untiered_since_ms().map_or(0, |since_ms| now_ms.saturating_sub(since_ms)),
                 is_failing: progress.is_some_and(|progress| progress.error.is_some()),
             };
             rows.push((labels.with("partition", &index), row));

@@ -1,6 +1,6 @@
 //! Uploads the rolled segments of the tiered partitions that this broker leads.
 //!
-//! Every `remote.log.manager.task.interval.ms`, `storage` names the logs with something to upload; idle ones cost nothing.
+//! Every `remote.log.manager.task.interval.ms`, `storage` names the logs with something to upload; idle ones cost no IO.
 //! Each of those partitions gets a task (`partition`) that runs until it has caught up. Their commits share requests to the
 //! controller.
 //!
@@ -33,6 +33,7 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use crate::broker::Broker;
+use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
 use crate::spawn;
 use crate::tasks::disk_round;
@@ -70,6 +71,9 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
 /// The led partitions that have something to upload, each with its bytes that are not tiered. Blocks.
 fn scan(broker: &Broker) -> Vec<(Uuid, i32, u64)> {
     let (registry, now_ms) = (broker.topics.registry(), broker.clock.now_ms());
+    let topics = registry.image.tiered.topics().filter_map(|id| registry.topic_by_id(id));
+    // Before segments roll, which forgets the time of their first append.
+    topics.flat_map(|topic| topic.partitions()).for_each(|partition| date_untiered(partition));
     let dirs = broker.flushers().iter().filter(|flusher| flusher.is_available()).map(|flusher| flusher.dir());
     let pending = dirs.flat_map(|dir| dir.upload_candidates(now_ms)).filter_map(|log| {
         let partition = registry.topic(log.topic())?.partition(log.partition()).ok()?;
@@ -80,6 +84,19 @@ fn scan(broker: &Broker) -> Vec<(Uuid, i32, u64)> {
         Some((partition.topic_id(), partition.index(), lag_bytes))
     });
     pending.collect()
+}
+
+/// Records when the oldest record that is not tiered was appended. Blocks only if that is another record than before.
+fn date_untiered(partition: &Partition) {
+    let (log, Some(state)) = (partition.log(), partition.tier().get()) else { return };
+    let next = log.tiering().map(|tiering| tiering.tiered_end.max(log.log_start_offset()));
+    let next = next.filter(|next| partition.is_leader() && *next < log.log_end_offset());
+    let known = state.lock().untiered_since.map(|(offset, _)| offset);
+    if known != next && log.flusher().is_available() {
+        // After an error, the earlier time stays until the next round.
+        let Ok(since_ms) = next.map_or(Ok(None), |next| log.segment_written_ms(next)) else { return };
+        state.lock().untiered_since = next.zip(since_ms);
+    }
 }
 
 /// Sends the commits that have queued up during one request in the next.
