@@ -91,6 +91,11 @@ impl Hosting {
         if at_startup || was_withholding {
             update.clear_suspects();
         }
+        let is_same =
+            Arc::ptr_eq(&before.access.acls, &image.access.acls) && Arc::ptr_eq(&before.brokers, &image.brokers);
+        if !is_same || new_defaults || !topics.is_empty() {
+            update.registry.resolution = Arc::new(());
+        }
         update.registry.image = image;
         update.publish();
     }

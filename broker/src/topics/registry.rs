@@ -122,6 +122,8 @@ pub struct Registry {
     unmade: OrdSet<Uuid>,
     /// Topics with withheld replicas.
     withholding: OrdSet<Uuid>,
+    /// Replaced when a topic, a broker, an ACL or a setting changes: fetch sessions then resolve their partitions again.
+    pub(crate) resolution: Arc<()>,
     /// Keeps the totals from decreasing when a topic is deleted.
     traffic_of_deleted: TrafficTotals,
 }
