@@ -328,3 +328,30 @@ fn a_consumer_keeps_its_tiered_position_while_the_partition_moves_to_an_empty_br
     let end = client.call(4, &request).topics.remove(0).partitions.remove(0);
     assert_eq!((end.error_code, end.leader_epoch, end.end_offset), (0, 0, 60));
 }
+
+#[test]
+fn consumers_that_stop_reading_do_not_block_other_tiered_reads() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().set("remote.log.cache.bytes", 4 << 20).start();
+    let mut client = broker.client();
+    let large = |&(key, value): &(&'static str, &'static str)| {
+        (key, if key == "internal.segment.bytes" { "1000000" } else { value })
+    };
+    requests::create_topic_with(&mut client, "large", 1, &Vec::from_iter(TIERED.iter().map(large)));
+    let batch = Batch::of(["x".repeat(900_000)]);
+    for _ in 0..7 {
+        requests::produce(&mut client, "large", 0, &batch);
+    }
+    wait_local_start(&mut client, "large", 0, 6);
+    let mut stalled = Vec::new();
+    // Descending, so that nothing is read ahead.
+    for offset in (0..6).rev() {
+        let mut consumer = broker.client();
+        until("a tiered record", || offsets(&fetch(&mut consumer, "large", offset, 500)).pop());
+        // More than the buffers of the sockets hold.
+        for _ in 0..16 {
+            consumer.send(requests::FETCH, &requests::fetch_request("large", 0, offset, 500, 1));
+        }
+        stalled.push(consumer);
+    }
+}

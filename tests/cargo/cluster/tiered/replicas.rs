@@ -1,5 +1,7 @@
 //! Replicas of a tiered partition: restarts, new followers, unclean elections, rolling by age, and disabling.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use jackdaw_test_support::batch::Batch;
@@ -167,4 +169,88 @@ fn disabling_tiering_raises_the_log_start_offset_of_every_replica_to_its_local_s
             cluster.stop(LEADER);
         }
     }
+}
+
+#[test]
+fn a_replica_that_was_added_before_tiering_is_disabled_leads_with_all_local_records() {
+    let bucket = Bucket::new();
+    let mut cluster = two_replicas(&bucket, &[]);
+    let mut client = cluster.client(LEADER);
+    requests::alter_topic(&mut client, TOPIC, &[("local.retention.bytes", "-1")]);
+    cluster.stop(FOLLOWER);
+    fill(&mut client, TOPIC, 0, 0..80);
+    wait_tiered(&mut client, TOPIC, 0, 65);
+    // The next leader has larger segments, so its local log will start within an object.
+    requests::alter_topic(&mut client, TOPIC, &[("internal.segment.bytes", "2700")]);
+    cluster.start_node(FOLLOWER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    cluster.stop(LEADER);
+    wait_serving(&cluster, FOLLOWER);
+    let mut client = cluster.client(FOLLOWER);
+    requests::alter_topic(&mut client, TOPIC, &[("local.retention.bytes", "9000")]);
+    let local_start = wait_local_start(&mut client, TOPIC, 0, 20);
+    requests::alter_topic(&mut client, TOPIC, &[("local.retention.bytes", "-1")]);
+
+    cluster.wipe(LEADER);
+    cluster.start_node(LEADER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    let copied_from = first_segment(cluster.data_dir(LEADER));
+    let disabled = [("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")];
+    requests::alter_topic(&mut client, TOPIC, &disabled);
+    cluster.stop(FOLLOWER);
+    assert_eq!(wait_serving(&cluster, LEADER), 80);
+    assert_history(&mut cluster.client(LEADER), TOPIC, 0, local_start..80);
+    assert!((1..local_start).contains(&copied_from), "{copied_from} is not the start of the object with {local_start}");
+}
+
+#[test]
+fn a_follower_skips_all_tiered_records_if_it_is_set_to() {
+    let bucket = Bucket::new();
+    let mut cluster = two_replicas(&bucket, &[]);
+    let mut client = cluster.client(LEADER);
+    cluster.stop(FOLLOWER);
+    fill(&mut client, TOPIC, 0, 0..15);
+    wait_local_start(&mut client, TOPIC, 0, 1);
+    requests::alter_topic(&mut client, TOPIC, &[("local.retention.bytes", "-1")]);
+    fill(&mut client, TOPIC, 0, 15..45);
+    let tiered_end = wait_tiered(&mut client, TOPIC, 0, 30);
+    cluster.configure(FOLLOWER, "follower.fetch.last.tiered.offset.enable", true);
+    cluster.start_node(FOLLOWER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    assert!(first_segment(cluster.data_dir(FOLLOWER)) >= tiered_end);
+}
+
+#[test]
+fn a_leader_with_a_corrupt_batch_steps_down_and_an_intact_replica_uploads_it() {
+    let bucket = Bucket::new();
+    let cluster = two_replicas(&bucket, &[]);
+    let mut client = cluster.client(LEADER);
+    fill(&mut client, TOPIC, 0, 0..5);
+    let segment = cluster.data_dir(LEADER).join(format!("{TOPIC}-0/{:020}.log", 0));
+    File::options().write(true).open(segment).unwrap().write_all_at(b"?", 100).unwrap();
+    // It rolls the segment, and its response may be that of a former leader.
+    requests::produce_bytes(&mut client, TOPIC, 0, Batch::of(["x".repeat(1500)]).bytes());
+
+    wait_serving(&cluster, FOLLOWER);
+    let mut client = cluster.client(FOLLOWER);
+    requests::produce(&mut client, TOPIC, 0, &Batch::of(["x".repeat(1500)]));
+    wait_local_start(&mut client, TOPIC, 0, 5);
+    assert_history(&mut client, TOPIC, 0, 0..5);
+    assert!(cluster.data_dir(LEADER).join("damage-report.txt").exists());
+}
+
+#[test]
+fn a_new_leader_that_missed_a_deletion_never_serves_the_deleted_records() {
+    let bucket = Bucket::new();
+    let mut cluster = two_replicas(&bucket, &[("unclean.leader.election.enable", "true")]);
+    let mut client = cluster.client(LEADER);
+    fill(&mut client, TOPIC, 0, 0..8);
+    cluster.stop(FOLLOWER);
+    requests::delete_records(&mut client, TOPIC, 0, 5);
+    cluster.stop(LEADER);
+    cluster.start_node(FOLLOWER);
+    let mut client = cluster.client(FOLLOWER);
+    let first = until("the leader", || Some(listed(&mut client, TOPIC, 0, EARLIEST)).filter(|it| it.error_code == 0));
+    assert_eq!(first.offset, 5);
+    assert_history(&mut client, TOPIC, 0, 5..8);
 }

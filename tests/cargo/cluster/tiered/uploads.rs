@@ -1,8 +1,9 @@
 //! The leader's uploads, retention over both tiers, DeleteRecords, and the settings that disable tiering.
 
 use jackdaw_protocol::messages::{DescribeTieringRequest, FindCoordinatorRequest};
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
-use jackdaw_test_support::{Broker, Client, Options, requests};
+use jackdaw_test_support::{Broker, Client, Options, requests, transactions};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 
 use super::support::*;
@@ -300,4 +301,46 @@ fn an_https_store_fails_startup_with_the_fix_on_a_machine_without_ca_certificate
         .refused();
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(error.contains("No CA certificates") && error.contains("SSL_CERT_FILE"), "{error}");
+}
+
+#[test]
+fn the_age_of_records_that_an_open_transaction_holds_back_is_exported() {
+    let bucket = Bucket::new();
+    let options = bucket.broker().set("transaction.partition.verification.enable", false);
+    let broker = options.set(LISTENER.0, LISTENER.1).start();
+    let mut client = broker.client();
+    requests::create_topic_with(&mut client, "t", 1, &[TIERED, &[("remote.upload.max.age.ms", "1000")]].concat());
+    assert_eq!(transactions::write(&mut client, "t", 77, 0, "open"), 0);
+    let age = || metric(&broker, "jackdaw_tiered_not_uploaded_age_seconds");
+    broker.wait_for("the age to exceed the upload age", || age() >= 2);
+    assert_eq!(transactions::end(&mut client, "t", 77, true), 0);
+    broker.wait_for("the upload", || age() == 0);
+}
+
+#[test]
+fn retention_downloads_no_page_that_it_has_not_reached() {
+    let s3 = MockS3::start().unwrap();
+    let mut broker = broker_of(&s3);
+    let mut client = broker.client();
+    requests::create_topic_with(&mut client, "t", 1, TIERED);
+    // Each batch is an object, and a page lists 256.
+    let batch = Batch::of(["x".repeat(1500)]);
+    for _ in 0..520 {
+        requests::produce_bytes(&mut client, "t", 0, batch.bytes());
+    }
+    wait_local_start(&mut client, "t", 0, 519);
+    let generation =
+        |key: &String| jackdaw_tiered::parse_key(&key[key.find("topics/").unwrap()..]).unwrap().2.generation;
+    let second = s3.keys().into_iter().filter(|key| key.ends_with(".page")).max_by_key(generation).unwrap();
+    s3.inject(Op::Get, &second, Fault::Missing);
+    broker.stop();
+    broker.start_again();
+
+    let mut client = broker.client();
+    for kept in [510, 100] {
+        requests::alter_topic(&mut client, "t", &[("retention.bytes", &(kept * batch.bytes().len()).to_string())]);
+        let start = 520 - kept as i64;
+        assert_eq!(wait_log_start(&mut client, start), start, "[DATA_LOSS]");
+        s3.heal();
+    }
 }
