@@ -1,24 +1,33 @@
-//! The objects that a restore starts from: checkpoints of the metadata, and the offsets of consumer groups. The broker
-//! defines their contents.
+//! The objects that a restore starts from: checkpoints of the metadata, the offsets of consumer groups, and the settings
+//! of brokers. The broker defines their contents.
 //!
 //! ```text
 //! checkpoints/OWNER-VERSION
 //! offsets/TOPIC-ID/PARTITION/OWNER-EPOCH-OFFSET     one partition of __consumer_offsets
+//! settings/OWNER-BROKER
 //! ```
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::io::{self, Read};
 use std::str::FromStr;
 
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::{Result, Store, seal, unseal};
+use crate::layout::envelope::{seal_as, unseal_up_to};
+use crate::{Error, Result, Store, seal, unseal};
 
 const CHECKPOINTS_DIR: &str = "checkpoints";
 const OFFSETS_DIR: &str = "offsets";
 const CHECKPOINT_MAGIC: [u8; 4] = *b"JDCP";
 const OFFSETS_MAGIC: [u8; 4] = *b"JDOF";
+const SETTINGS_MAGIC: [u8; 4] = *b"JDSE";
+/// The format of a checkpoint whose body is a zstd frame. In format 1 it is uncompressed.
+const COMPRESSED: u16 = 2;
+const COMPRESSION_LEVEL: i32 = 1;
+/// The limit on a decompressed checkpoint. 100,000 tiered partitions take 20 MB.
+const MAX_CHECKPOINT_BYTES: u64 = 1 << 30;
 
 /// The name of a checkpoint. A later checkpoint has a greater one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,15 +71,59 @@ impl CheckpointId {
         Ok(found)
     }
 
-    /// Uploads the checkpoint.
+    /// Compresses and uploads the checkpoint.
     pub async fn put(self, store: &Store, metadata: &[u8]) -> Result<()> {
-        store.put(&self.key(), seal(CHECKPOINT_MAGIC, metadata)).await
+        let (key, metadata) = (self.key(), metadata.to_vec());
+        let compressed = store.blocking(&key, move || zstd::bulk::compress(&metadata, COMPRESSION_LEVEL)).await?;
+        let compressed = compressed.map_err(|error| Error::Invalid(format!("cannot compress {key}: {error}")))?;
+        store.put(&key, seal_as(CHECKPOINT_MAGIC, COMPRESSED, &compressed)).await
     }
 
     /// Downloads the checkpoint and verifies its checksum.
     pub async fn get(self, store: &Store) -> Result<Bytes> {
         let key = self.key();
-        unseal(CHECKPOINT_MAGIC, &key, store.get(&key).await?)
+        let (format, body) = unseal_up_to(CHECKPOINT_MAGIC, COMPRESSED, &key, store.get(&key).await?)?;
+        if format != COMPRESSED {
+            return Ok(body);
+        }
+        store.blocking(&key, move || decompress(&body)).await?.map_err(|error| Error::corrupt(&key, error.to_string()))
+    }
+}
+
+fn decompress(frame: &[u8]) -> io::Result<Bytes> {
+    let mut metadata = Vec::new();
+    zstd::Decoder::with_buffer(frame)?.take(MAX_CHECKPOINT_BYTES + 1).read_to_end(&mut metadata)?;
+    if metadata.len() as u64 > MAX_CHECKPOINT_BYTES {
+        return Err(io::Error::other(format!("it expands to more than {MAX_CHECKPOINT_BYTES} bytes")));
+    }
+    Ok(metadata.into())
+}
+
+/// The name of a broker's settings. The broker replaces the object when they change. Internal.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct SettingsId {
+    /// The owner number of its cluster.
+    pub owner: u32,
+    /// Its node id.
+    pub broker: i32,
+}
+
+impl SettingsId {
+    /// The key of its object.
+    pub fn key(self) -> String {
+        format!("settings/{}-{}", self.owner, self.broker)
+    }
+
+    /// Uploads the settings.
+    pub async fn put(self, store: &Store, settings: &[u8]) -> Result<()> {
+        store.put(&self.key(), seal(SETTINGS_MAGIC, settings)).await
+    }
+
+    /// Downloads the settings and verifies their checksum.
+    pub async fn get(self, store: &Store) -> Result<Bytes> {
+        let key = self.key();
+        unseal(SETTINGS_MAGIC, &key, store.get(&key).await?)
     }
 }
 
@@ -113,7 +166,14 @@ impl OffsetsId {
 
     /// All copies in the bucket.
     pub async fn list(store: &Store) -> Result<Vec<OffsetsId>> {
-        Ok(store.list(OFFSETS_DIR).await?.iter().filter_map(|object| OffsetsId::parse(&object.key)).collect())
+        Ok(OffsetsId::list_with_times(store).await?.into_iter().map(|(id, _)| id).collect())
+    }
+
+    /// All copies in the bucket, with the times of their uploads in milliseconds. Internal.
+    #[doc(hidden)]
+    pub async fn list_with_times(store: &Store) -> Result<Vec<(OffsetsId, i64)>> {
+        let listed = store.list(OFFSETS_DIR).await?;
+        Ok(listed.iter().filter_map(|object| Some((OffsetsId::parse(&object.key)?, object.modified_ms))).collect())
     }
 
     /// The latest copy of each partition of that topic, by partition. Owners after `owner` are ignored.

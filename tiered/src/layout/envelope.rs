@@ -14,9 +14,14 @@ pub(crate) const ENVELOPE_LEN: usize = 10;
 
 /// Wraps `body` with a magic number, the format number and a checksum.
 pub fn seal(magic: [u8; 4], body: &[u8]) -> Bytes {
+    seal_as(magic, FORMAT, body)
+}
+
+/// Like [`seal`], for a kind of object that has a later format.
+pub(crate) fn seal_as(magic: [u8; 4], format: u16, body: &[u8]) -> Bytes {
     let mut sealed = Vec::with_capacity(body.len() + ENVELOPE_LEN);
     sealed.put_slice(&magic);
-    sealed.put_u16(FORMAT);
+    sealed.put_u16(format);
     sealed.put_slice(body);
     let crc = crc32c(&sealed);
     sealed.put_u32(crc);
@@ -25,6 +30,11 @@ pub fn seal(magic: [u8; 4], body: &[u8]) -> Bytes {
 
 /// Verifies what [`seal`] wrote and returns the body. `key` names the object in errors.
 pub fn unseal(magic: [u8; 4], key: &str, sealed: Bytes) -> Result<Bytes> {
+    unseal_up_to(magic, FORMAT, key, sealed).map(|(_, body)| body)
+}
+
+/// Like [`unseal`], for formats up to `newest`. Returns the format too.
+pub(crate) fn unseal_up_to(magic: [u8; 4], newest: u16, key: &str, sealed: Bytes) -> Result<(u16, Bytes)> {
     let Some((covered, crc)) = sealed.split_last_chunk::<4>().filter(|_| sealed.len() >= ENVELOPE_LEN) else {
         return Err(Error::corrupt(key, format!("it has only {} bytes", sealed.len())));
     };
@@ -35,7 +45,7 @@ pub fn unseal(magic: [u8; 4], key: &str, sealed: Bytes) -> Result<Bytes> {
         return Err(Error::corrupt(key, "it has the magic number of another kind of object"));
     }
     match u16::from_be_bytes([covered[4], covered[5]]) {
-        FORMAT => Ok(sealed.slice(6..covered.len())),
+        format if (FORMAT..=newest).contains(&format) => Ok((format, sealed.slice(6..covered.len()))),
         format => Err(Error::Unsupported { key: key.to_owned(), format }),
     }
 }
