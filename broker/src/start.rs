@@ -9,7 +9,7 @@ use arc_swap::ArcSwap;
 use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::config::{Config, Listener};
+use jackdaw_broker_core::config::{Config, Listener, authorization};
 use jackdaw_broker_core::controller::features;
 use jackdaw_broker_core::fetch::session::Sessions;
 use jackdaw_broker_core::limits;
@@ -385,6 +385,7 @@ impl Running {
         monitor.enter(Phase::Starting("opening the partitions"));
         let missing_logs = log_reports::missing_logs(&broker);
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
+        authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);
         spawn::in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
         tasks.push(spawn::task(housekeeping::run(broker.clone())));

@@ -13,19 +13,21 @@ const MAGIC: [u8; 4] = *b"JDOW";
 /// Why a cluster must not change the bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fenced {
-    /// A restore has created this later owner number.
+    /// This later owner number exists.
     #[error(
-        "`jackdaw cluster restore` has given the bucket to another cluster (owner {0}): move the clients to that cluster"
+        "the bucket has passed to another cluster (owner {0}), by `jackdaw cluster restore`, by `abandon-bucket`, or because \
+         two copies of this cluster have used it: move the clients to that cluster"
     )]
     Restored(u32),
     /// The object of this owner number has another token.
     #[error(
-        "the bucket belongs to another cluster with the same cluster id, or to this one before `jackdaw cluster recover`: \
-         restore that cluster with `jackdaw cluster restore`, or delete the object {} to abandon its data", key(*_0)
+        "the bucket belongs to another cluster with the same cluster id ({}), to the original of this backup, or to this \
+         cluster before `jackdaw cluster recover`: set another URL, restore that cluster with `jackdaw cluster restore`", key(*_0)
     )]
     OtherCluster(u32),
     /// The object of this owner number is missing.
-    #[error("the store lacks the object {}: check remote.log.storage.url, and that a directory is mounted", key(*_0))]
+    #[error("the store lacks the object {} or tiered records of this cluster: check remote.log.storage.url, and \
+         that a directory is mounted", key(*_0))]
     Missing(u32),
 }
 
@@ -33,7 +35,30 @@ fn key(number: u32) -> String {
     format!("{DIR}/{number:010}")
 }
 
-async fn latest(store: &Store) -> Result<Option<u32>> {
+/// Whether two tokens belong to one cluster. The first half of a token identifies the cluster, and the second half the
+/// store that it has claimed. Internal.
+#[doc(hidden)]
+pub fn is_of_same_cluster(one: Uuid, other: Uuid) -> bool {
+    one.as_u64_pair().0 == other.as_u64_pair().0
+}
+
+/// A new token of the same cluster. Internal.
+#[doc(hidden)]
+pub fn token_for_another_store(token: Uuid) -> Uuid {
+    Uuid::from_u64_pair(token.as_u64_pair().0, Uuid::new_v4().as_u64_pair().1)
+}
+
+/// The token of this owner number. Internal.
+#[doc(hidden)]
+pub async fn token(store: &Store, number: u32) -> Result<Uuid> {
+    let key = key(number);
+    let stored = unseal(MAGIC, &key, store.get(&key).await?)?;
+    Uuid::from_slice(&stored).map_err(|_| Error::corrupt(&key, "it has no token"))
+}
+
+/// The highest owner number. Internal.
+#[doc(hidden)]
+pub async fn latest(store: &Store) -> Result<Option<u32>> {
     let listed = store.list(DIR).await?;
     Ok(listed.iter().filter_map(|object| object.key.rsplit('/').next()?.parse().ok()).max())
 }
@@ -45,9 +70,7 @@ pub async fn check(store: &Store, number: u32, token: Uuid) -> Result<std::resul
         Some(latest) if latest == number => {}
         _ => return Ok(Err(Fenced::Missing(number))),
     }
-    let key = key(number);
-    let stored = unseal(MAGIC, &key, store.get(&key).await?)?;
-    Ok(if stored[..] == token.as_bytes()[..] { Ok(()) } else { Err(Fenced::OtherCluster(number)) })
+    Ok(if self::token(store, number).await? == token { Ok(()) } else { Err(Fenced::OtherCluster(number)) })
 }
 
 /// Creates the object of this owner unless it exists, and then checks like [`check`].

@@ -26,6 +26,8 @@ mod providers;
 pub mod quorum;
 pub mod remote;
 pub mod sasl;
+#[doc(hidden)]
+pub mod saved;
 pub mod size_rule;
 mod sources;
 pub mod table;

@@ -31,6 +31,8 @@ pub mod features;
 mod footprint;
 pub mod growth;
 pub mod image;
+#[doc(hidden)]
+pub mod lineage;
 pub mod machine;
 pub mod mirrors;
 pub mod names;

@@ -1,8 +1,10 @@
-//! The state of the checkpoints and of the sweeper, for metrics and `doctor`.
+//! The state of the claim, of the checkpoints and of the sweeper, for metrics and `doctor`.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use jackdaw_broker_core::config::saved::SavedSettings;
+use jackdaw_broker_core::metadata::tiered::Owner;
 use parking_lot::Mutex;
 
 /// What the tasks in `tasks/bucket` report.
@@ -13,11 +15,24 @@ pub(crate) struct CheckpointStatus {
     pub(crate) current_at_ms: AtomicI64,
     /// The objects that this node has deleted.
     pub(crate) swept_objects: AtomicU64,
+    /// The settings that this broker has uploaded. It is locked while the claim is being confirmed.
+    pub(crate) saved_settings: tokio::sync::Mutex<Option<SavedSettings>>,
+    /// The owner whose claim this node has found in its store. It is never a fenced one.
+    confirmed: Mutex<Option<Owner>>,
     /// The error of each job whose last attempt failed.
     errors: Mutex<BTreeMap<&'static str, String>>,
 }
 
 impl CheckpointStatus {
+    /// Whether this node has found the claim of `owner` in its store.
+    pub(crate) fn is_confirmed(&self, owner: Owner) -> bool {
+        *self.confirmed.lock() == Some(owner)
+    }
+
+    pub(crate) fn set_confirmed(&self, owner: Owner) {
+        *self.confirmed.lock() = Some(owner);
+    }
+
     /// How long ago the newest checkpoint last had all metadata, if that is known.
     pub(crate) fn age_ms(&self, now_ms: i64) -> Option<i64> {
         let current_at_ms = self.current_at_ms.load(Ordering::Relaxed);

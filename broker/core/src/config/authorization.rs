@@ -6,7 +6,10 @@ use super::broker::Config;
 use super::error::ConfigError;
 use super::values::Values;
 
-const CLASS: &str = "authorizer.class.name";
+/// The setting with which a node does not start without an authorizer. Internal.
+#[doc(hidden)]
+pub const REQUIRED: &str = "authorizer.required";
+pub(super) const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
 const ALLOWS_UNRULED: &str = "allow.everyone.if.no.acl.found";
 /// Kafka's class whose work is done here.
@@ -33,6 +36,20 @@ pub fn asked_for(config: &Config) -> Option<Authorization> {
         super_users: super_users(values).filter_map(|name| name.parse().ok()).collect(),
         allows_unruled: allows_unruled(values),
     })
+}
+
+/// Fails if the cluster requires an authorizer, and this node neither has one nor opts out in its static settings. Internal.
+#[doc(hidden)]
+pub fn check_required(config: &Config) -> Result<(), String> {
+    let values = &config.values;
+    let opts_out = values.fixed.get(REQUIRED).is_some_and(|given| given.value.trim().eq_ignore_ascii_case("false"));
+    if !values.flag(REQUIRED) || opts_out || class(values).is_some() {
+        return Ok(());
+    }
+    Err(format!(
+        "{REQUIRED} is true, as after the restore of a cluster with ACLs, but this node has no authorizer: set \
+         {CLASS}={STANDARD}, or start it with {REQUIRED}=false to allow all requests"
+    ))
 }
 
 fn class(values: &Values) -> Option<&str> {

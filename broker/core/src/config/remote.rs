@@ -13,6 +13,12 @@ pub const URL: &str = "remote.log.storage.url";
 pub const ENABLE: &str = "remote.storage.enable";
 /// The topic setting without which [`ENABLE`] cannot become false.
 pub const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
+/// The broker setting that suspends expiry and sweeping. Internal.
+#[doc(hidden)]
+pub const DELETION_HOLD: &str = "remote.log.deletion.hold.until.ms";
+/// The value of [`DELETION_HOLD`] from a restore until the active controller sets the time. Internal.
+#[doc(hidden)]
+pub const HOLD_NOT_STARTED: i64 = -1;
 
 const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
 const SCHEMES: [&str; 4] = ["s3://", "gs://", "az://", "file:///"];
@@ -95,6 +101,12 @@ impl RemoteSettings {
 }
 
 impl Config {
+    /// `remote.log.deletion.hold.until.ms`. Internal.
+    #[doc(hidden)]
+    pub fn deletion_hold_until_ms(&self) -> i64 {
+        self.values.long(DELETION_HOLD)
+    }
+
     /// `remote.log.storage.secret.access.key`
     pub fn remote_secret_access_key(&self) -> Option<&str> {
         self.remote.secret_access_key.as_ref().map(|secret| secret.0.as_str())

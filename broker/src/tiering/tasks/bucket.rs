@@ -1,6 +1,6 @@
 //! Keeps the bucket of tiered storage ready for a restore. The active controller uploads checkpoints of the metadata
-//! and checks that the cluster still owns the bucket; `offsets` uploads the offsets of each group coordinator, and
-//! `sweeper` deletes garbage.
+//! and checks that the cluster still owns the bucket (`ownership`), and every node confirms that in its own store (`claim`).
+//! `offsets` uploads the offsets of each group coordinator, and `sweeper` deletes garbage unless there is a `hold`.
 //!
 //! `jackdaw cluster restore` creates the next *owner* number in the store (`tiered/src/owner.rs`), turns the newest
 //! checkpoint into records (`broker/core/src/controller/restore.rs`), and writes them as an import does. All restored
@@ -18,9 +18,15 @@
 //!   never selects objects that the old cluster deletes.
 //! - An owner is a number and a random token, so an empty cluster with the same id is fenced too, and so is a recovered
 //!   quorum. No head changes while the metadata says so.
+//! - A node writes only to a store in which it has read the current token. Each store gets another token.
+//! - A cluster whose metadata does not descend from the newest checkpoint is a started backup, and gives up its token.
+//! - A broker's settings are in the bucket before its first record, so a restore knows the inherited retention.
 //! - A checkpoint contains no password, key or token (`broker/core/src/metadata/checkpoint.rs`).
 
+pub(crate) mod claim;
+mod hold;
 mod offsets;
+mod ownership;
 mod sweeper;
 
 use std::sync::Arc;
@@ -28,16 +34,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::checkpoint;
-use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_tiered::checkpoint::CheckpointId;
-use jackdaw_tiered::owner::{self, Fenced};
-use jackdaw_tiered::{Error, Remote, View};
-use uuid::Uuid;
 
+use self::ownership::Ownership;
 use crate::broker::Broker;
 use crate::spawn;
-use crate::tiering::{Tiering, view};
+use crate::tiering::Tiering;
 
 /// How often a node checks whether it has become the active controller, and the longest pause before a retry.
 const POLL: Duration = Duration::from_secs(1);
@@ -45,29 +47,33 @@ const POLL: Duration = Duration::from_secs(1);
 const UNCLAIMED_POLL: Duration = Duration::from_millis(50);
 /// An unchanged checkpoint is uploaded again after this time, in case its object was lost.
 const REFRESH: Duration = Duration::from_secs(3600);
-/// The number of partitions whose records must be in a store before the cluster claims it again.
-const SAMPLED_PARTITIONS: usize = 100;
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
-    tokio::join!(checkpoints(&broker, &tiering), offsets::run(&broker, &tiering), sweeper::run(&broker, &tiering));
+    tokio::join!(
+        checkpoints(&broker, &tiering),
+        claim::run(&broker, &tiering),
+        offsets::run(&broker, &tiering),
+        sweeper::run(&broker, &tiering)
+    );
 }
 
 fn checkpoint_interval(broker: &Broker) -> Duration {
     Duration::from_millis(broker.config().remote.checkpoint_interval_ms)
 }
 
-/// Whether the cluster has claimed the bucket and has not lost it.
-fn may_write(owner: Owner) -> bool {
-    !owner.token.is_nil() && !owner.fenced
+/// Whether tiered records may expire and objects may be deleted: the cluster owns the bucket, and no restore awaits confirmation.
+pub(crate) fn may_delete(broker: &Broker, tiering: &Tiering) -> bool {
+    tiering.checkpoints.is_confirmed(broker.topics.image().tiered.owner) && !hold::is_held(broker)
 }
 
 async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
-    let mut uploaded = None;
+    let (mut ownership, mut uploaded) = (Ownership::new(broker, &tiering.remote), None);
     loop {
         // The first record of a cluster has to be that of its first broker.
         let is_active = broker.cluster.is_active_controller() && !broker.topics.image().brokers.is_empty();
-        let result = if is_active { upload_checkpoint(broker, tiering, &mut uploaded).await } else { Ok(()) };
+        let result =
+            if is_active { upload_checkpoint(broker, tiering, &mut ownership, &mut uploaded).await } else { Ok(()) };
         if !is_active {
             tiering.checkpoints.current_at_ms.store(0, Ordering::Relaxed);
         }
@@ -86,23 +92,14 @@ async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
 async fn upload_checkpoint(
     broker: &Arc<Broker>,
     tiering: &Tiering,
+    ownership: &mut Ownership<'_>,
     uploaded: &mut Option<(CheckpointId, Duration)>,
 ) -> Result<(), String> {
     let store = tiering.remote.store();
-    // The token is committed before its object is created, so a crash in between cannot fence the cluster by its own object.
-    let claim = |owner: Owner| if owner.token.is_nil() { Owner { token: Uuid::new_v4(), ..owner } } else { owner };
-    let before = change_owner(broker, claim).await?;
-    let verdict = check_owner(broker, tiering, before).await.map_err(|error| error.to_string())?;
-    let fenced = verdict.is_err();
-    change_owner(broker, move |owner| Owner { fenced, ..owner }).await?;
-    if let Err(reason) = verdict {
-        if !before.fenced {
-            tracing::error!(url = store.url(), %reason, "this cluster is fenced: it stops uploading and deleting objects");
-        }
-        return Err(reason.to_string());
-    }
+    let owner = ownership.check(uploaded.map(|(id, _)| id)).await?;
+    hold::start(broker).await?;
     let (now_ms, catalog) = (broker.clock.now_ms(), broker.topics.quorum().catalog());
-    let id = CheckpointId { owner: before.number, version: catalog.image().version };
+    let id = CheckpointId { owner: owner.number, version: catalog.image().version };
     if uploaded.is_none_or(|(last, at)| last != id || at + REFRESH <= broker.clock.monotonic()) {
         let encoded = spawn::blocking(move || checkpoint::encode(catalog.image())).await;
         id.put(store, &encoded.map_err(|error| error.to_string())?).await.map_err(|error| error.to_string())?;
@@ -110,48 +107,4 @@ async fn upload_checkpoint(
     }
     tiering.checkpoints.current_at_ms.store(now_ms, Ordering::Relaxed);
     Ok(())
-}
-
-/// Checks the ownership. A missing claim is created only in a store that has the cluster's oldest tiered records: a
-/// directory that is not mounted, or a wrong URL, also looks like a new bucket.
-async fn check_owner(broker: &Broker, tiering: &Tiering, owner: Owner) -> Result<Result<(), Fenced>, Error> {
-    let remote = &tiering.remote;
-    let verdict = owner::check(remote.store(), owner.number, owner.token).await?;
-    if !matches!(verdict, Err(Fenced::Missing(_))) {
-        return Ok(verdict);
-    }
-    let image = broker.topics.image();
-    let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head));
-    let views: Vec<View> = views.take(SAMPLED_PARTITIONS).collect();
-    for view in views {
-        match verify_oldest(remote, view).await {
-            Err(Error::NotFound { .. }) => return Ok(verdict),
-            result => result?,
-        }
-    }
-    owner::claim(remote.store(), owner.number, owner.token).await
-}
-
-async fn verify_oldest(remote: &Remote, view: View) -> Result<(), Error> {
-    match remote.segments_page(view).await?.first() {
-        Some(oldest) => remote.verify(view.partition, oldest, false).await,
-        None => Ok(()),
-    }
-}
-
-/// Commits the owner that `change` returns, if it differs from the current one, and returns it.
-async fn change_owner(broker: &Arc<Broker>, change: impl Fn(Owner) -> Owner + Send + 'static) -> Result<Owner, String> {
-    let current = broker.topics.quorum().catalog().image().tiered.owner;
-    if change(current) == current {
-        return Ok(current);
-    }
-    let broker = broker.clone();
-    let commit = move || {
-        broker.topics.change(|catalog| {
-            let before = catalog.image().tiered.owner;
-            let owner = change(before);
-            (if owner == before { Vec::new() } else { vec![Record::TieredOwnerChanged { owner }] }, owner)
-        })
-    };
-    spawn::blocking(commit).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

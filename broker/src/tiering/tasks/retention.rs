@@ -18,6 +18,7 @@ use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::{History, Hold, Outlook, Span, StorageError};
 use uuid::Uuid;
 
+use super::bucket;
 use crate::broker::Broker;
 use crate::coordinator::CommittedOffsets;
 use crate::partition::Partition;
@@ -91,7 +92,7 @@ pub(crate) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idl
     static LOG: LogThrottle = LogThrottle::new();
     let (broker, now_ms) = (round.broker, round.now_ms);
     let (mut found, mut failures) = (Vec::new(), Vec::new());
-    let mut checks = stream::iter(changed(broker, idle, now_ms))
+    let mut checks = stream::iter(changed(broker, tiering, idle, now_ms))
         .map(|led| check(tiering, led, now_ms))
         .buffer_unordered(CONCURRENT_LOOKUPS);
     while let Some(checked) = checks.next().await {
@@ -119,11 +120,11 @@ pub(crate) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idl
 }
 
 /// The led tiered partitions that have changed, or whose time has come. Reads only memory.
-fn changed(broker: &Broker, idle: &mut Idle, now_ms: i64) -> Vec<Led> {
+fn changed(broker: &Broker, tiering: &Tiering, idle: &mut Idle, now_ms: i64) -> Vec<Led> {
     let (registry, mut before) = (broker.topics.registry(), std::mem::take(&mut idle.0));
     let tiered = &registry.image.tiered;
     let mut found = Vec::new();
-    if tiered.owner.fenced {
+    if !bucket::may_delete(broker, tiering) {
         return found;
     }
     for partition in tiered.topics().filter_map(|id| registry.topic_by_id(id)).flat_map(|topic| topic.partitions()) {

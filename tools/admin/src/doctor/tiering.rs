@@ -13,6 +13,8 @@ const MAX_FAILING_SECONDS: f64 = 60.0;
 const DISK_FILLS: &str = "Segments that are not uploaded are never deleted, so the disks fill up. A restore from the \
                           bucket would lack their records.";
 const CHECK_STORE: &str = "Check the object store, the network, and the credentials and permissions of the nodes.";
+const REPLACE_LOG: &str =
+    "Make another replica the leader, or repair the file as damage-report.txt in the log directory describes.";
 const SHOW_LOG: &str = "sudo journalctl -u jackdaw -p warning -n 50";
 
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
@@ -45,7 +47,7 @@ fn fenced(tiering: &Tiering) -> Option<Finding> {
         .with_evidence(tiering.checkpoint_error.as_deref().unwrap_or("the active controller's log has the reason"))
         .with_consequence(format!("This cluster uploads nothing. {DISK_FILLS}"))
         .with_fix(
-            "The cause is a restored cluster, a wrong URL, a lost mount or a recovered quorum. See \
+            "The cause is a restored cluster, a started backup, a wrong URL, a lost mount or a recovered quorum. See \
              docs/restore.md#fencing for the fix of each.",
         )
         .with_command(SHOW_LOG);
@@ -69,7 +71,7 @@ fn failing(tiering: &Tiering) -> Option<Finding> {
     let finding = Finding::new(Severity::Critical, "tiering-uploads-failing", format!("uploads of {names} fail"))
         .with_evidence(format!("{name}-{partition}: {error}"))
         .with_consequence(DISK_FILLS)
-        .with_fix(CHECK_STORE)
+        .with_fix(if error.contains("local log is corrupt") { REPLACE_LOG } else { CHECK_STORE })
         .with_command(describe(name));
     Some(finding)
 }
@@ -90,11 +92,12 @@ fn lagging(tiering: &Tiering) -> Option<Finding> {
 }
 
 fn checkpoint(tiering: &Tiering) -> Option<Finding> {
-    let summary = "a checkpoint, an upload of group offsets or a sweep of the object store fails";
+    let summary = "a check of the owner, a checkpoint, an upload of group offsets or a sweep of the object store fails";
     let finding = Finding::new(Severity::Warning, "tiering-checkpoint-failing", summary)
         .with_evidence(tiering.checkpoint_error.as_ref()?)
         .with_consequence(
-            "After a failed upload, a restore has outdated data. After a failed sweep, unused objects remain.",
+            "A node that cannot confirm the owner uploads nothing. After a failed upload, a restore has outdated data. \
+             After a failed sweep, unused objects remain.",
         )
         .with_fix(CHECK_STORE)
         .with_command(SHOW_LOG);

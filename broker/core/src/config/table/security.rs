@@ -3,7 +3,7 @@
 use super::{FIXED_TOKEN_TIMES, MAX_INT, MAX_LONG, NO_ASSERTIONS, NO_JAVA_CLASSES, NO_KERBEROS, ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Double, Int, List, Long, Password, Short, String};
-use crate::config::definition::Update::{PerBroker, ReadOnly};
+use crate::config::definition::Update::{ClusterWide, PerBroker, ReadOnly};
 use crate::config::definition::{Check, Def};
 
 pub(super) const DEFS: &[Def] = &[
@@ -17,6 +17,16 @@ pub(super) const DEFS: &[Def] = &[
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer authorizes every request against the cluster's \
          ACLs; without it, all requests are allowed. super.users=User:a;User:b lists the principals that bypass \
          ACLs, and allow.everyone.if.no.acl.found=true allows access to resources without any ACL.",
+    ),
+    row(
+        "authorizer.required",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Low,
+        ClusterWide,
+        "Jackdaw only. Whether startup fails without authorizer.class.name. `jackdaw cluster restore` sets it for a \
+         cluster with ACLs. A node whose own configuration has false starts nevertheless.",
     ),
     row(
         "connection.failed.authentication.delay.ms",

@@ -98,6 +98,8 @@ struct Told {
     quota_windows: [(usize, usize); 2],
     creation_rate: Option<f64>,
     discard_limits: jackdaw_storage::discard::Limits,
+    deletion_hold_until_ms: i64,
+    lacks_authorizer: bool,
 }
 
 impl Told {
@@ -107,6 +109,8 @@ impl Told {
             quota_windows: [config.quota_windows(), config.mutation_quota_windows()],
             creation_rate: config.max_connection_creation_rate(),
             discard_limits: config.discard_limits(),
+            deletion_hold_until_ms: config.deletion_hold_until_ms(),
+            lacks_authorizer: crate::config::authorization::check_required(&config).is_err(),
             // The text of all settings says nothing of what is made of it.
             fields: Config { values: Values::default(), ..config },
         }

@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::checkpoint;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_tiered::Store;
 use jackdaw_tiered::checkpoint::OffsetsId;
 
-use super::{checkpoint_interval, may_write};
+use super::checkpoint_interval;
 use crate::broker::Broker;
 use crate::spawn;
 use crate::tiering::Tiering;
@@ -18,16 +17,18 @@ pub(super) async fn run(broker: &Arc<Broker>, tiering: &Tiering) {
     let mut uploaded = HashMap::new();
     loop {
         tokio::time::sleep(checkpoint_interval(broker)).await;
-        let result = upload(broker, tiering.remote.store(), &mut uploaded).await;
+        let result = upload(broker, tiering, &mut uploaded).await;
         tiering.checkpoints.record("upload group offsets", result);
     }
 }
 
 /// `uploaded` has the last upload of each partition.
-async fn upload(broker: &Arc<Broker>, store: &Store, uploaded: &mut HashMap<i32, OffsetsId>) -> Result<(), String> {
+async fn upload(broker: &Arc<Broker>, tiering: &Tiering, uploaded: &mut HashMap<i32, OffsetsId>) -> Result<(), String> {
     let image = broker.topics.image();
     let owner = image.tiered.owner;
-    let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| may_write(owner)) else { return Ok(()) };
+    let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| tiering.checkpoints.is_confirmed(owner)) else {
+        return Ok(());
+    };
     let topic_id = topic.id;
     for (partition, state) in (0..).zip(&topic.partitions) {
         if state.leader != broker.node_id() {
@@ -43,7 +44,7 @@ async fn upload(broker: &Arc<Broker>, store: &Store, uploaded: &mut HashMap<i32,
             Some((id, checkpoint::encode_offsets(&records)))
         };
         if let Some((id, offsets)) = spawn::blocking(copy).await.map_err(|error| error.to_string())? {
-            id.put(store, &offsets).await.map_err(|error| error.to_string())?;
+            id.put(tiering.remote.store(), &offsets).await.map_err(|error| error.to_string())?;
             uploaded.insert(partition, id);
         }
     }

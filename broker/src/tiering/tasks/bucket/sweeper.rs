@@ -10,7 +10,7 @@ use jackdaw_tiered::PartitionId;
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::sweep::{Committed, Inventory, Scan, Swept};
 
-use super::{POLL, checkpoint_interval, may_write};
+use super::{POLL, checkpoint_interval, may_delete};
 use crate::broker::Broker;
 use crate::tiering::{Tiering, view};
 
@@ -19,9 +19,14 @@ const JOB: &str = "delete unused objects";
 pub(super) async fn run(broker: &Broker, tiering: &Tiering) {
     // The last scan, and the monotonic time from which its garbage may be deleted.
     let mut marked: Option<(Scan, Duration)> = None;
+    let mut marked_by = broker.topics.image().tiered.owner;
     loop {
         let grace = Duration::from_millis(broker.config().remote.sweep_grace_ms);
-        let is_active = broker.cluster.is_active_controller() && may_write(broker.topics.image().tiered.owner);
+        let is_active = broker.cluster.is_active_controller() && may_delete(broker, tiering);
+        let owner = broker.topics.image().tiered.owner;
+        if std::mem::replace(&mut marked_by, owner) != owner {
+            marked = None;
+        }
         let is_due = marked.as_ref().is_none_or(|(_, due)| *due <= broker.clock.monotonic());
         let mut pause = grace.min(POLL);
         if !is_active {

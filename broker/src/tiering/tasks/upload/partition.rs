@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload};
-use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_broker_core::metadata::tiered::{Head, Owner};
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_storage::{ReadError, StorageError};
 use jackdaw_tiered::{EndState, NewSegment, ObjectId, PartitionId, SegmentRef};
@@ -21,6 +21,7 @@ use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
 use crate::tiering::Tiering;
 use crate::tiering::heads::NotCommitted;
+use crate::tiering::tasks::bucket::claim;
 
 /// A step takes no further segment at either limit, so that partitions take turns and a failure wastes little.
 const STEP_OBJECTS: usize = 32;
@@ -52,6 +53,10 @@ enum Failure {
     Unclaimed,
     #[error("this cluster is fenced from the object store, so it uploads nothing: the active controller logs why")]
     Fenced,
+    #[error("cannot confirm that this cluster owns the bucket: {0}")]
+    Claim(String),
+    #[error("the owner of the bucket has changed during the upload")]
+    OwnerChanged,
     #[error(
         "the tiered records end at offset {end}, but the local log starts at {local_start}, as after `jackdaw cluster \
          recover`: restore the cluster from the bucket, or run `jackdaw topic trim` up to offset {local_start}, which \
@@ -77,13 +82,13 @@ enum Failure {
 struct Base {
     partition: Arc<Partition>,
     leader_epoch: i32,
-    owner: u32,
+    owner: Owner,
     head: Head,
 }
 
 impl Base {
     fn new_id(&self) -> ObjectId {
-        ObjectId::new(self.owner, self.leader_epoch, self.head.generation + 1)
+        ObjectId::new(self.owner.number, self.leader_epoch, self.head.generation + 1)
     }
 }
 
@@ -139,6 +144,7 @@ impl PartitionUploader {
             return Ok(false);
         }
         let base = self.base(partition, leader_epoch)?;
+        claim::confirm(&self.shared.broker, &self.shared.tiering).await.map_err(Failure::Claim)?;
         let log_start = base.partition.log().log_start_offset();
         if !base.head.is_empty() && log_start > base.head.end {
             // The next records to upload were deleted, and with them all that are tiered.
@@ -194,7 +200,7 @@ impl PartitionUploader {
             return Err(Failure::Unclaimed);
         }
         let head = image.tiered.head(self.id.topic_id, self.id.partition).cloned().unwrap_or_default();
-        Ok(Base { partition, leader_epoch, owner: owner.number, head })
+        Ok(Base { partition, leader_epoch, owner, head })
     }
 
     fn has_quota(&self) -> bool {
@@ -307,7 +313,7 @@ impl PartitionUploader {
 
     fn is_current(&self, base: &Base) -> bool {
         let Some(partition) = self.led().filter(|led| led.leader_epoch() == base.leader_epoch) else { return false };
-        self.base(partition, base.leader_epoch).is_ok_and(|now| now.head == base.head)
+        self.base(partition, base.leader_epoch).is_ok_and(|now| now.head == base.head && now.owner == base.owner)
     }
 
     /// Writes the manifest that lists `added` after the head's objects, and returns its id.
@@ -319,7 +325,7 @@ impl PartitionUploader {
         self.shared.tiering.remote.publish(self.id, previous, id, base.head.log_start, added).await?;
         if previous.is_none() {
             // Otherwise `publish` has found the previous manifest next to the new objects.
-            jackdaw_tiered::owner::confirm_mounted(self.shared.tiering.remote.store(), base.owner).await?;
+            jackdaw_tiered::owner::confirm_mounted(self.shared.tiering.remote.store(), base.owner.number).await?;
         }
         Ok(id)
     }
@@ -330,6 +336,9 @@ impl PartitionUploader {
             Advance { topic: self.id.topic_id, partition: self.id.partition, leader_epoch: base.leader_epoch, change };
         let mut failures = 0;
         loop {
+            if self.shared.broker.topics.image().tiered.owner != base.owner {
+                return Err(Failure::OwnerChanged);
+            }
             let (waiter, result) = oneshot::channel();
             // If the send fails, it drops the waiter.
             let _ = self.shared.commits.send((advance.clone(), waiter)).await;

@@ -1,0 +1,140 @@
+//! Each node's own proof that its store is the one that the cluster has claimed. A node writes nothing without it.
+
+use std::time::Duration;
+
+use jackdaw_broker_core::config::saved::SavedSettings;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_broker_core::metadata::{lineage, snapshot};
+use jackdaw_tiered::checkpoint::{CheckpointId, SettingsId};
+use jackdaw_tiered::owner::{self, Fenced};
+use jackdaw_tiered::{Error, Store};
+
+use crate::broker::Broker;
+use crate::spawn;
+use crate::tiering::Tiering;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
+/// Failures are reported once the pause has doubled up to this. Before that, the controller may still be claiming.
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+
+/// Confirms the claim without waiting for an upload, so that `doctor` reports a wrong URL, and keeps the broker's settings
+/// in the bucket current.
+pub(super) async fn run(broker: &Broker, tiering: &Tiering) {
+    let mut pause = FIRST_PAUSE;
+    loop {
+        let mut result = confirm(broker, tiering).await;
+        if result.is_ok() {
+            let mut saved = tiering.checkpoints.saved_settings.lock().await;
+            result = save_settings(broker, tiering, broker.topics.image().tiered.owner, &mut saved).await;
+        }
+        let next = if result.is_ok() { FIRST_PAUSE } else { (pause * 2).min(LONGEST_PAUSE) };
+        if result.is_ok() {
+            pause = LONGEST_PAUSE;
+        }
+        if pause == LONGEST_PAUSE {
+            tiering.checkpoints.record("confirm that this cluster owns the bucket", result);
+        }
+        tokio::time::sleep(std::mem::replace(&mut pause, next)).await;
+    }
+}
+
+/// Succeeds if this node's store has the cluster's token, and no checkpoint of another cluster with that owner number.
+/// After a success it sends no request until the owner changes; the active controller notices a later takeover.
+pub(crate) async fn confirm(broker: &Broker, tiering: &Tiering) -> Result<(), String> {
+    let status = &tiering.checkpoints;
+    if status.is_confirmed(broker.topics.image().tiered.owner) {
+        return Ok(());
+    }
+    // Concurrent uploaders share one check.
+    let mut saved = status.saved_settings.lock().await;
+    let owner = broker.topics.image().tiered.owner;
+    if !status.is_confirmed(owner) {
+        check(broker, tiering.remote.store(), owner).await?;
+        *saved = None;
+        save_settings(broker, tiering, owner, &mut saved).await?;
+        status.set_confirmed(owner);
+    }
+    Ok(())
+}
+
+async fn check(broker: &Broker, store: &Store, owner: Owner) -> Result<(), String> {
+    if owner.token.is_nil() {
+        return Err(
+            "the active controller has not claimed it: set remote.log.storage.url on every controller".to_owned()
+        );
+    }
+    match owner::check(store, owner.number, owner.token).await.map_err(|error| error.to_string())? {
+        Err(reason) if owner.fenced => return Err(explain(broker, store, owner, reason)),
+        Err(_) => {
+            return Err(format!(
+                "{} lacks this cluster's claim: give all nodes the same remote.log.storage.url, and check that the active \
+                 controller can list and write it",
+                store.url()
+            ));
+        }
+        Ok(()) if owner.fenced => return Err("this cluster is fenced: the active controller logs why".to_owned()),
+        Ok(()) => {}
+    }
+    let Some(newest) = newest_checkpoint(store, owner, None).await? else { return Ok(()) };
+    if owner::is_of_same_cluster(newest.tiered.owner.token, owner.token)
+        && lineage::descends_from(broker.topics.quorum().catalog().image(), &newest)
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "checkpoint {}-{} has changes that this node lacks: waiting for the active controller",
+        owner.number, newest.version
+    ))
+}
+
+/// Uploads the broker's settings unless they are the `saved` ones. Those of a dedicated controller apply to no topic.
+async fn save_settings(
+    broker: &Broker,
+    tiering: &Tiering,
+    owner: Owner,
+    saved: &mut Option<SavedSettings>,
+) -> Result<(), String> {
+    let settings = SavedSettings::of(&broker.config());
+    if broker.cluster.roles().broker && saved.as_ref() != Some(&settings) {
+        let encoded = serde_json::to_vec(&settings).map_err(|error| error.to_string())?;
+        let id = SettingsId { owner: owner.number, broker: broker.node_id() };
+        id.put(tiering.remote.store(), &encoded).await.map_err(|error| error.to_string())?;
+        *saved = Some(settings);
+    }
+    Ok(())
+}
+
+/// The newest intact checkpoint with the number of `owner`, unless that is `known`.
+pub(super) async fn newest_checkpoint(
+    store: &Store,
+    owner: Owner,
+    known: Option<CheckpointId>,
+) -> Result<Option<Image>, String> {
+    let mut listed = CheckpointId::list(store).await.map_err(|error| error.to_string())?;
+    listed.retain(|(id, _)| id.owner == owner.number);
+    while let Some((id, _)) = listed.pop()
+        && Some(id) != known
+    {
+        let bytes = match id.get(store).await {
+            Err(Error::Corrupt { .. }) => continue,
+            result => result.map_err(|error| error.to_string())?,
+        };
+        let decoded = spawn::blocking(move || snapshot::decode(&bytes)).await.map_err(|error| error.to_string())?;
+        return decoded.map(Some).map_err(|error| format!("checkpoint {id}: {error}"));
+    }
+    Ok(None)
+}
+
+/// Why the cluster is fenced, with the command that gives it the bucket.
+pub(super) fn explain(broker: &Broker, store: &Store, owner: Owner, reason: Fenced) -> String {
+    if matches!(reason, Fenced::Missing(_)) {
+        return reason.to_string();
+    }
+    format!(
+        "{reason}, or abandon its data with `jackdaw cluster abandon-bucket --url {} --cluster-id {} --new-owner {}`",
+        store.url(),
+        broker.cluster_id(),
+        owner.token
+    )
+}

@@ -1,0 +1,173 @@
+//! The active controller's part in owning the bucket: it claims the bucket, accepts one that is handed over, and fences the
+//! cluster if the bucket is another's.
+
+use std::sync::Arc;
+
+use jackdaw_broker_core::metadata::lineage;
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_tiered::checkpoint::CheckpointId;
+use jackdaw_tiered::owner::{self, Fenced, is_of_same_cluster};
+use jackdaw_tiered::{Error, Remote, View};
+use uuid::Uuid;
+
+use super::claim;
+use crate::broker::Broker;
+use crate::spawn;
+use crate::tiering::view;
+
+/// The number of partitions whose records must be in a store before the cluster claims it again.
+const SAMPLED_PARTITIONS: usize = 100;
+/// A token, a claim, the next owner number and its acceptance take one step each.
+const MAX_STEPS: usize = 8;
+
+/// The result of one comparison of the metadata with the store.
+enum Step {
+    Owned,
+    Fenced(Fenced),
+    /// Commit this owner, and compare again.
+    Become(Owner),
+}
+
+/// What one node knows between its checks.
+pub(super) struct Ownership<'a> {
+    broker: &'a Arc<Broker>,
+    remote: &'a Remote,
+    /// The token that this node has drawn for its store, and has not stored there yet.
+    unused_token: Option<Uuid>,
+}
+
+impl<'a> Ownership<'a> {
+    pub(super) fn new(broker: &'a Arc<Broker>, remote: &'a Remote) -> Ownership<'a> {
+        Ownership { broker, remote, unused_token: None }
+    }
+
+    /// Commits whether the cluster is fenced, and returns the owner if it is not. `uploaded` is this node's last checkpoint.
+    pub(super) async fn check(&mut self, uploaded: Option<CheckpointId>) -> Result<Owner, String> {
+        let mut owner = self.broker.topics.quorum().catalog().image().tiered.owner;
+        let (store, was_fenced) = (self.remote.store(), owner.fenced);
+        for _ in 0..MAX_STEPS {
+            let step = match self.compare_claim(owner).await.map_err(|error| error.to_string())? {
+                Step::Owned => self.compare_history(owner, uploaded).await?,
+                step => step,
+            };
+            match step {
+                Step::Become(next) => owner = self.commit(owner, next).await?,
+                Step::Owned => return self.commit(owner, Owner { fenced: false, ..owner }).await,
+                Step::Fenced(reason) => {
+                    self.commit(owner, Owner { fenced: true, ..owner }).await?;
+                    let reason = claim::explain(self.broker, store, owner, reason);
+                    if !was_fenced {
+                        tracing::error!(url = store.url(), %reason, "this cluster is fenced: it stops uploading and deleting objects");
+                    }
+                    return Err(reason);
+                }
+            }
+        }
+        Err("the store does not list the owner object that it has accepted".to_owned())
+    }
+
+    async fn compare_claim(&mut self, owner: Owner) -> Result<Step, Error> {
+        let store = self.remote.store();
+        if owner.token.is_nil() {
+            return Ok(Step::Become(Owner { token: *self.unused_token.insert(Uuid::new_v4()), ..owner }));
+        }
+        let Err(reason) = owner::check(store, owner.number, owner.token).await? else {
+            self.unused_token = None;
+            return Ok(Step::Owned);
+        };
+        let offered = match reason {
+            Fenced::Missing(_) => None,
+            Fenced::Restored(number) | Fenced::OtherCluster(number) => match owner::token(store, number).await {
+                Ok(token) if is_of_same_cluster(token, owner.token) => Some(Owner { number, token, ..owner }),
+                _ => return Ok(Step::Fenced(reason)),
+            },
+        };
+        // A directory that is not mounted, or a wrong URL, also looks like a new bucket.
+        if !self.has_oldest_records().await? {
+            return Ok(Step::Fenced(Fenced::Missing(owner.number)));
+        }
+        if let Some(offered) = offered {
+            return Ok(Step::Become(offered));
+        }
+        // Each store gets its own token, so controllers with different URLs never make two stores valid at once. It is
+        // committed before its object is created.
+        if self.unused_token != Some(owner.token) {
+            let token = owner::token_for_another_store(owner.token);
+            return Ok(Step::Become(Owner { token: *self.unused_token.insert(token), ..owner }));
+        }
+        Ok(owner::claim(store, owner.number, owner.token).await?.map_or_else(Step::Fenced, |()| Step::Become(owner)))
+    }
+
+    /// Checks that this cluster has written the newest checkpoint of its owner number.
+    async fn compare_history(&self, owner: Owner, uploaded: Option<CheckpointId>) -> Result<Step, String> {
+        let quorum = self.broker.topics.quorum();
+        let Some(newest) = claim::newest_checkpoint(self.remote.store(), owner, uploaded).await? else {
+            return Ok(Step::Owned);
+        };
+        let is_own = is_of_same_cluster(newest.tiered.owner.token, owner.token);
+        if is_own && lineage::descends_from(quorum.catalog().image(), &newest) {
+            return Ok(Step::Owned);
+        }
+        // A deposed controller lacks the changes in its successor's checkpoint.
+        if !quorum.is_confirmed().await {
+            return Err("this node is no longer the active controller".to_owned());
+        }
+        if !is_own {
+            // The owner object was deleted by hand. The next number sorts this cluster's objects after the abandoned ones.
+            self.create_successor(owner, owner.token).await?;
+            return Ok(Step::Become(owner));
+        }
+        if lineage::descends_from(quorum.catalog().image(), &newest) {
+            return Ok(Step::Owned);
+        }
+        if uploaded.is_some_and(|id| id.owner == owner.number) {
+            // Both copies have written, so either may have records that the other would sweep. This fences the other.
+            self.create_successor(owner, Uuid::new_v4()).await?;
+        }
+        // Another token keeps the cluster fenced, whatever its metadata becomes.
+        Ok(Step::Become(Owner { token: Uuid::new_v4(), fenced: true, ..owner }))
+    }
+
+    async fn create_successor(&self, owner: Owner, token: Uuid) -> Result<(), String> {
+        let claimed = owner::claim(self.remote.store(), owner.number.saturating_add(1), token).await;
+        claimed.map(drop).map_err(|error| error.to_string())
+    }
+
+    async fn has_oldest_records(&self) -> Result<bool, Error> {
+        let image = self.broker.topics.image();
+        let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head));
+        let views: Vec<View> = views.take(SAMPLED_PARTITIONS).collect();
+        for view in views {
+            match verify_oldest(self.remote, view).await {
+                Err(Error::NotFound { .. }) => return Ok(false),
+                result => result?,
+            }
+        }
+        Ok(true)
+    }
+
+    /// Replaces the owner `before`, and fails if that is no longer the current one.
+    async fn commit(&self, before: Owner, owner: Owner) -> Result<Owner, String> {
+        if owner == before {
+            return Ok(owner);
+        }
+        let broker = self.broker.clone();
+        let commit = move || {
+            broker.topics.change(|catalog| {
+                let is_current = catalog.image().tiered.owner == before;
+                (if is_current { vec![Record::TieredOwnerChanged { owner }] } else { Vec::new() }, is_current)
+            })
+        };
+        let is_committed =
+            spawn::blocking(commit).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        if is_committed { Ok(owner) } else { Err("another controller has changed the owner".to_owned()) }
+    }
+}
+
+async fn verify_oldest(remote: &Remote, view: View) -> Result<(), Error> {
+    match remote.segments_page(view).await?.first() {
+        Some(oldest) => remote.verify(view.partition, oldest, false).await,
+        None => Ok(()),
+    }
+}
