@@ -1,5 +1,6 @@
-//! `jackdaw cluster`: adds `recover` and `restore`, which write a node's metadata, to the commands that are clients.
+//! `jackdaw cluster`: adds the commands for recovery and restore, which need the broker's code, to those that are clients.
 
+mod abandon_bucket;
 mod recover;
 pub(crate) mod restore;
 
@@ -28,6 +29,8 @@ enum ClusterCommand {
     Quorum(QuorumCommand),
     Recover(recover::RecoverArgs),
     Restore(restore::RestoreArgs),
+    ConfirmRestore(restore::confirm::ConfirmRestoreArgs),
+    AbandonBucket(abandon_bucket::AbandonBucketArgs),
     #[command(flatten)]
     Brokers(BrokersCommand),
 }
@@ -38,6 +41,12 @@ pub(crate) fn run(args: ClusterArgs) -> ExitCode {
         ClusterCommand::Quorum(command) => cluster::run_quorum(command, &args.connect, args.output),
         ClusterCommand::Brokers(command) => cluster::run_brokers(command, &args.connect, args.output),
         ClusterCommand::Restore(restore) => runtime::run(restore::run(restore, args.output)),
+        ClusterCommand::AbandonBucket(abandon) => runtime::run(abandon_bucket::run(abandon, args.output)),
+        ClusterCommand::ConfirmRestore(confirm) => runtime::run(async {
+            let mut report = Report::new(args.output);
+            let result = restore::confirm::run(confirm, &args.connect, &mut report).await;
+            report.end(result)
+        }),
         ClusterCommand::Recover(recover) => runtime::run(async {
             let mut report = Report::new(args.output);
             let result = recover::run(recover, &mut report).await;

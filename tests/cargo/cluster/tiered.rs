@@ -1,9 +1,11 @@
 //! Tiered storage: the older records of a topic are stored in a bucket.
 
 mod format;
+mod ownership;
 mod reads;
 mod replicas;
 mod restore;
+mod restore_checks;
 mod seaweedfs;
 mod support;
 mod sweeper;

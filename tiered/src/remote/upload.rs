@@ -105,18 +105,36 @@ impl Remote {
             let live = self.page(partition, first, start_offset).await?;
             *first = PageRef::of(first.id, &live).unwrap_or(*first);
         }
-        loop {
-            let page_id = ObjectId::new(id.owner, id.leader_epoch, id.generation);
-            let Some(page) = manifest.split_page(page_id) else { break };
-            self.store.put(&partition.key(Kind::Page, page_id), page.encode(page_id)).await?;
-            needed.push(partition.key(Kind::Page, page_id));
-        }
-        self.store.put(&partition.key(Kind::Manifest, id), manifest.encode(id)).await?;
+        needed.extend(self.write_manifest(partition, id, &mut manifest).await?);
         self.store.confirm_mounted(needed).await?;
         manifest.tail.shrink_to_fit();
         let manifest = Arc::new(manifest);
         self.metadata.insert((partition, Kind::Manifest, id), manifest.clone(), manifest.memory());
         Ok(manifest)
+    }
+
+    /// Writes the manifest `id` with exactly these contiguous segment objects, even if some are missing. Internal.
+    #[doc(hidden)]
+    pub async fn publish_listing(&self, partition: PartitionId, id: ObjectId, segments: &[SegmentRef]) -> Result<()> {
+        self.write_manifest(partition, id, &mut Manifest::default().advance(0, segments)?).await.map(drop)
+    }
+
+    /// Moves the excess of the tail into new pages, writes them and the manifest, and returns the keys of those pages.
+    async fn write_manifest(
+        &self,
+        partition: PartitionId,
+        id: ObjectId,
+        manifest: &mut Manifest,
+    ) -> Result<Vec<String>> {
+        let mut pages = Vec::new();
+        loop {
+            let page_id = ObjectId::new(id.owner, id.leader_epoch, id.generation);
+            let Some(page) = manifest.split_page(page_id) else { break };
+            self.store.put(&partition.key(Kind::Page, page_id), page.encode(page_id)).await?;
+            pages.push(partition.key(Kind::Page, page_id));
+        }
+        self.store.put(&partition.key(Kind::Manifest, id), manifest.encode(id)).await?;
+        Ok(pages)
     }
 
     async fn write_object<R: Read + Send + 'static>(

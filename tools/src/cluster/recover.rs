@@ -100,8 +100,9 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
     let owner = metadata.catalog().image().tiered.owner;
     if !owner.token.is_nil() {
         report.say(format!(
-            "- Tiered records that were uploaded after index {}. To protect them, uploads and deletions stop until you delete \
-             the object {}/owners/{:010}. Compare with `jackdaw cluster restore --dry-run` first. If `jackdaw topic describe` \
+            "- Tiered records that were uploaded after index {}. To protect them, uploads and deletions stop until you \
+             supersede {}/owners/{:010} with `jackdaw cluster abandon-bucket`, as `jackdaw doctor` will show. \
+             Compare with `jackdaw cluster restore --dry-run` first. If `jackdaw topic describe` \
              then shows a LOCAL-START above a partition's TIERED-END, restore instead: continuing requires `jackdaw topic \
              trim` to LOCAL-START, which deletes all tiered records of that partition.",
             summary.index, summary.cluster_id, owner.number

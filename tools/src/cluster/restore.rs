@@ -1,28 +1,35 @@
 //! `jackdaw cluster restore`: creates the first data directory of a cluster from the bucket of tiered storage.
 //!
-//! `source` reads the bucket, `target` writes the directory, and `summary` is what the command prints.
+//! `source` reads the bucket, `objects` checks the tiered records, and `contents` combines both.
+//! `target` writes the directory, and `summary` is what the command prints. `confirm` is the last step.
 
+pub(super) mod confirm;
+mod contents;
+mod objects;
 pub(crate) mod source;
 mod summary;
 mod target;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use jackdaw_broker::tiering::store_config;
-use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::config::{Config, ConfigSources, authorization};
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_client::{escape, human};
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_tiered::checkpoint::CheckpointId;
-use jackdaw_tiered::{Error, Store, owner};
+use jackdaw_tiered::{Error, Remote, Store, owner};
 use uuid::Uuid;
 
-use source::{Checkpoint, GroupOffsets, failed};
+use contents::Contents;
+use source::{Checkpoint, failed};
 use summary::Summary;
+
+/// The cache holds only manifests.
+const CACHE_BYTES: usize = 32 << 20;
 
 /// Restore a cluster from the bucket of tiered storage, after all of its disks are lost
 ///
@@ -32,6 +39,7 @@ use summary::Summary;
 /// 1. Stop the nodes of the old cluster, if any still run. The restore fences them: they stop uploading.
 /// 2. Run this command on one node that is both a broker and a controller, with an empty data directory.
 /// 3. Start that node, and the other nodes with empty directories, all with the same remote.log.storage.url.
+/// 4. Check the topics, and run `jackdaw cluster confirm-restore`. Until then, or for a day, nothing tiered is deleted.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct RestoreArgs {
@@ -53,7 +61,13 @@ pub(super) struct RestoreArgs {
     /// Restore this checkpoint instead of the newest
     #[arg(long, value_name = "OWNER-VERSION")]
     checkpoint: Option<CheckpointId>,
-    /// The node's server.properties, for the endpoint, region and credentials of the object store
+    /// Restore even if objects are missing or corrupt; each partition ends at its last intact object
+    #[arg(long)]
+    accept_data_loss: bool,
+    /// Restore a cluster that had ACLs or an authorizer for nodes without one, which allow all requests
+    #[arg(long)]
+    without_authorizer: bool,
+    /// The node's server.properties, for access to the object store and for comparison with the old settings
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override one setting of that file; may be repeated
@@ -61,12 +75,6 @@ pub(super) struct RestoreArgs {
     overrides: Vec<(String, String)>,
     #[command(flatten)]
     confirmation: Confirmation,
-}
-
-/// What a restore reads from the bucket.
-struct Contents {
-    checkpoint: Checkpoint,
-    offsets: GroupOffsets,
 }
 
 pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), CliError> {
@@ -80,13 +88,25 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     }
     let bucket = open_store(&config)?;
     let (cluster_id, store) = source::open_cluster(&bucket, args.cluster_id.as_deref()).await?;
-    let preview = read(&store, args, node).await?;
+    let remote = Remote::new(store.clone(), CACHE_BYTES);
+    let mut preview = Contents::read(&remote, args.checkpoint, &config, None).await?;
+    let rejected = objection(&preview, args, &config);
+    preview.notes.extend(rejected.clone().filter(|_| is_dry_run));
+    let latest = owner::latest(&store).await.map_err(failed)?;
+    if let Some(latest) = latest.filter(|latest| *latest > preview.checkpoint.id.owner) {
+        preview
+            .notes
+            .push(format!("the bucket has a later owner, {latest}: whatever that cluster has uploaded is lost"));
+    }
     let summary = Summary::new(&cluster_id, &plan(&preview.checkpoint, args, node), &preview);
     if !output.is_json() {
         summary.show()?;
     }
     if is_dry_run {
         return if output.is_json() { output::json(&summary) } else { output::line("nothing was changed (--dry-run)") };
+    }
+    if let Some(reason) = rejected {
+        return Err(failed(reason));
     }
     args.confirmation.require("Restore this cluster, and fence the old one?")?;
     target::create(&args.data_dir)?;
@@ -102,10 +122,18 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
             "{error}. The old cluster is already fenced: restore again, or delete {cluster_id}/owners/{number:010}"
         ))
     };
-    let contents = read(&store, args, node).await.map_err(after_takeover)?;
+    let mut contents =
+        Contents::read(&remote, args.checkpoint, &config, Some(&preview)).await.map_err(after_takeover)?;
+    let has_other_losses = contents.losses().next().is_some() && !contents.losses().eq(preview.losses());
+    let unannounced = has_other_losses.then(|| "a newer checkpoint lacks other objects than those listed".to_owned());
+    if let Some(reason) = objection(&contents, args, &config).or(unannounced) {
+        return Err(after_takeover(failed(reason)));
+    }
+    contents.finish(&remote, number, args.without_authorizer).await.map_err(after_takeover)?;
     let restore = plan(&contents.checkpoint, args, node);
     let owner = Owner { number, token, fenced: false };
-    target::write(&args.data_dir, &cluster_id, &restore, owner, &contents.offsets, now_ms()).map_err(after_takeover)?;
+    target::write(&args.data_dir, &cluster_id, &restore, owner, &contents.offsets, human::now_ms())
+        .map_err(after_takeover)?;
 
     if output.is_json() {
         return output::json(&Summary::new(&cluster_id, &restore, &contents).restored(number));
@@ -114,7 +142,28 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     let directory = escape::path_argument(&args.data_dir);
     output::line(&format!(
         "start node {node} on {directory}, and any other nodes on empty directories, with the same remote.log.storage.url"
-    ))
+    ))?;
+    output::line(
+        "then check the topics, and run `jackdaw cluster confirm-restore`; deletions wait for that, or for a day",
+    )
+}
+
+/// Why the restore would lose or expose records without the operator's consent.
+fn objection(contents: &Contents, args: &RestoreArgs, config: &Config) -> Option<String> {
+    if let Some(first) = contents.losses().next().filter(|_| !args.accept_data_loss) {
+        let offsets: i64 = contents.losses().map(|loss| loss.end_offset - loss.start_offset).sum();
+        return Some(format!(
+            "the bucket lacks {offsets} offsets that the checkpoint lists, first of {}-{} ({}): wait if the bucket is still \
+             being replicated, or pass --accept-data-loss",
+            first.topic, first.partition, first.reason
+        ));
+    }
+    let is_open = contents.needs_authorizer && authorization::asked_for(config).is_none();
+    (is_open && !args.without_authorizer).then(|| {
+        "the cluster had ACLs or an authorizer, but this configuration would allow all requests: pass --config with \
+         authorizer.class.name, or --without-authorizer"
+            .to_owned()
+    })
 }
 
 /// The object store of a configuration from [`load_config`].
@@ -164,19 +213,4 @@ fn check_brokers(brokers: &[i32], node: i32) -> Result<(), CliError> {
 
 fn plan<'a>(checkpoint: &'a Checkpoint, args: &'a RestoreArgs, node: i32) -> Restore<'a> {
     Restore { image: &checkpoint.image, node, brokers: &args.brokers }
-}
-
-async fn read(store: &Store, args: &RestoreArgs, node: i32) -> Result<Contents, CliError> {
-    let checkpoint = source::checkpoint(store, args.checkpoint).await?;
-    let mut offsets = source::group_offsets(store, &checkpoint).await?;
-    let (restore, now_ms) = (plan(&checkpoint, args, node), now_ms());
-    for records in offsets.values_mut() {
-        *records = records.drain(..).filter_map(|record| restore.group_offset(record, now_ms)).collect();
-    }
-    Ok(Contents { checkpoint, offsets })
-}
-
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

@@ -18,17 +18,18 @@ use super::support::{
 
 const CHECKPOINTS: (&str, &str) = ("remote.log.checkpoint.interval.ms", "20");
 const LATEST: i64 = -1;
+pub(super) const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 pub(super) fn options(bucket: &Bucket) -> Options {
     bucket.broker().set(CHECKPOINTS.0, CHECKPOINTS.1).set("offsets.topic.num.partitions", 2)
 }
 
-fn with_acls(options: Options) -> Options {
+pub(super) fn with_acls(options: Options) -> Options {
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     options.set("authorizer.class.name", authorizer).set("super.users", "User:ANONYMOUS")
 }
 
-fn restore(bucket: &Bucket, dir: &Path, arguments: &[&str]) -> Ended {
+pub(super) fn restore(bucket: &Bucket, dir: &Path, arguments: &[&str]) -> Ended {
     let mut command = Command::new(binary());
     command.args(["cluster", "restore", "--from", &bucket.url(), "--data-dir"]).arg(dir).args(arguments);
     commands::run(&mut command, "")
@@ -56,7 +57,7 @@ pub(super) fn end_offset(summary: &Value, topic: &str) -> Option<i64> {
 /// Restores into a new directory, starts a broker on it, and waits until that serves `topic`.
 pub(super) fn restored(bucket: &Bucket, options: Options, topic: &str) -> (Broker, TempDir) {
     let dir = TempDir::new().unwrap();
-    restore(bucket, dir.path(), &["--yes"]).expect(0);
+    restore(bucket, dir.path(), &["--yes", "--override", AUTHORIZER]).expect(0);
     let broker = options.data_dir(dir.path()).start();
     wait_served(&mut broker.client(), topic);
     (broker, dir)

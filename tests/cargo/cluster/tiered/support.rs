@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use jackdaw_test_support::batch::{self, Batch, Record};
+use jackdaw_test_support::messages::MetadataRequest;
 use jackdaw_test_support::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use jackdaw_test_support::{Client, ClusterOptions, DATA_LOSS, Options, PATIENCE, requests};
 use jackdaw_tiered::mock::MockS3;
@@ -175,4 +176,11 @@ pub(crate) fn assert_history(client: &mut Client, topic: &str, partition: i32, o
     let found: Vec<_> = records.iter().map(|it| (it.offset, it.timestamp, it.text().to_owned())).collect();
     let expected: Vec<_> = offsets.map(|offset| (offset, timestamp(offset), value(offset))).collect();
     assert_eq!(found, expected, "{DATA_LOSS} {topic}-{partition}");
+}
+
+/// Waits until the metadata lists this broker.
+pub(crate) fn wait_unfenced(client: &mut Client, broker: i32) {
+    until(&format!("broker {broker} to be unfenced"), || {
+        client.call(9, &MetadataRequest::default()).brokers.iter().any(|it| it.node_id.0 == broker).then_some(())
+    });
 }

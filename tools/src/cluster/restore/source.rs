@@ -1,18 +1,19 @@
-//! Reads the checkpoints and group offsets of a cluster from its bucket.
+//! Reads the checkpoints, group offsets and broker settings of a cluster from its bucket.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use futures_util::future::try_join_all;
+use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::{checkpoint, snapshot};
 use jackdaw_terminal::output::CliError;
-use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId};
-use jackdaw_tiered::{Error, Store};
+use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
+use jackdaw_tiered::{Error, Store, owner};
 
 /// How often a read starts over because the sweeper of a running cluster has deleted a listed object.
-const ATTEMPTS: usize = 5;
+pub(super) const ATTEMPTS: usize = 5;
 
 /// The metadata of a cluster at one time.
 pub(crate) struct Checkpoint {
@@ -20,6 +21,8 @@ pub(crate) struct Checkpoint {
     /// When it was uploaded, in milliseconds since the epoch.
     pub(crate) time_ms: i64,
     pub(crate) image: Image,
+    /// Whether another cluster has claimed its owner number since.
+    pub(super) is_abandoned: bool,
     /// All checkpoints in the bucket with their times, oldest first.
     pub(super) available: Vec<(CheckpointId, i64)>,
 }
@@ -27,7 +30,7 @@ pub(crate) struct Checkpoint {
 /// Committed offsets by their partition of `__consumer_offsets`.
 pub(super) type GroupOffsets = BTreeMap<i32, Vec<Record>>;
 
-pub(super) fn failed(error: impl std::fmt::Display) -> CliError {
+pub(crate) fn failed(error: impl std::fmt::Display) -> CliError {
     CliError::Failed(error.to_string())
 }
 
@@ -52,28 +55,62 @@ pub(crate) async fn open_cluster(bucket: &Store, cluster_id: Option<&str>) -> Re
     Ok((id, store))
 }
 
-/// The checkpoint with this id, or the newest.
+/// The checkpoint with this id, or the newest that is not of an abandoned cluster.
 pub(crate) async fn checkpoint(store: &Store, wanted: Option<CheckpointId>) -> Result<Checkpoint, CliError> {
-    let mut attempt = 1;
+    let (mut attempt, mut abandoned) = (1, Vec::new());
     loop {
         let available = CheckpointId::list(store).await.map_err(failed)?;
-        let found = available.iter().rev().find(|(id, _)| wanted.is_none_or(|wanted| wanted == *id));
-        let Some(&(id, time_ms)) = found else {
-            return Err(failed(format!("the checkpoint does not exist{}", alternatives(&available, wanted))));
+        let is_wanted = |id: &CheckpointId| wanted.map_or(!abandoned.contains(id), |wanted| wanted == *id);
+        let Some(&(id, time_ms)) = available.iter().rev().find(|(id, _)| is_wanted(id)) else {
+            let problem = if abandoned.is_empty() {
+                "the checkpoint does not exist"
+            } else {
+                "all checkpoints are of an abandoned cluster"
+            };
+            return Err(failed(format!("{problem}{}", alternatives(&available, wanted))));
         };
-        let unreadable = |error: &dyn std::fmt::Display| {
-            failed(format!("cannot read checkpoint {id}: {error}{}", alternatives(&available, Some(id))))
-        };
-        match id.get(store).await {
-            Ok(bytes) => {
-                let image = snapshot::decode(&bytes).map_err(|error| unreadable(&error))?;
-                return Ok(Checkpoint { id, time_ms, image, available });
+        match image(store, id).await {
+            Ok(image) => {
+                let is_abandoned = match owner::token(store, id.owner).await {
+                    Err(Error::NotFound { .. }) => false,
+                    token => !owner::is_of_same_cluster(token.map_err(failed)?, image.tiered.owner.token),
+                };
+                if !is_abandoned || wanted.is_some() {
+                    return Ok(Checkpoint { id, time_ms, image, is_abandoned, available });
+                }
+                abandoned.push(id);
             }
             Err(Error::NotFound { .. }) if attempt < ATTEMPTS => attempt += 1,
             Err(error @ Error::Unavailable { .. }) => return Err(failed(error)),
-            Err(error) => return Err(unreadable(&error)),
+            Err(error) => {
+                return Err(failed(format!(
+                    "cannot read checkpoint {id}: {error}{}",
+                    alternatives(&available, Some(id))
+                )));
+            }
         }
     }
+}
+
+/// The metadata in a checkpoint.
+pub(super) async fn image(store: &Store, id: CheckpointId) -> Result<Image, Error> {
+    snapshot::decode(&id.get(store).await?).map_err(|error| Error::Invalid(error.to_string()))
+}
+
+/// The settings of the checkpoint's brokers, as far as they are intact. Brokers of earlier releases saved none.
+pub(super) async fn settings(store: &Store, checkpoint: &Checkpoint) -> Result<Vec<SavedSettings>, CliError> {
+    let mut found = Vec::new();
+    for broker in checkpoint.image.brokers.keys() {
+        let id = SettingsId { owner: checkpoint.id.owner, broker: *broker };
+        let bytes = match id.get(store).await {
+            Err(Error::NotFound { .. } | Error::Corrupt { .. }) => continue,
+            result => result.map_err(failed)?,
+        };
+        found.push(
+            serde_json::from_slice(&bytes).map_err(|error| failed(format!("cannot parse {}: {error}", id.key())))?,
+        );
+    }
+    Ok(found)
 }
 
 /// The end of an error message that names the newest checkpoints other than `except`.
@@ -86,28 +123,47 @@ fn alternatives(available: &[(CheckpointId, i64)], except: Option<CheckpointId>)
     format!("; `jackdaw cluster restore --checkpoint` can use another: {}", others.join(", "))
 }
 
-/// The latest group offsets of the cluster that wrote the checkpoint.
-pub(super) async fn group_offsets(store: &Store, checkpoint: &Checkpoint) -> Result<GroupOffsets, CliError> {
+/// The group offsets of the cluster that wrote the checkpoint: the latest, or, for a `selected` checkpoint that is not the
+/// newest, those of its time. An offset that was first uploaded later has its earliest value, so that no group skips records.
+pub(super) async fn group_offsets(
+    store: &Store,
+    checkpoint: &Checkpoint,
+    selected: bool,
+) -> Result<GroupOffsets, CliError> {
     let Some(topic) = checkpoint.image.topic(CONSUMER_OFFSETS) else { return Ok(GroupOffsets::new()) };
+    let is_earlier = selected && checkpoint.available.last().is_some_and(|(newest, _)| *newest != checkpoint.id);
+    let as_of_ms = if is_earlier { checkpoint.time_ms } else { i64::MAX };
     let mut attempt = 1;
-    let (latest, objects) = loop {
-        let copies = OffsetsId::list(store).await.map_err(failed)?;
-        let mut latest = OffsetsId::latest(&copies, topic.id, checkpoint.id.owner);
-        latest.retain(|partition, _| usize::try_from(*partition).is_ok_and(|index| index < topic.partitions.len()));
-        let downloads: Vec<_> = latest.values().map(|id| id.get(store)).collect();
-        match try_join_all(downloads).await {
-            Ok(objects) => break (latest, objects),
+    loop {
+        let mut copies = OffsetsId::list_with_times(store).await.map_err(failed)?;
+        let has_partition =
+            |id: &OffsetsId| usize::try_from(id.partition).is_ok_and(|index| index < topic.partitions.len());
+        copies.retain(|(id, _)| id.topic_id == topic.id && id.owner <= checkpoint.id.owner && has_partition(id));
+        copies.sort_unstable();
+        let partitions = copies.chunk_by(|one, other| one.0.partition == other.0.partition);
+        match try_join_all(partitions.map(|copies| partition_offsets(store, copies, as_of_ms))).await {
+            Ok(offsets) => return Ok(offsets.into_iter().collect()),
             Err(Error::NotFound { .. }) if attempt < ATTEMPTS => attempt += 1,
             Err(error @ Error::Corrupt { .. }) => {
                 return Err(failed(format!("{error}: delete that object to restore without the group offsets in it")));
             }
             Err(error) => return Err(failed(error)),
         }
-    };
-    let mut offsets = GroupOffsets::new();
-    for (id, bytes) in latest.values().zip(objects) {
-        let records = checkpoint::decode_offsets(&bytes);
-        offsets.insert(id.partition, records.map_err(|error| failed(format!("cannot parse {}: {error}", id.key())))?);
     }
-    Ok(offsets)
+}
+
+/// Merges the ordered `copies` of one partition, from the last one before `as_of_ms` on. The first value of an offset applies.
+async fn partition_offsets(
+    store: &Store,
+    copies: &[(OffsetsId, i64)],
+    as_of_ms: i64,
+) -> Result<(i32, Vec<Record>), Error> {
+    let first = copies.iter().rposition(|(_, time_ms)| *time_ms < as_of_ms).unwrap_or(0);
+    let (mut keys, mut merged) = (HashSet::new(), Vec::new());
+    for (id, _) in &copies[first..] {
+        let records = checkpoint::decode_offsets(&id.get(store).await?);
+        let records = records.map_err(|error| Error::Invalid(format!("cannot parse {}: {error}", id.key())))?;
+        merged.extend(records.into_iter().filter(|record| keys.insert(record.key())));
+    }
+    Ok((copies[0].0.partition, merged))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_broker_core::config::saved::Difference;
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::TopicImage;
@@ -10,7 +11,8 @@ use jackdaw_commands::cluster::id_list;
 use jackdaw_terminal::output::{self, CliError};
 use serde::Serialize;
 
-use super::Contents;
+use super::contents::Contents;
+use super::objects::Loss;
 
 /// The table lists this many topics; `--json` lists all.
 const LISTED: usize = 50;
@@ -30,6 +32,9 @@ pub(super) struct Summary {
     groups: Vec<Group>,
     acls: usize,
     users: usize,
+    /// The static settings that differ from those of the old brokers.
+    settings: Vec<Difference>,
+    losses: Vec<Loss>,
     notes: Vec<String>,
     result: &'static str,
 }
@@ -86,7 +91,7 @@ impl Topic {
 
 impl Summary {
     pub(super) fn new(cluster_id: &str, restore: &Restore<'_>, contents: &Contents) -> Summary {
-        let Contents { checkpoint, offsets } = contents;
+        let Contents { checkpoint, offsets, .. } = contents;
         let mut groups: BTreeMap<String, Vec<Offset>> = BTreeMap::new();
         for record in offsets.values().flatten() {
             if let Record::Offset { group, topic, partition, value: Some(value) } = record {
@@ -109,7 +114,9 @@ impl Summary {
             groups: groups.into_iter().map(|(group, offsets)| Group { group, offsets }).collect(),
             acls: checkpoint.image.access.acls.len(),
             users: checkpoint.image.access.scram.len(),
-            notes: restore.omissions(),
+            settings: contents.settings.clone(),
+            losses: contents.losses().cloned().collect(),
+            notes: [restore.omissions(), contents.notes.clone()].concat(),
             result: "would restore",
         }
     }
@@ -132,6 +139,20 @@ impl Summary {
         output::table(&["TOPIC", "PARTITIONS", "OFFSETS"], &rows)?;
         if self.topics.len() > LISTED {
             output::line(&format!("and {} more topics; --json lists all", self.topics.len() - LISTED))?;
+        }
+        if !self.settings.is_empty() {
+            let text = |value: &Option<String>| {
+                value.clone().filter(|it| !it.is_empty()).unwrap_or_else(|| "(none)".to_owned())
+            };
+            let rows: Vec<Vec<String>> =
+                self.settings.iter().map(|it| vec![it.name.clone(), text(&it.before), text(&it.after)]).collect();
+            output::line("")?;
+            output::table(&["STATIC-SETTING", "OLD-BROKERS", "THIS-NODE"], &rows)?;
+        }
+        for Loss { topic, partition, start_offset, end_offset, reason } in &self.losses {
+            let line =
+                format!("loss: {topic}-{partition} loses offsets {start_offset} to {}: {reason}", end_offset - 1);
+            output::line(&output::visible(&line))?;
         }
         self.notes.iter().try_for_each(|note| output::line(&output::visible(&format!("note: {note}"))))
     }

@@ -1,0 +1,152 @@
+//! Nothing counts in a bucket that the cluster has not claimed.
+
+use std::process::Command;
+
+use jackdaw_protocol::messages::DescribeTieringRequest;
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::{Broker, Client, DATA_LOSS, commands, requests};
+use jackdaw_tiered::mock::{Fault, MockS3, Op};
+use tempfile::TempDir;
+
+use super::restore::{end_offset, options, restored, wait_restorable, wait_served};
+use super::support::{
+    Bucket, LATEST_TIERED, TIERED, assert_history, fill, listed, tiered_topic, until, wait_tiered, wait_unfenced,
+    with_store,
+};
+
+/// Waits until an upload of `orders` has failed, and returns the error. Fails if one is committed instead.
+fn upload_error(client: &mut Client) -> String {
+    until("an upload to fail", || {
+        assert!(listed(client, "orders", 0, LATEST_TIERED).offset < 0, "{DATA_LOSS} an upload counts without a claim");
+        let response = client.call(0, &DescribeTieringRequest::default());
+        response.topics.first()?.partitions.first()?.error.as_ref().map(ToString::to_string)
+    })
+}
+
+/// Starts an empty broker with the id of a cluster that has used the bucket for longer.
+fn fenced_successor(bucket: &Bucket) -> Broker {
+    let same_id = || options(bucket).environment("CLUSTER_ID", "MkU3OEVBNTcwNTJENDM2Qg");
+    let mut old = same_id().start();
+    tiered_topic(&mut old.client(), "abandoned", 30);
+    for index in 0..20 {
+        requests::create_topic(&mut old.client(), &format!("history-{index}"), 1);
+    }
+    wait_restorable(bucket, "all topics", |it| end_offset(it, "history-19").is_some());
+    old.kill();
+    let new = same_id().start();
+    new.wait_for_log("abandon its data");
+    new
+}
+
+fn assert_successor_is_restored(bucket: &Bucket, mut successor: Broker) {
+    tiered_topic(&mut successor.client(), "orders", 30);
+    wait_restorable(bucket, "the successor's records", |it| it["owner"] == 1 && end_offset(it, "orders") >= Some(15));
+    successor.kill();
+    let (new, _dir) = restored(bucket, options(bucket), "orders");
+    assert_history(&mut new.client(), "orders", 0, 0..15);
+}
+
+#[test]
+fn the_command_in_the_log_abandons_the_bucket_after_naming_the_loss() {
+    let bucket = Bucket::new();
+    let successor = fenced_successor(&bucket);
+    let log = successor.said();
+    let advice = log.split('`').find(|part| part.starts_with("jackdaw cluster abandon-bucket ")).unwrap();
+    let abandon =
+        |flags: &[&str]| commands::run(Command::new(binary()).args(advice.split(' ').skip(1)).args(flags), "");
+    let objects = bucket.objects();
+    assert!(abandon(&[]).expect(2).out.contains("offsets of abandoned"));
+    assert_eq!(bucket.objects(), objects);
+    abandon(&["--yes"]).expect(0);
+    assert!(!abandon(&["--yes"]).expect(0).out.contains("loss"));
+    assert_successor_is_restored(&bucket, successor);
+}
+
+#[test]
+fn a_cluster_that_was_abandoned_by_deleting_its_owner_object_is_not_restored() {
+    let bucket = Bucket::new();
+    let successor = fenced_successor(&bucket);
+    std::fs::remove_file(bucket.cluster_dir().join("owners/0000000000")).unwrap();
+    assert_successor_is_restored(&bucket, successor);
+}
+
+#[test]
+fn a_started_backup_is_fenced_and_stays_fenced() {
+    let (bucket, backup) = (Bucket::new(), TempDir::new().unwrap());
+    let mut live = options(&bucket).start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    assert!(live.stop().success());
+    commands::run(Command::new("cp").arg("-R").arg(live.data_dir().join(".")).arg(backup.path()), "").expect(0);
+    live.start_again();
+    tiered_topic(&mut live.client(), "later", 30);
+    wait_restorable(&bucket, "the later topic", |it| end_offset(it, "later") >= Some(15));
+
+    let mut copy = options(&bucket).set("remote.log.sweep.grace.ms", 10).data_dir(backup.path()).start();
+    copy.wait_for_log("this cluster is fenced");
+    for index in 0..20 {
+        requests::create_topic(&mut copy.client(), &format!("drill-{index}"), 1);
+    }
+    assert!(copy.stop().success());
+    copy.start_again();
+    copy.wait_for("the next check of the owner", || {
+        let error = copy.client().call(0, &DescribeTieringRequest::default()).checkpoint_error;
+        error.is_some_and(|error| error.contains("the original of this backup"))
+    });
+    fill(&mut live.client(), "later", 0, 30..60);
+    wait_restorable(&bucket, "the live cluster's records", |it| end_offset(it, "later") >= Some(45));
+    assert_history(&mut live.client(), "later", 0, 0..60);
+}
+
+#[test]
+fn uploads_wait_until_the_owner_can_be_checked() {
+    let s3 = MockS3::start().unwrap();
+    s3.inject(Op::List, "", Fault::Down);
+    let broker = with_store(options(&Bucket::new()), &s3).set("remote.log.storage.request.timeout.ms", 500).start();
+    let client = &mut broker.client();
+    requests::create_topic_with(client, "orders", 1, TIERED);
+    fill(client, "orders", 0, 0..30);
+    until("the check to fail", || upload_error(client).contains("owners").then_some(()));
+    s3.heal();
+    wait_tiered(client, "orders", 0, 15);
+}
+
+#[test]
+fn a_broker_whose_store_has_another_token_uploads_nothing() {
+    let (bucket, wrong) = (Bucket::new(), Bucket::new());
+    let mut cluster = bucket.cluster(1).and_brokers(1).set_of(2, "remote.log.storage.url", wrong.url()).start();
+    cluster.start_node(2);
+    wait_unfenced(&mut cluster.client(2), 2);
+    wait_restorable(&bucket, "anything", |_| true);
+    let owners = wrong.path().join(bucket.cluster_dir().file_name().unwrap()).join("owners");
+    std::fs::create_dir_all(&owners).unwrap();
+    std::fs::write(owners.join("0000000000"), jackdaw_tiered::seal(*b"JDOW", &[7; 16])).unwrap();
+    cluster.create_topic("orders", 1, 1, TIERED);
+    cluster.jackdaw(&["topic", "reassign", "orders", "--replicas", "2", "--yes"]);
+    cluster.wait_leader("orders", 0, |leader| leader == 2);
+    let client = &mut cluster.client(2);
+    wait_served(client, "orders");
+    fill(client, "orders", 0, 0..30);
+    assert!(upload_error(client).contains("the same remote.log.storage.url"));
+    assert_eq!(wrong.objects().len(), 1);
+    until("the doctor to report the broker", || {
+        let report = commands::run(Command::new(binary()).args(["doctor", "--json", "-b", &cluster.bootstrap()]), "");
+        report.out.contains("broker 2: cannot confirm").then_some(())
+    });
+}
+
+#[test]
+fn a_wrong_store_gets_another_token_and_the_right_one_is_accepted_again() {
+    let (bucket, wrong) = (Bucket::new(), Bucket::new());
+    let token = |bucket: &Bucket| {
+        wait_restorable(bucket, "anything", |_| true);
+        std::fs::read(bucket.cluster_dir().join("owners/0000000000")).unwrap()
+    };
+    let mut broker = options(&bucket).start();
+    let first = token(&bucket);
+    assert!(broker.stop().success());
+    broker.start_again_with(options(&wrong));
+    assert_ne!(token(&wrong), first, "two stores are valid at once");
+    assert!(broker.stop().success());
+    broker.start_again_with(options(&bucket));
+    tiered_topic(&mut broker.client(), "orders", 30);
+}

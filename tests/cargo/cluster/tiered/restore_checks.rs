@@ -1,0 +1,177 @@
+//! A restore names what it loses or changes, and the restored cluster deletes and exposes nothing by accident.
+
+use std::path::{Path, PathBuf};
+
+use jackdaw_test_support::{DATA_LOSS, requests};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::restore::{
+    committed, end_offset, jackdaw, options, restore, restored, wait_restorable, wait_served, with_acls,
+};
+use super::support::{Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_unfenced};
+
+/// Tiers `orders` in four commits of one object each, with a checkpoint after each. Returns the end offsets of the objects.
+fn four_objects(bucket: &Bucket) -> [i64; 4] {
+    let mut old = options(bucket).start();
+    let client = &mut old.client();
+    requests::create_topic_with(client, "orders", 1, TIERED);
+    fill(client, "orders", 0, 0..1);
+    let ends = [10, 20, 30, 40];
+    for end in ends {
+        fill(client, "orders", 0, end - 9..end + 1);
+        wait_restorable(bucket, "the next object", |it| end_offset(it, "orders") == Some(end));
+    }
+    old.kill();
+    ends
+}
+
+/// The objects of one kind, oldest first.
+fn objects(bucket: &Bucket, extension: &str) -> Vec<PathBuf> {
+    bucket.objects().into_iter().filter(|path| path.extension().is_some_and(|it| it == extension)).collect()
+}
+
+/// Restores with consent to the losses, which it returns, after checking that nothing happens without it.
+fn restore_with_losses(bucket: &Bucket, dir: &Path) -> Vec<(i64, i64)> {
+    let before = bucket.objects();
+    let rejected = restore(bucket, dir, &["--yes"]).expect(1);
+    assert!(rejected.out.contains("loss: orders-0") && rejected.err.contains("--accept-data-loss"));
+    assert_eq!(bucket.objects(), before);
+    let summary = restore(bucket, dir, &["--yes", "--accept-data-loss", "--json"]).expect(0).out;
+    let summary: Value = serde_json::from_str(&summary).unwrap();
+    let losses = summary["losses"].as_array().unwrap().iter();
+    losses.map(|it| (it["start_offset"].as_i64().unwrap(), it["end_offset"].as_i64().unwrap())).collect()
+}
+
+#[test]
+fn a_partition_with_missing_objects_keeps_its_intact_ones() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let [first, _, third, last] = four_objects(&bucket);
+    let segments = objects(&bucket, "segment");
+    [0, 3].into_iter().for_each(|index| std::fs::remove_file(&segments[index]).unwrap());
+    assert_eq!(restore_with_losses(&bucket, dir.path()), [(0, first), (third, last)]);
+
+    let new = options(&bucket).data_dir(dir.path()).start();
+    let client = &mut new.client();
+    assert_eq!((wait_served(client, "orders"), listed(client, "orders", 0, EARLIEST).offset), (third, first));
+    fill(client, "orders", 0, third..60);
+    wait_restorable(&bucket, "new records", |it| end_offset(it, "orders") >= Some(45) && it["losses"] == json!([]));
+    assert_history(client, "orders", 0, first..60);
+}
+
+#[test]
+fn an_earlier_manifest_replaces_a_missing_one_and_a_late_object_fills_its_gap() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let [first, second, third, last] = four_objects(&bucket);
+    std::fs::remove_file(objects(&bucket, "manifest").pop().unwrap()).unwrap();
+    let late = objects(&bucket, "segment").remove(1);
+    std::fs::rename(&late, late.with_extension("late")).unwrap();
+    assert_eq!(restore_with_losses(&bucket, dir.path()), [(first, second), (third, last)]);
+
+    std::fs::rename(late.with_extension("late"), late).unwrap();
+    let new = options(&bucket).data_dir(dir.path()).start();
+    assert_eq!(wait_served(&mut new.client(), "orders"), third);
+    assert_history(&mut new.client(), "orders", 0, 0..third);
+}
+
+#[test]
+fn the_retention_of_the_brokers_is_restored_and_not_that_of_a_dedicated_controller() {
+    let bucket = Bucket::new();
+    let nodes = bucket.cluster(1).and_brokers(1).set("remote.log.checkpoint.interval.ms", 20);
+    let mut cluster = nodes.set_of(2, "log.retention.ms", -1).prepare();
+    cluster.configure(1, "process.roles", "controller");
+    cluster.configure(1, "listeners", format!("CONTROLLER://{}", cluster.controller_address(1)));
+    cluster.configure(1, "advertised.listeners", format!("CONTROLLER://{}", cluster.controller_address(1)));
+    cluster.launch(1);
+    cluster.start_node(2);
+    wait_unfenced(&mut cluster.client(2), 2);
+    let inheriting: Vec<_> = TIERED.iter().copied().filter(|(name, _)| *name != "retention.ms").collect();
+    requests::create_topic_with(&mut cluster.client(2), "orders", 1, &inheriting);
+    wait_served(&mut cluster.client(2), "orders");
+    fill(&mut cluster.client(2), "orders", 0, 0..30);
+    wait_restorable(&bucket, "the records", |it| end_offset(it, "orders") >= Some(15));
+    cluster.kill_all(&[1, 2]);
+
+    let dir = TempDir::new().unwrap();
+    let output = restore(&bucket, dir.path(), &["--brokers", "1", "--yes"]).expect(0).out;
+    assert!(output.lines().any(|line| line.split_whitespace().eq(["log.retention.ms", "-1", "(none)"])), "{output}");
+    let new = options(&bucket).set("remote.log.sweep.grace.ms", 20).data_dir(dir.path()).start();
+    wait_served(&mut new.client(), "orders");
+    jackdaw(&new, &["cluster", "confirm-restore", "--yes"]);
+    new.wait_for_log("deleted unused objects");
+    assert_eq!(listed(&mut new.client(), "orders", 0, EARLIEST).offset, 0, "{DATA_LOSS}");
+    assert_history(&mut new.client(), "orders", 0, 0..15);
+}
+
+#[test]
+fn a_restored_cluster_deletes_nothing_until_the_restore_is_confirmed() {
+    let bucket = Bucket::new();
+    let [.., end] = four_objects(&bucket);
+    let before = bucket.objects();
+    let (mut new, _dir) = restored(&bucket, options(&bucket).set("remote.log.sweep.grace.ms", 10), "orders");
+    jackdaw(&new, &["topic", "alter", "orders", "--config", "retention.ms=1000"]);
+    assert!(new.stop().success());
+    new.start_again();
+    let client = &mut new.client();
+    wait_served(client, "orders");
+    fill(client, "orders", 0, end..100);
+    wait_restorable(&bucket, "new records", |it| end_offset(it, "orders") >= Some(85));
+    assert_eq!(listed(client, "orders", 0, EARLIEST).offset, 0, "{DATA_LOSS}");
+    assert!(before.iter().all(|object| object.exists()), "{DATA_LOSS}");
+
+    let first = objects(&bucket, "segment").remove(0);
+    assert!(jackdaw(&new, &["cluster", "confirm-restore", "--yes"]).contains("confirmed"));
+    until("the expired object to be deleted", || (!first.exists()).then_some(()));
+    assert!(jackdaw(&new, &["cluster", "confirm-restore"]).contains("no restore awaits"));
+}
+
+#[test]
+fn a_hold_whose_time_has_passed_delays_no_deletion() {
+    let bucket = Bucket::new();
+    let options = options(&bucket).set("remote.log.sweep.grace.ms", 10);
+    let broker = options.set("remote.log.deletion.hold.until.ms", 1_600_000_000_000_i64).start();
+    tiered_topic(&mut broker.client(), "orders", 30);
+    broker.wait_for_log("deleted unused objects");
+}
+
+#[test]
+fn a_cluster_with_an_authorizer_is_neither_restored_nor_started_without_one_by_accident() {
+    let (bucket, dir, open) = (Bucket::new(), TempDir::new().unwrap(), TempDir::new().unwrap());
+    let mut old = with_acls(options(&bucket)).start();
+    tiered_topic(&mut old.client(), "orders", 30);
+    wait_restorable(&bucket, "the records", |it| end_offset(it, "orders") >= Some(15));
+    old.kill();
+    assert!(restore(&bucket, dir.path(), &["--yes"]).expect(1).err.contains("--without-authorizer"));
+
+    restore(&bucket, dir.path(), &["--yes", "--override", super::restore::AUTHORIZER]).expect(0);
+    let refusal = options(&bucket).data_dir(dir.path()).refused();
+    assert!(String::from_utf8_lossy(&refusal.stderr).contains("this node has no authorizer"));
+    options(&bucket).set("authorizer.required", false).data_dir(dir.path()).start().kill();
+
+    restore(&bucket, open.path(), &["--yes", "--without-authorizer"]).expect(0);
+    let new = options(&bucket).data_dir(open.path()).start();
+    wait_served(&mut new.client(), "orders");
+}
+
+#[test]
+fn an_earlier_checkpoint_restores_a_deleted_topic_with_its_group_offsets() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let mut old = options(&bucket).start();
+    let client = &mut old.client();
+    tiered_topic(client, "orders", 30);
+    requests::create_topic(client, "other", 1);
+    requests::coordinator(client, "readers");
+    assert_eq!(requests::commit(client, "readers", "orders", 7, ""), 0);
+    let earlier = wait_restorable(&bucket, "the offset", |it| it["groups"][0]["offsets"][0]["offset"] == 7);
+    requests::delete_topic(client, "orders");
+    until("the offset to be deleted", || committed(client, "readers").is_empty().then_some(()));
+    assert_eq!(requests::commit(client, "readers", "other", 0, ""), 0);
+    wait_restorable(&bucket, "the deletion", |it| {
+        end_offset(it, "orders").is_none() && it["groups"][0]["offsets"][0]["topic"] == "other"
+    });
+    old.kill();
+
+    restore(&bucket, dir.path(), &["--yes", "--checkpoint", earlier["checkpoint"].as_str().unwrap()]).expect(0);
+    let new = options(&bucket).data_dir(dir.path()).start();
+    assert!(committed(&mut new.client(), "readers").contains(&("orders".to_owned(), 7, String::new())), "{DATA_LOSS}");
+}

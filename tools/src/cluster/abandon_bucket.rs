@@ -1,0 +1,117 @@
+//! `jackdaw cluster abandon-bucket`: creates the next owner number for a fenced cluster, which then accepts it.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use jackdaw_client::human;
+use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
+use jackdaw_tiered::checkpoint::CheckpointId;
+use jackdaw_tiered::{Store, owner};
+use serde::Serialize;
+use serde_json::json;
+use uuid::Uuid;
+
+use super::restore::source::{self, failed};
+use super::restore::{load_config, open_store};
+
+/// A fenced controller checks the bucket each second.
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(200);
+
+/// Abandon the data in the bucket of tiered storage, and give the bucket to a fenced cluster
+///
+/// The fenced cluster must be running; its log and `jackdaw doctor` show this command with its token. It then deletes all
+/// objects that its own metadata does not list. The previous owner is fenced.
+#[derive(Debug, Args)]
+pub(super) struct AbandonBucketArgs {
+    /// The remote.log.storage.url of the cluster
+    #[arg(long, value_name = "URL")]
+    url: String,
+    /// The cluster id, if the bucket has several
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    cluster_id: Option<String>,
+    /// The token of the fenced cluster
+    #[arg(long, value_name = "TOKEN")]
+    new_owner: Uuid,
+    /// A node's server.properties, for the endpoint, region and credentials of the object store
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Override one setting of that file; may be repeated
+    #[arg(long = "override", alias = "set", value_name = "KEY=VALUE", value_parser = human::setting)]
+    overrides: Vec<(String, String)>,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+/// A topic with tiered records in the previous owner's newest checkpoint.
+#[derive(Serialize)]
+struct Topic {
+    topic: String,
+    offsets: i64,
+}
+
+pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<(), CliError> {
+    let bucket = open_store(&load_config(&args.url, args.config.clone(), args.overrides.clone())?)?;
+    let (cluster_id, store) = match &args.cluster_id {
+        Some(id) => (id.clone(), bucket.within(id)),
+        None => source::open_cluster(&bucket, None).await?,
+    };
+    let unclaimed =
+        || failed(format!("{} has no owner of cluster {cluster_id}: check --url and --cluster-id", args.url));
+    let mut number = owner::latest(&store).await.map_err(failed)?.ok_or_else(unclaimed)?;
+    let is_repeated = owner::token(&store, number).await == Ok(args.new_owner);
+    let topics = if is_repeated { Ok(Vec::new()) } else { tiered_topics(&store).await };
+    if !output.is_json() && !is_repeated {
+        show(&topics)?;
+    }
+    let (result, line) = if args.confirmation.dry_run {
+        ("would abandon", "nothing was changed (--dry-run)")
+    } else {
+        if !is_repeated {
+            args.confirmation.require("Abandon this data? This cannot be undone")?;
+            number = owner::take_over(&store, number, args.new_owner).await.map_err(failed)?;
+        }
+        tokio::time::timeout(ACCEPT_TIMEOUT, first_checkpoint(&store, number)).await.map_err(|_| {
+            failed(format!(
+                "the previous owner is fenced, but no cluster with the token {} has accepted the bucket: check the token, \
+                 and the log of the active controller. To undo this, delete {cluster_id}/owners/{number:010}",
+                args.new_owner
+            ))
+        })??;
+        ("abandoned", "the cluster owns the bucket, and has uploaded a checkpoint")
+    };
+    if output.is_json() {
+        return output::json(
+            &json!({ "cluster_id": cluster_id, "owner": number, "topics": topics.ok(), "result": result }),
+        );
+    }
+    output::line(line)
+}
+
+async fn tiered_topics(store: &Store) -> Result<Vec<Topic>, CliError> {
+    let image = source::checkpoint(store, None).await?.image;
+    let offsets = |id| image.tiered.heads_of(id).map(|(_, head)| head.next_offset() - head.log_start).sum::<i64>();
+    let topics = image.topics().map(|topic| Topic { topic: topic.name.to_string(), offsets: offsets(topic.id) });
+    Ok(topics.filter(|topic| topic.offsets > 0).collect())
+}
+
+fn show(topics: &Result<Vec<Topic>, CliError>) -> Result<(), CliError> {
+    output::line(
+        "loss: the previous owner's checkpoints and group offsets, and all tiered records that the new owner does not list",
+    )?;
+    let line = |text: String| output::line(&output::visible(&text));
+    match topics {
+        Ok(topics) => {
+            topics.iter().try_for_each(|it| line(format!("loss: up to {} offsets of {}", it.offsets, it.topic)))
+        }
+        Err(error) => line(format!("note: the previous owner's topics are unknown: {error}")),
+    }
+}
+
+async fn first_checkpoint(store: &Store, owner: u32) -> Result<(), CliError> {
+    while CheckpointId::list(store).await.map_err(failed)?.iter().all(|(id, _)| id.owner != owner) {
+        tokio::time::sleep(POLL).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,170 @@
+//! What a restore takes from the bucket, and how it changes the checkpoint's metadata.
+
+use jackdaw_broker_core::config::remote::{DELETION_HOLD, HOLD_NOT_STARTED};
+use jackdaw_broker_core::config::saved::{self, Difference, SavedSettings};
+use jackdaw_broker_core::config::{Config, authorization};
+use jackdaw_broker_core::controller::restore::Restore;
+use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::checkpoint::encode_offsets;
+use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::tiered;
+use jackdaw_client::{human, pattern};
+use jackdaw_terminal::output::CliError;
+use jackdaw_tiered::Remote;
+use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId};
+
+use super::objects::{self, Loss, Objects};
+use super::source::{self, ATTEMPTS, Checkpoint, GroupOffsets, failed};
+
+/// A checkpoint as it will be restored.
+pub(super) struct Contents {
+    pub(super) checkpoint: Checkpoint,
+    pub(super) offsets: GroupOffsets,
+    /// The static settings that differ from those of the old brokers.
+    pub(super) settings: Vec<Difference>,
+    /// Whether the old cluster had ACLs or an authorizer.
+    pub(super) needs_authorizer: bool,
+    pub(super) notes: Vec<String>,
+    incomplete: Vec<Objects>,
+}
+
+impl Contents {
+    /// Reads the `wanted` checkpoint, or the newest. The objects of the one in `checked` are not checked again.
+    pub(super) async fn read(
+        remote: &Remote,
+        wanted: Option<CheckpointId>,
+        config: &Config,
+        checked: Option<&Contents>,
+    ) -> Result<Contents, CliError> {
+        let store = remote.store();
+        let (checkpoint, incomplete) = checked_checkpoint(remote, wanted, checked).await?;
+        let brokers = source::settings(store, &checkpoint).await?;
+        let mut contents = Contents {
+            offsets: source::group_offsets(store, &checkpoint, wanted.is_some()).await?,
+            settings: saved::differences(&brokers, config),
+            needs_authorizer: !checkpoint.image.access.acls.is_empty()
+                || brokers.iter().any(SavedSettings::has_authorizer),
+            notes: Vec::new(),
+            checkpoint,
+            incomplete,
+        };
+        contents.note_unknown(brokers.len());
+        let mut records = contents.pin_retention(&brokers);
+        records.extend(contents.incomplete.iter().map(|objects| objects.record(None)));
+        contents.apply(&records)?;
+        let restore = Restore { image: &contents.checkpoint.image, node: config.node_id, brokers: &[] };
+        let now_ms = human::now_ms();
+        for records in contents.offsets.values_mut() {
+            *records = records.drain(..).filter_map(|record| restore.group_offset(record, now_ms)).collect();
+        }
+        Ok(contents)
+    }
+
+    pub(super) fn losses(&self) -> impl Iterator<Item = &Loss> {
+        self.incomplete.iter().flat_map(|objects| &objects.losses)
+    }
+
+    /// Completes the metadata after the takeover: the manifests of incomplete partitions, the hold on deletions, and whether
+    /// nodes may start without an authorizer.
+    pub(super) async fn finish(&mut self, remote: &Remote, owner: u32, may_be_open: bool) -> Result<(), CliError> {
+        let mut configs = Configs::clone(&self.checkpoint.image.cluster_configs);
+        configs.insert(DELETION_HOLD.to_owned(), HOLD_NOT_STARTED.to_string());
+        if may_be_open {
+            configs.remove(authorization::REQUIRED);
+        } else if self.needs_authorizer {
+            configs.insert(authorization::REQUIRED.to_owned(), true.to_string());
+        }
+        let mut records = vec![Record::BrokerConfigsChanged { broker: None, configs }];
+        for objects in &self.incomplete {
+            records.push(objects.publish(remote, owner).await?);
+        }
+        self.apply(&records)?;
+        self.upload_offsets(remote, owner).await
+    }
+
+    /// Supersedes the old cluster's group offsets. They may be beyond the restored ends, so with them a second restore would
+    /// skip new records.
+    async fn upload_offsets(&self, remote: &Remote, owner: u32) -> Result<(), CliError> {
+        let Some(topic) = self.checkpoint.image.topic(CONSUMER_OFFSETS) else { return Ok(()) };
+        for (partition, records) in &self.offsets {
+            let id = OffsetsId { topic_id: topic.id, partition: *partition, owner, leader_epoch: 0, end_offset: 0 };
+            id.put(remote.store(), &encode_offsets(records)).await.map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, records: &[Record]) -> Result<(), CliError> {
+        let mut catalog = Catalog::restored(self.checkpoint.image.clone());
+        records.iter().try_for_each(|record| catalog.apply(record)).map_err(failed)?;
+        self.checkpoint.image = catalog.image().clone();
+        Ok(())
+    }
+
+    /// The records that turn the retention that tiered topics inherited into their own configs.
+    fn pin_retention(&mut self, brokers: &[SavedSettings]) -> Vec<Record> {
+        let image = &self.checkpoint.image;
+        let inherited = saved::inherited_retention(brokers, &image.cluster_configs);
+        let (mut records, mut names) = (Vec::new(), Vec::<&str>::new());
+        for topic in image.topics().filter(|topic| tiered::is_enabled(&topic.configs)) {
+            let mut configs = inherited.clone();
+            configs.extend(topic.configs.clone());
+            if configs != topic.configs {
+                records.push(Record::TopicConfigsChanged { id: topic.id, configs });
+                names.push(&topic.name);
+            }
+        }
+        if !names.is_empty() {
+            let values: Vec<String> = inherited.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            let (names, values) = (pattern::some(&names), values.join(", "));
+            self.notes.push(format!("these become topic configs of {names}, unless already set: {values}"));
+        }
+        records
+    }
+
+    fn note_unknown(&mut self, known_brokers: usize) {
+        let image = &self.checkpoint.image;
+        if self.checkpoint.is_abandoned {
+            self.notes.push("this checkpoint is of a cluster whose data was abandoned".to_owned());
+        }
+        let brokers = image.brokers.len();
+        if known_brokers < brokers {
+            self.notes.push(format!(
+                "the bucket lacks the static settings of {} of {brokers} brokers, so those are not compared: check the \
+                 retention and the security settings",
+                brokers - known_brokers
+            ));
+        }
+        let partitions = image.topic(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
+        if self.offsets.len() < partitions {
+            self.notes.push(format!(
+                "the bucket lacks {} of {partitions} partitions of {CONSUMER_OFFSETS}: their groups lose their offsets, and \
+                 start at auto.offset.reset",
+                partitions - self.offsets.len()
+            ));
+        }
+    }
+}
+
+/// A checkpoint with its incomplete partitions. The sweeper deletes a checkpoint before its objects, so the result of a
+/// check holds for as long as the checkpoint exists.
+async fn checked_checkpoint(
+    remote: &Remote,
+    wanted: Option<CheckpointId>,
+    checked: Option<&Contents>,
+) -> Result<(Checkpoint, Vec<Objects>), CliError> {
+    for _ in 0..ATTEMPTS {
+        let checkpoint = source::checkpoint(remote.store(), wanted).await?;
+        if let Some(checked) = checked.filter(|checked| checked.checkpoint.id == checkpoint.id) {
+            return Ok((checkpoint, checked.incomplete.clone()));
+        }
+        let incomplete = objects::incomplete(remote, &checkpoint).await?;
+        if incomplete.is_empty()
+            || CheckpointId::list(remote.store()).await.map_err(failed)?.iter().any(|(id, _)| *id == checkpoint.id)
+        {
+            return Ok((checkpoint, incomplete));
+        }
+    }
+    Err(failed("the old cluster deletes each checkpoint before it is checked: stop its nodes"))
+}
