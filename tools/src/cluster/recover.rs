@@ -16,7 +16,9 @@ use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachin
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_commands::cluster::id_list;
+use jackdaw_log_tools::files::{self, FileError};
 use jackdaw_quorum::{At, Command, Machine, Recovery, Survivor};
+use jackdaw_storage::inspect::{partition_dir, topic_id_of};
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
 use rustix::fs::FlockOperation;
@@ -70,6 +72,8 @@ struct Summary {
     topics: usize,
     partitions: usize,
     at_risk: Vec<AtRisk>,
+    /// The logs in the data directory that the metadata does not assign to this node.
+    unassigned_logs: Vec<String>,
     result: &'static str,
 }
 
@@ -95,7 +99,9 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
     let failed = |error: jackdaw_quorum::StartError| CliError::Failed(error.to_string());
     let mut metadata = MetadataMachine::new(Arc::default());
     let recovery = Recovery::open(&directory, &mut metadata).map_err(failed)?;
-    let summary = summarize(recovery.survivor(), metadata.catalog().image());
+    let mut summary = summarize(recovery.survivor(), metadata.catalog().image());
+    summary.unassigned_logs = unassigned_logs(&args.data_dir, metadata.catalog().image(), summary.node)
+        .map_err(|error| CliError::Failed(error.to_string()))?;
     show(&summary, report)?;
     let owner = metadata.catalog().image().tiered.owner;
     if !owner.token.is_nil() {
@@ -183,6 +189,21 @@ fn commands(metadata: &mut MetadataMachine, node: i32, now_ms: i64) -> Result<Ve
     Ok(commands)
 }
 
+fn unassigned_logs(data_dir: &Path, image: &Image, node: i32) -> Result<Vec<String>, FileError> {
+    let mut unassigned = Vec::new();
+    for entry in files::list(data_dir)?.iter().filter(|entry| entry.is_dir) {
+        let Some((name, index)) = partition_dir(&entry.name).filter(|it| it.0 != "__cluster_metadata") else {
+            continue;
+        };
+        let id = files::small(&entry.path.join("partition.metadata"))?.and_then(|bytes| topic_id_of(&bytes).ok());
+        let topic = image.topic(name).filter(|topic| id.is_none_or(|id| id == topic.id));
+        if !topic.and_then(|topic| topic.partitions.get(index as usize)).is_some_and(|it| it.replicas.contains(&node)) {
+            unassigned.push(entry.name.clone());
+        }
+    }
+    Ok(unassigned)
+}
+
 fn summarize(survivor: &Survivor, image: &Image) -> Summary {
     let node_id = |id: u64| i32::try_from(id).unwrap_or(i32::MAX);
     let removed_voters: Vec<i32> =
@@ -212,6 +233,7 @@ fn summarize(survivor: &Survivor, image: &Image) -> Summary {
         topics: image.topics().len(),
         partitions: image.partition_count(),
         at_risk,
+        unassigned_logs: Vec::new(),
         result: "would recover",
     }
 }
@@ -237,6 +259,9 @@ fn show(summary: &Summary, report: &Report) -> Result<(), CliError> {
         "- Records of partitions that were created or reassigned after index {index}. Brokers set the logs that this metadata \
          does not assign to them aside, as TOPIC-PARTITION.ID-stray, and those logs are not compared."
     ))?;
+    if !summary.unassigned_logs.is_empty() {
+        report.say(format!("  In this directory: {}", summary.unassigned_logs.join(", ")))?;
+    }
     if at_risk.is_empty() {
         return Ok(());
     }
