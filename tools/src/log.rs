@@ -2,6 +2,7 @@
 
 pub(crate) mod audit;
 mod import;
+mod metadata;
 
 use std::process::ExitCode;
 
@@ -33,6 +34,6 @@ pub(crate) fn run(args: LogArgs) -> ExitCode {
         LogCommand::Verify(args) => verify::run(&args, audit::remote),
         LogCommand::Discarded(args) => discarded::run(&args),
         LogCommand::Import(args) => import::run(&args),
-        LogCommand::Export(args) => export::run(&args),
+        LogCommand::Export(args) => export::run(&args, metadata::read),
     }
 }

@@ -11,10 +11,12 @@ use std::process::Command;
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::kafka::{CURRENT, Kafka};
-use jackdaw_test_support::messages::UpdateFeaturesRequest;
 use jackdaw_test_support::messages::update_features_request::FeatureUpdateKey;
+use jackdaw_test_support::messages::write_share_group_state_request::{PartitionData, WriteStateData};
+use jackdaw_test_support::messages::{UpdateFeaturesRequest, WriteShareGroupStateRequest};
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Options, broker, commands};
+use jackdaw_test_support::share_consumer::{self, ShareConsumer};
+use jackdaw_test_support::{DATA_LOSS, Options, broker, commands};
 use tempfile::TempDir;
 
 use crate::group_kinds::{
@@ -116,4 +118,44 @@ fn records_that_an_earlier_release_skipped_do_not_revive_a_deleted_group_or_bloc
     requests::coordinator(&mut client, CONSUMERS);
     let types = [CONSUMERS, APPLICATION, WORKERS].map(|group| listed_type(&mut client, group));
     assert_eq!(types, [None, None, Some("share".to_owned())]);
+}
+
+#[test]
+fn groups_skip_no_new_record_in_a_partition_that_the_import_has_created_empty() {
+    let (kafka, ours) = (unpack(&fixture(KAFKA_FIXTURE)), tempfile::tempdir().unwrap());
+    std::fs::remove_dir_all(kafka.path().join(format!("{TOPIC}-0"))).unwrap();
+    import(kafka.path(), ours.path(), &["--create-missing"]);
+    let broker = options(ours.path()).start();
+    let mut client = broker.client();
+    requests::produce(&mut client, TOPIC, 0, &Batch::of(["new job"; 10]));
+    assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(0, 9, 1)], "{DATA_LOSS}");
+    requests::coordinator(&mut client, APPLICATION);
+    assert_eq!(group_kinds::committed(&mut client, APPLICATION), [0], "{DATA_LOSS}");
+}
+
+#[test]
+fn share_state_with_an_outdated_leader_epoch_is_not_rewound_after_an_import() {
+    let mut source = Options::new().set("share.coordinator.state.topic.num.partitions", 1).start();
+    requests::create_topic(&mut source.client(), TOPIC, 1);
+    source.wait_for("share state", || share_consumer::try_initialize(&mut source.client(), WORKERS, TOPIC, 1, 0));
+    let mut epochs = Vec::new();
+    for _ in 0..2 {
+        assert!(source.stop().success());
+        source.start_again();
+        requests::produce(&mut source.client(), TOPIC, 0, &Batch::of(["job"; 3]));
+        epochs.push(requests::topic_id(&mut source.client(), TOPIC).partitions[0].leader_epoch);
+    }
+    // Kafka writes with the epoch in which it has loaded the share partition.
+    let accepted = PartitionData::default().with_state_epoch(1).with_leader_epoch(epochs[0]).with_start_offset(5);
+    let topic = WriteStateData::default().with_topic_id(requests::topic_id(&mut source.client(), TOPIC).topic_id);
+    let write = WriteShareGroupStateRequest::default().with_group_id(text(WORKERS));
+    let write = write.with_topics(vec![topic.with_partitions(vec![accepted])]);
+    source.wait_for("the write", || source.client().call(0, &write).results[0].partitions[0].error_code == 0);
+    assert!(source.stop().success());
+    std::fs::remove_dir_all(source.data_dir().join("quorum")).unwrap();
+
+    let ours = tempfile::tempdir().unwrap();
+    import(source.data_dir(), ours.path(), &[]);
+    let broker = options(ours.path()).start();
+    assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(5, 5, 1)]);
 }

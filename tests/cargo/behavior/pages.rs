@@ -195,7 +195,8 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
         "docs/migrate.md",
         "## Import log directories",
         "end data/9092; end data/19092; mount -t tmpfs tmpfs /var/lib; begin old 'jackdaw serve --data-dir /var/lib/kafka'; settle; \
-         jackdaw topic create orders; seq 9 | jackdaw produce orders; end old; rm -r /var/lib/kafka/quorum",
+         jackdaw topic create orders; seq 9 | jackdaw produce orders; end old; rm -r /var/lib/kafka/quorum; \
+         touch server.properties",
     ),
     (
         "docs/security.md",

@@ -93,6 +93,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
             "jackdaw-protocol",
             "jackdaw-quorum",
             "jackdaw-records",
+            "jackdaw-security",
             "jackdaw-storage",
             "jackdaw-terminal",
             "jackdaw-tiered",

@@ -69,6 +69,7 @@ const RULES: &[Rule] = &[
             "tools/src/kafka_tools/storage.rs",
             "tools/src/log/import.rs",
             "tools/src/log/import/",
+            "tools/src/log/metadata.rs", // only reads it, for the export
             "tools/src/cluster/recover.rs",
             "tools/src/cluster/restore.rs",
             "tools/src/cluster/restore/",

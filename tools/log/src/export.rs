@@ -1,5 +1,6 @@
 //! `jackdaw log export`: writes partition directories for a stopped Apache Kafka broker.
 
+mod comparison;
 mod directory;
 mod warnings;
 
@@ -9,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use jackdaw_storage::inspect::{directory_meta, id_from_text, id_to_text};
+use jackdaw_storage::inspect::{directory_meta, id_from_text, id_to_text, partition_dir};
 use jackdaw_terminal::output;
 use serde_json::json;
 use thiserror::Error;
@@ -17,9 +18,14 @@ use uuid::Uuid;
 
 use crate::files::{self, FileError, bytes};
 use crate::image::{self, Image};
-use crate::plan::matches;
+use crate::plan::{is_internal, matches, unmatched};
+use crate::retention::{self, Settings};
 use crate::source::{self, FoundPartition, METADATA_LOGS, QUORUM, SourceError};
-use crate::{CANNOT, DAMAGED, Format};
+use crate::{CANNOT, DAMAGED, Format, verify};
+pub use comparison::{Metadata, TopicMetadata};
+
+/// Reads the metadata in a `quorum` directory, which needs the broker's code.
+pub type ReadMetadata = fn(&Path) -> Result<Metadata, String>;
 
 /// Export topics as partition directories for a stopped Apache Kafka broker
 ///
@@ -47,6 +53,9 @@ use crate::{CANNOT, DAMAGED, Format};
 /// recovery-point-offset-checkpoint, replication-offset-checkpoint and log-start-offset-checkpoint,
 /// updating the count in the second line. Remove their entries from cleaner-offset-checkpoint.
 ///
+/// The command verifies every batch, and compares the partitions and their retention with the metadata.
+/// It does not write Kafka's metadata: give the topics the listed retention settings in step 1.
+///
 /// Exit codes: 0 exported; 1 corruption or a failure, nothing was changed; 2 rejected before the
 /// export started.
 #[derive(Debug, Args)]
@@ -68,6 +77,12 @@ pub struct ExportArgs {
     /// Replace existing partition directories; Kafka deletes the old ones at startup
     #[arg(long)]
     replace: bool,
+    /// Jackdaw's server.properties, for the retention and cleanup settings that topics inherit from it
+    #[arg(long, value_name = "FILE")]
+    source_config: Option<PathBuf>,
+    /// Export even if partitions are missing from the data directories, or records are corrupt
+    #[arg(long)]
+    accept_data_loss: bool,
     /// Only show what would be done
     #[arg(long)]
     dry_run: bool,
@@ -92,8 +107,10 @@ enum ExportError {
     Unclean(PathBuf),
     #[error("a broker is running on {}: stop it first", .0.display())]
     Running(PathBuf),
-    #[error("no topic in the data directory matches; its topics are: {0}")]
-    NothingMatches(String),
+    #[error("no topic in the data directory matches {0}; its topics are: {1}")]
+    NothingMatches(String, String),
+    #[error("the export would be incomplete ({0}): pass --accept-data-loss to accept the losses in the notes")]
+    Incomplete(String),
     #[error("--topic-id {0}: not an id of 22 base64url characters, or no such topic among those to export")]
     BadTopicId(String),
     #[error("{} is neither empty nor a Kafka log directory", .0.display())]
@@ -125,7 +142,10 @@ enum ExportError {
 impl ExportError {
     fn code(&self) -> u8 {
         match self {
-            ExportError::BadFile { .. } | ExportError::Changed(_) | ExportError::Print(_) => DAMAGED,
+            ExportError::BadFile { .. }
+            | ExportError::Changed(_)
+            | ExportError::Incomplete(_)
+            | ExportError::Print(_) => DAMAGED,
             _ => CANNOT,
         }
     }
@@ -148,8 +168,8 @@ struct Destination {
 }
 
 /// Runs the command.
-pub fn run(args: &ExportArgs) -> ExitCode {
-    match export(args) {
+pub fn run(args: &ExportArgs, read_metadata: ReadMetadata) -> ExitCode {
+    match export(args, read_metadata) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             output::complain(&error);
@@ -158,7 +178,7 @@ pub fn run(args: &ExportArgs) -> ExitCode {
     }
 }
 
-fn export(args: &ExportArgs) -> Result<(), ExportError> {
+fn export(args: &ExportArgs, read_metadata: ReadMetadata) -> Result<(), ExportError> {
     let mut partitions = Vec::new();
     for dir in &args.data_dir {
         partitions.extend(ours(dir)?);
@@ -180,31 +200,65 @@ fn export(args: &ExportArgs) -> Result<(), ExportError> {
         return Err(ExportError::InTheWay(there.join(", ")));
     }
     directory::check(&destination, &outgoing)?;
-    let elsewhere = replica_notes(&topics, &destination);
-    let notes = [
-        partial_notes(&topics),
+    let metadata = metadata(&args.data_dir, read_metadata)?;
+    let file = args.source_config.as_deref().map(retention::read_properties).transpose()?;
+    let retention_of = |topic| Some((topic, comparison::retention_of(topic, metadata.as_ref().ok(), file.as_ref())?));
+    let settings: BTreeMap<&str, Settings> = topics.keys().copied().filter_map(retention_of).collect();
+    let mut losses =
+        comparison::missing_partitions(&topics, metadata.as_ref().ok(), &|it| is_selected(&args.topic, it));
+    losses.extend(outgoing.iter().flat_map(|one| verify::lost_records(one.found, &one.found.path)));
+    // These can lose records too, so they need a confirmation even without a terminal.
+    let risks = [
         warnings::other_brokers(&args.data_dir)?,
-        warnings::committed_offsets(&partitions, &topics),
-        warnings::share_state(&partitions, &topics),
         warnings::tiered_records(&topics)?,
+        comparison::shorter_retention(&settings, &destination),
+        replica_notes(&topics, &destination),
+    ]
+    .concat();
+    let notes = [
+        losses.clone(),
+        risks.clone(),
+        warnings::not_compared(metadata.err(), file.is_some(), &destination),
+        warnings::committed_offsets(&partitions, &topics),
+        comparison::offsets_of_other_ids(&topics, &ids),
+        warnings::share_state(&partitions, &topics),
+        warnings::underscored_topics(&partitions, &args.topic),
         warnings::open_transactions(&topics)?,
         warnings::other_directories(&topics, &destination)?,
         epoch_notes(&topics, &destination),
-        elsewhere.clone(),
     ]
     .concat();
-    tell(&topics, &ids, &notes, args)?;
+    tell(&topics, &ids, &settings, &notes, args)?;
     if args.dry_run {
         return say(args, "nothing was done (--dry-run)");
     }
-    confirm(args, there.len(), !elsewhere.is_empty())?;
+    if !losses.is_empty() && !args.accept_data_loss {
+        return Err(ExportError::Incomplete(losses.swap_remove(0)));
+    }
+    confirm(args, there.len(), !risks.is_empty())?;
     directory::write_all(&destination, &outgoing)?;
     say(args, &format!("exported {} partitions to {}", outgoing.len(), args.to.display()))
+}
+
+/// The metadata of the first directory that has any, or the reason why there is none.
+fn metadata(dirs: &[PathBuf], read: ReadMetadata) -> Result<Result<Metadata, String>, FileError> {
+    for quorum in dirs.iter().map(|dir| dir.join(QUORUM)) {
+        if files::is_dir(&quorum)? {
+            return Ok(read(&quorum));
+        }
+    }
+    Ok(Err(format!("no --data-dir contains {QUORUM}/")))
 }
 
 /// The partitions of a stopped data directory of ours.
 fn ours(dir: &Path) -> Result<Vec<FoundPartition>, ExportError> {
     let entries = files::list(dir)?;
+    // A separate metadata.log.dir.
+    if entries.iter().any(|entry| entry.name == QUORUM)
+        && !entries.iter().any(|entry| entry.is_dir && partition_dir(&entry.name).is_some())
+    {
+        return Ok(Vec::new());
+    }
     let metadata = dir.join(METADATA_LOGS[0]);
     let has_metadata = files::is_dir(&metadata)?;
     if !has_metadata || source::is_kafkas(&metadata)? {
@@ -225,24 +279,29 @@ fn ours(dir: &Path) -> Result<Vec<FoundPartition>, ExportError> {
 
 type Topics<'a> = BTreeMap<&'a str, Vec<&'a FoundPartition>>;
 
-fn chosen<'a>(partitions: &'a [FoundPartition], patterns: &[String]) -> Result<Topics<'a>, ExportError> {
-    let is_chosen = |topic: &str| match patterns {
+fn is_selected(patterns: &[String], topic: &str) -> bool {
+    match patterns {
         [] => !topic.starts_with("__"),
         patterns => patterns.iter().any(|pattern| matches(pattern, topic)),
-    };
+    }
+}
+
+fn chosen<'a>(partitions: &'a [FoundPartition], patterns: &[String]) -> Result<Topics<'a>, ExportError> {
     let mut topics = Topics::new();
-    for found in partitions.iter().filter(|found| is_chosen(&found.topic)) {
+    for found in partitions.iter().filter(|found| is_selected(patterns, &found.topic)) {
         let known = topics.entry(found.topic.as_str()).or_default();
         if known.iter().any(|one: &&FoundPartition| one.partition == found.partition) {
             return Err(ExportError::Twice { topic: found.topic.clone(), partition: found.partition });
         }
         known.push(found);
     }
-    if topics.is_empty() {
+    let unmatched = unmatched(patterns, &topics.keys().copied().collect::<Vec<_>>());
+    if topics.is_empty() || unmatched.is_some() {
         let mut there: Vec<&str> = partitions.iter().map(|found| found.topic.as_str()).collect();
         there.sort_unstable();
         there.dedup();
-        return Err(ExportError::NothingMatches(there.join(" ")));
+        let pattern = unmatched.or(patterns.first()).map_or("*", String::as_str);
+        return Err(ExportError::NothingMatches(pattern.to_owned(), there.join(" ")));
     }
     Ok(topics)
 }
@@ -311,23 +370,6 @@ fn topic_ids<'a>(
     Ok(ids)
 }
 
-/// Of several brokers or log directories, each may have only some partitions of a topic. Whether there are more behind
-/// the last one that is here cannot be known.
-fn partial_notes(topics: &Topics<'_>) -> Vec<String> {
-    let note = |(topic, found): (&&str, &Vec<&FoundPartition>)| {
-        let last = i64::from(found.iter().map(|one| one.partition).max()?);
-        let here = found.len() as i64;
-        (here <= last).then(|| {
-            format!(
-                "found {here} partitions of topic {topic}, but it has at least {}: add the other data directories \
-                 with --data-dir",
-                last + 1
-            )
-        })
-    };
-    topics.iter().filter_map(note).collect()
-}
-
 /// Kafka's controller counts the epochs of a partition on from where it was; each start of a broker is one.
 fn epoch_notes(topics: &Topics<'_>, destination: &Destination) -> Vec<String> {
     let Some(image) = &destination.image else { return Vec::new() };
@@ -375,6 +417,7 @@ fn replica_notes(topics: &Topics<'_>, destination: &Destination) -> Vec<String> 
 fn tell(
     topics: &Topics<'_>,
     ids: &BTreeMap<&str, Uuid>,
+    settings: &BTreeMap<&str, Settings>,
     notes: &[String],
     args: &ExportArgs,
 ) -> Result<(), ExportError> {
@@ -384,6 +427,7 @@ fn tell(
             let line = json!({
                 "type": "topic", "topic": topic, "topic_id": id_to_text(ids[topic]),
                 "partitions": found.iter().map(|one| one.partition).collect::<Vec<_>>(), "bytes": size(found),
+                "retention": settings.get(topic),
             });
             output::write_json_line(&line)?;
         }
@@ -393,10 +437,11 @@ fn tell(
         return Ok(());
     }
     let row = |(topic, found): (&&str, &Vec<&FoundPartition>)| {
-        vec![(*topic).to_owned(), found.len().to_string(), bytes(size(found)), id_to_text(ids[topic])]
+        let retention = settings.get(topic).map_or_else(|| "unknown".to_owned(), retention::list);
+        vec![(*topic).to_owned(), found.len().to_string(), bytes(size(found)), id_to_text(ids[topic]), retention]
     };
     let rows: Vec<Vec<String>> = topics.iter().map(row).collect();
-    output::table(&["TOPIC", "PARTITIONS", "SIZE", "TOPIC ID"], &rows).map_err(std::io::Error::other)?;
+    output::table(&["TOPIC", "PARTITIONS", "SIZE", "TOPIC ID", "RETENTION"], &rows).map_err(std::io::Error::other)?;
     for note in notes {
         output::write_line(&format!("note: {note}"))?;
     }
@@ -411,20 +456,15 @@ fn say(args: &ExportArgs, text: &str) -> Result<(), ExportError> {
     Ok(printed?)
 }
 
-/// `others_lead`: brokers that do not have what is exported may lead.
-fn confirm(args: &ExportArgs, replaced: usize, others_lead: bool) -> Result<(), ExportError> {
-    if args.yes || (replaced == 0 && !others_lead && !std::io::stdin().is_terminal()) {
+fn confirm(args: &ExportArgs, replaced: usize, may_lose_records: bool) -> Result<(), ExportError> {
+    if args.yes || (replaced == 0 && !may_lose_records && !std::io::stdin().is_terminal()) {
         return Ok(());
     }
     if !std::io::stdin().is_terminal() {
         return Err(ExportError::NotConfirmed);
     }
     let what = if replaced == 0 { String::new() } else { format!(", replacing {replaced} directories") };
-    let risk = if others_lead {
-        ", although the data is lost unless you also export it to the other brokers listed above"
-    } else {
-        ""
-    };
+    let risk = if may_lose_records { ", although records may be lost as noted above" } else { "" };
     let question = format!("export to {}{what}{risk}? [y/N] ", args.to.display());
     if output::ask(&question)? { Ok(()) } else { Err(ExportError::NotConfirmed) }
 }

@@ -10,6 +10,7 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use crate::files::{self, FileError};
+use crate::retention::{self, Settings};
 use crate::schema::{self, Decoded};
 
 /// What one batch of metadata may unpack to.
@@ -82,6 +83,8 @@ pub(crate) struct Image {
     /// By topic; they may come before the topic.
     pub(crate) configs: BTreeMap<String, BTreeMap<String, String>>,
     pub(crate) group_configs: BTreeMap<String, BTreeMap<String, String>>,
+    /// The dynamic log settings by broker id. The empty name has the defaults of the cluster.
+    pub(crate) broker_configs: BTreeMap<String, Settings>,
     pub(crate) features: BTreeMap<String, KafkaLevel>,
     pub(crate) next_producer_id: i64,
     /// The offset after the last record.
@@ -122,6 +125,12 @@ pub(crate) fn load(dir: &Path, torn_is_end: bool) -> Result<Image, ImageError> {
 }
 
 impl Image {
+    /// The retention settings that are configured for a topic on one broker. `file` has the static settings.
+    pub(crate) fn retention(&self, topic: &str, node_id: i64, file: Option<&Settings>) -> Settings {
+        let broker = [self.broker_configs.get(&node_id.to_string()), self.broker_configs.get(""), file];
+        retention::configured(self.configs.get(topic), &broker)
+    }
+
     /// Applies the records of a file from an offset on.
     fn read(&mut self, path: &Path, base: i64, from: i64, torn_is_end: bool) -> Result<(), ImageError> {
         let damaged = |position, reason| ImageError::Damaged { path: path.to_path_buf(), position, reason };
@@ -265,6 +274,13 @@ impl Image {
                 None => configs.remove(&key),
             };
             return Ok(());
+        }
+        if kind == BROKER && key.starts_with("log.") {
+            let configs = self.broker_configs.entry(name.clone()).or_default();
+            match value {
+                Some(value) => configs.insert(key.clone(), value.to_owned()),
+                None => configs.remove(&key),
+            };
         }
         let what = if kind == BROKER { "dynamic broker configs" } else { "client metrics configs" };
         let besides = self.besides.entry(what).or_default();

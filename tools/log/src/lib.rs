@@ -7,7 +7,8 @@
 //! 2. `dump`, `verify` and `discarded` only read. They lock nothing, so the broker may be running. `bucket` has the results of
 //!    `verify --remote`.
 //! 3. `export` and the import are offline, and reject a directory that a broker has locked. `source` is a log directory of Kafka,
-//!    `image` its metadata, and `plan` what is imported. The import itself needs the broker (`tools/src/log/import.rs`).
+//!    `image` its metadata, `retention` the settings that decide deletions, and `plan` what is imported.
+//!    The import itself needs the broker (`tools/src/log/import.rs`).
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
@@ -23,6 +24,7 @@ pub mod files;
 mod image;
 pub mod plan;
 mod quorum;
+pub mod retention;
 pub mod schema;
 pub mod source;
 pub mod verify;

@@ -6,6 +6,7 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use crate::image::{Image, KafkaPartition};
+use crate::retention::{self, Settings};
 use crate::source::{FoundPartition, Source};
 
 /// Topics of Kafka whose state means nothing to another broker.
@@ -19,11 +20,11 @@ const LEFT_BEHIND: [(&str, &str); 2] = [
 pub(crate) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 pub(crate) const SHARE_GROUP_STATE: &str = "__share_group_state";
 const TRANSACTIONS: &str = "__transaction_state";
-/// What befalls topics whose settings nobody knows, and the way out.
-const DEFAULT_SETTINGS: &str = "no source has metadata, so topics get default configs: the broker will soon delete records older \
-     than log.retention.hours, even in topics that were compacted or had unlimited retention. To keep \
-     them, first start with `jackdaw serve --override log.retention.ms=-1`, and restore each topic's \
-     configs";
+/// The note for an import without metadata.
+const NO_METADATA: &str = "no source has metadata, so topics and partition counts are not compared: pass the log directories of all \
+     brokers. The topics' configs are unknown, so they keep all records, as with log.retention.ms=-1, until you restore them";
+/// The configs with which a topic keeps all records.
+const KEEP_ALL: [(&str, &str); 3] = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
 
 /// Why nothing can be imported.
 #[derive(Debug, Error, PartialEq, Eq)]
@@ -96,10 +97,9 @@ pub struct Wishes<'a> {
 pub fn plan<'a>(sources: &'a [Source], wishes: &Wishes<'_>) -> Result<Plan<'a>, PlanError> {
     let cluster_id = cluster(sources)?;
     let mut notes: Vec<String> = sources.iter().flat_map(|source| source.notes.iter().cloned()).collect();
-    // Of several copies of the metadata, the one that came furthest.
-    let image = sources.iter().filter_map(|source| source.image.as_ref()).max_by_key(|image| image.end_offset);
+    let image = newest_image(sources);
     if image.is_none() {
-        notes.push(DEFAULT_SETTINGS.to_owned());
+        notes.push(NO_METADATA.to_owned());
     }
     let copies = newest_copies(sources, image, &mut notes);
     let names: BTreeSet<&str> = match image {
@@ -146,6 +146,48 @@ pub fn plan<'a>(sources: &'a [Source], wishes: &Wishes<'_>) -> Result<Plan<'a>, 
     })
 }
 
+fn newest_image(sources: &[Source]) -> Option<&Image> {
+    sources.iter().filter_map(|source| source.image.as_ref()).max_by_key(|image| image.end_offset)
+}
+
+/// Adds the retention settings that topics have inherited from Kafka's brokers to their configs. `file` has the static ones.
+pub fn keep_retention(plan: &mut Plan<'_>, sources: &[Source], file: Option<&Settings>) {
+    let Some(image) = newest_image(sources) else { return };
+    let mut unknown = Vec::new();
+    for topic in plan.topics.iter_mut().filter(|topic| !is_internal(&topic.name)) {
+        let nodes: BTreeSet<i64> = topic.partitions.iter().map(|copy| copy.map_or(-1, |copy| copy.node_id)).collect();
+        let configured: Vec<Settings> = nodes.iter().map(|node| image.retention(&topic.name, *node, file)).collect();
+        let is_known = |name: &str| file.is_some() || configured.iter().any(|it| it.contains_key(name));
+        // Where the brokers differ, the value that keeps the most applies.
+        for (name, value) in configured.iter().cloned().flat_map(retention::with_defaults) {
+            let keeps_more = topic.configs.get(&name).is_none_or(|it| retention::deletes_more(&name, it, &value));
+            if is_known(&name) && keeps_more {
+                topic.configs.insert(name, value);
+            }
+        }
+        if !is_known("retention.ms") && topic.configs.get("cleanup.policy").is_none_or(|it| it.contains("delete")) {
+            unknown.push(topic.name.as_str());
+        }
+    }
+    if !unknown.is_empty() {
+        plan.notes.push(format!(
+            "the new broker may delete records that Kafka kept (by default, after 7 days), because these topics inherit \
+             their retention from Kafka's server.properties: {}. Pass that file with --source-config",
+            unknown.join(", ")
+        ));
+    }
+}
+
+/// Whether a coordinator stores its state in this topic.
+pub(crate) fn is_internal(topic: &str) -> bool {
+    [CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTIONS].contains(&topic)
+}
+
+/// The first pattern that matches none of `names`. An internal topic may not have been created yet.
+pub(crate) fn unmatched<'a>(patterns: &'a [String], names: &[&str]) -> Option<&'a String> {
+    patterns.iter().find(|pattern| !is_internal(pattern) && !names.iter().any(|name| matches(pattern, name)))
+}
+
 /// Group configs are imported with the groups.
 fn group_configs(
     image: Option<&Image>,
@@ -167,7 +209,12 @@ fn knows_decisions(image: Option<&Image>, copies: &Copies<'_>) -> bool {
         let copy = copies.get(&(TRANSACTIONS, *index));
         copy.is_some_and(|copy| replica_state(Some(partition), copy.node_id) != ReplicaState::Behind)
     };
-    let topic = image.and_then(|image| image.topics.get(TRANSACTIONS));
+    let Some(image) = image else {
+        let found: Vec<i32> =
+            copies.keys().filter(|(topic, _)| *topic == TRANSACTIONS).map(|(_, index)| *index).collect();
+        return found.last().is_some_and(|last| *last as usize + 1 == found.len());
+    };
+    let topic = image.topics.get(TRANSACTIONS);
     topic.is_none_or(|topic| topic.partitions.iter().all(is_known))
 }
 
@@ -248,11 +295,14 @@ fn wanted<'a>(
         left(name).is_none() && (patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, name)))
     };
     let wanted: Vec<&str> = names.iter().filter(is_wanted).copied().collect();
-    if wanted.is_empty() {
+    let unmatched = unmatched(patterns, &wanted);
+    if wanted.is_empty() || unmatched.is_some() {
         let there: Vec<&str> = names.iter().copied().filter(|name| left(name).is_none()).collect();
         return Err(match patterns {
             [] => PlanError::Nothing,
-            patterns => PlanError::NothingMatches(patterns.join(" "), there.join(" ")),
+            patterns => {
+                PlanError::NothingMatches(unmatched.cloned().unwrap_or_else(|| patterns.join(" ")), there.join(" "))
+            }
         });
     }
     if names.contains(CONSUMER_OFFSETS) && !wanted.contains(&CONSUMER_OFFSETS) {
@@ -285,8 +335,8 @@ fn topic<'a>(name: &str, image: Option<&Image>, copies: &Copies<'a>, wishes: &Wi
     if image.is_none() && name == CONSUMER_OFFSETS {
         configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
     }
-    if image.is_none() && name == SHARE_GROUP_STATE {
-        configs.insert("retention.ms".to_owned(), "-1".to_owned());
+    if image.is_none() && name != CONSUMER_OFFSETS {
+        configs.extend(KEEP_ALL.map(|(name, value)| (name.to_owned(), value.to_owned())));
     }
     PlannedTopic {
         name: name.to_owned(),

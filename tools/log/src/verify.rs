@@ -8,15 +8,19 @@ pub mod remote;
 mod report;
 mod transactions;
 
-use std::path::PathBuf;
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
+use jackdaw_storage::inspect::FileKind;
 use jackdaw_terminal::output;
 
 use crate::bucket::Depth;
+use crate::files::Entry;
+use crate::source::FoundPartition;
 use crate::{CANNOT, DAMAGED, Format, SOUND};
-use report::{Report, print};
+use report::{Kind, Report, print};
 
 /// Check a data directory for corruption, without modifying it
 ///
@@ -96,4 +100,35 @@ pub fn run(args: &VerifyArgs, audit: remote::AuditRemote) -> ExitCode {
         (_, 1..) => DAMAGED,
         _ => CANNOT,
     })
+}
+
+/// Describes the records of `found` that are corrupt or missing in `directory`, which is its own or a closed copy. Reads
+/// every batch.
+pub fn lost_records(found: &FoundPartition, directory: &Path) -> Vec<String> {
+    let checkpoint = |offset: Option<i64>| -> HashMap<_, _> {
+        offset.map(|offset| ((found.topic.clone(), found.partition), offset)).into_iter().collect()
+    };
+    let context = partition::Context {
+        with_records: false,
+        is_settled: true,
+        recovery_points: &checkpoint(found.recovery_point),
+        log_starts: &checkpoint(found.log_start),
+        cleaned: &checkpoint(found.cleaned),
+    };
+    let name = format!("{}-{}", found.topic, found.partition);
+    let entry = Entry { name: name.clone(), path: directory.to_owned(), is_dir: true, len: 0 };
+    let report = partition::verify(&entry, &context, &|_| {});
+    let mut lost = Vec::new();
+    for finding in &report.findings {
+        let file = finding.file.file_name().unwrap_or_default().to_string_lossy();
+        // A wrong transaction index would expose aborted records. The other files can be rebuilt.
+        let matters = matches!(FileKind::of(&file), FileKind::Segment { .. } | FileKind::TxnIndex { .. });
+        if finding.kind == Kind::Unread || finding.kind == Kind::Damage && matters {
+            lost.push(format!("{name}/{file}: {}", finding.what));
+        }
+    }
+    if let Some(high_watermark) = found.high_watermark.filter(|offset| *offset > report.end_offset) {
+        lost.push(format!("{name} ends at offset {}, below its high watermark {high_watermark}", report.end_offset));
+    }
+    lost
 }

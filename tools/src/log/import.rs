@@ -1,5 +1,6 @@
 //! `jackdaw log import`: topics from the log directories of a stopped Apache Kafka.
 
+mod groups;
 mod legacy;
 mod target;
 mod transactions;
@@ -20,7 +21,7 @@ use jackdaw_client::escape;
 use jackdaw_log_tools::files::{FileError, bytes};
 use jackdaw_log_tools::plan::{self, Plan, PlanError, PlannedTopic, Wishes};
 use jackdaw_log_tools::source::{self, SourceError};
-use jackdaw_log_tools::{CANNOT, DAMAGED, Format};
+use jackdaw_log_tools::{CANNOT, DAMAGED, Format, retention};
 use jackdaw_storage::inspect::id_to_text;
 use jackdaw_storage::{OpenError, StorageError};
 use jackdaw_terminal::output;
@@ -36,11 +37,11 @@ use target::Target;
 /// groups of all kinds with their offsets and configs. The metadata is read from __cluster_metadata-0
 /// (@metadata-0 in the KRaft preview of 2.8). The log directories of a ZooKeeper cluster contain no
 /// metadata: topics are then derived from the partition directories, keep the ids stored there or get
-/// new ones, and have default configs. Messages in the formats of Kafka 0.8 to 0.10 are converted
+/// new ones, and have unlimited retention. Messages in the formats of Kafka 0.8 to 0.10 are converted
 /// and keep their offsets.
 ///
 /// 1. Shut down the Kafka brokers cleanly.
-/// 2. jackdaw log import --from KAFKA_LOG_DIR --data-dir DIR [--dry-run]
+/// 2. jackdaw log import --from KAFKA_LOG_DIR --source-config FILE --data-dir DIR [--dry-run]
 /// 3. jackdaw serve --data-dir DIR
 ///
 /// The source is not modified, and is rejected while a broker is running on it. The import is atomic:
@@ -50,7 +51,7 @@ use target::Target;
 /// decision, aborting requires --unclean.
 ///
 /// If the sources contain several replicas of a partition, the leader's is used, otherwise one from
-/// the ISR.
+/// the ISR. The checksum of every copied batch is verified.
 ///
 /// Exit codes: 0 imported; 1 corruption or a failure, nothing was imported; 2 rejected before the
 /// import started.
@@ -60,6 +61,9 @@ pub(crate) struct ImportArgs {
     /// A Kafka log directory (log.dirs, metadata.log.dir); may be repeated, also for several brokers
     #[arg(long, required = true, value_name = "KAFKA_LOG_DIR")]
     from: Vec<PathBuf>,
+    /// Kafka's server.properties: the retention and cleanup settings that topics inherit from it become their configs
+    #[arg(long, value_name = "FILE")]
+    source_config: Option<PathBuf>,
     /// Only these topics; * and ? are wildcards; may be repeated [default: all]
     #[arg(long, value_name = "PATTERN", num_args = 1..)]
     topic: Vec<String>,
@@ -76,7 +80,7 @@ pub(crate) struct ImportArgs {
     #[arg(long, short)]
     yes: bool,
     /// Accept a source that was not shut down cleanly: check its logs and truncate torn writes in the copy. Also accept
-    /// out-of-sync replicas if the sources have no in-sync replica
+    /// out-of-sync replicas if the sources have no in-sync replica, and corrupt or missing records
     #[arg(long)]
     unclean: bool,
     /// Create empty partitions for those that are missing from all sources
@@ -88,6 +92,7 @@ pub(crate) struct ImportArgs {
 }
 
 const CORRUPT_COPIES: &str = "these copies are corrupt, as are their sources:";
+const LOST_RECORDS: &str = "records are corrupt or missing; import another replica, or accept the loss with --unclean:";
 
 /// Why nothing was imported.
 #[derive(Debug, Error)]
@@ -124,6 +129,8 @@ enum ImportError {
     Unconvertible { path: PathBuf, position: u64, reason: String },
     #[error("{CORRUPT_COPIES}\n{}", .0.join("\n"))]
     Damaged(Vec<String>),
+    #[error("{LOST_RECORDS}\n{}", .0.join("\n"))]
+    Lost(Vec<String>),
     #[error(
         "transactions are open in {0}, and the __transaction_state partitions that record their outcome are \
          missing or incomplete: add the log directories of the other brokers with --from, or abort the \
@@ -142,6 +149,7 @@ impl ImportError {
         match self {
             ImportError::Plan(PlanError::Missing(topics)) => topics.clone(),
             ImportError::Damaged(copies) => [&[CORRUPT_COPIES.to_owned()], copies.as_slice()].concat(),
+            ImportError::Lost(lost) => [&[LOST_RECORDS.to_owned()], lost.as_slice()].concat(),
             other => vec![other.to_string()],
         }
     }
@@ -154,6 +162,7 @@ impl ImportError {
             | ImportError::Changed(_)
             | ImportError::Unconvertible { .. }
             | ImportError::Damaged(_)
+            | ImportError::Lost(_)
             | ImportError::Undecided(_)
             | ImportError::Print(_) => DAMAGED,
             ImportError::Source(_)
@@ -187,6 +196,8 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     let (create_missing, unclean) = (args.create_missing, args.unclean);
     let wishes = Wishes { patterns: &args.topic, create_missing, unclean, new_id: &new_topic_id };
     let mut plan = plan::plan(&sources, &wishes)?;
+    let file = args.source_config.as_deref().map(retention::read_properties).transpose()?;
+    plan::keep_retention(&mut plan, &sources, file.as_ref());
     leave_out_refused_configs(&mut plan);
     let is_new = target::node_of(&args.data_dir)?.is_none();
     keep_applicable_features(&mut plan, is_new);
@@ -199,7 +210,7 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     confirm(args)?;
     let target = Target::open(&args.data_dir, args.node_id, plan.cluster_id.clone())?;
     let bar = progress(plan.topics.iter().map(PlannedTopic::bytes).sum());
-    let staged = target.check(&plan.topics).and_then(|()| target.stage(&plan, now_ms(), &mut |n| bar.inc(n)));
+    let staged = target.check(&plan.topics).and_then(|()| target.stage(&plan, unclean, now_ms(), &mut |n| bar.inc(n)));
     bar.finish_and_clear();
     let staged = match staged {
         Ok(staged) => staged,
@@ -208,7 +219,7 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     for (partition, cut) in &staged.cut {
         output::complain(&format!("{partition}: truncated a torn write of {cut} bytes in the copy"));
     }
-    staged.ended.iter().for_each(|ended| output::complain(ended));
+    staged.warnings.iter().for_each(|warning| output::complain(warning));
     target.publish(&plan, &staged, now_ms())?;
     say(args, &format!("imported {} topics into {}", plan.topics.len(), args.data_dir.display()))
 }

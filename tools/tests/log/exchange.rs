@@ -12,7 +12,7 @@ use jackdaw_test_support::message_set::{GZIP, LOG_APPEND_TIME, LZ4, Message, SNA
 use jackdaw_test_support::requests::{
     commit, coordinator, create_topic_with, fetch_request, produce, producer_id, read_all, topic_id,
 };
-use jackdaw_test_support::{Broker, Cluster, Options, transactions};
+use jackdaw_test_support::{Broker, Cluster, DATA_LOSS, Options, transactions};
 use tempfile::TempDir;
 
 use crate::log::{Lines as _, broker_with, contents, dump, log, verify};
@@ -639,4 +639,62 @@ fn each_topic_with_missing_partitions_gets_an_unindented_line() {
     write_metadata(&source, &[topic_records("first", 1, 1, &[1]), topic_records("second", 2, 1, &[1])].concat());
     let error = import(&source, &scratch.path().join("ours"), &[]).expect(2).err;
     assert!(error.contains("--create-missing\npartitions of topic second"), "{error}");
+}
+
+#[test]
+fn imported_topics_keep_the_retention_that_they_inherited_in_kafka() {
+    let (scratch, source, _) = without_metadata("kept");
+    let plan = |more: &[&str]| import(&source, &scratch.path().join("ours"), &[&["--dry-run"], more].concat());
+    let configs = |more: &[&str]| plan(more).expect(0).of_type("topic")[0]["configs"].clone();
+    assert_eq!(configs(&[])["retention.ms"], "-1", "{DATA_LOSS} without metadata, the retention is unknown");
+
+    add_metadata(&source, "kept", 2);
+    assert!(plan(&[]).out.contains("inherit their retention from Kafka's server.properties: kept."));
+    let file = scratch.path().join("server.properties");
+    std::fs::write(&file, "log.retention.hours=1000\n").unwrap();
+    assert_eq!(configs(&["--source-config", file.to_str().unwrap()])["retention.ms"], "3600000000", "{DATA_LOSS}");
+
+    std::fs::remove_dir_all(source.join("__cluster_metadata-0")).unwrap();
+    let default = [&[1, 4, 0, 4][..], &string(""), &string("log.retention.ms"), &string("-1"), &[0]].concat();
+    write_metadata(&source, &[topic_records("kept", 0x67, 2, &[1]), vec![default]].concat());
+    assert_eq!(configs(&[])["retention.ms"], "-1", "{DATA_LOSS}");
+    assert!(plan(&["--topic", "kept", "misspelled"]).expect(2).err.contains("matches misspelled;"));
+}
+
+#[test]
+fn a_corrupt_batch_in_a_closed_segment_fails_an_export_and_an_import() {
+    let mut broker = Options::new().start();
+    create_topic_with(&mut broker.client(), "t", 1, &[("internal.segment.bytes", "300")]);
+    for _ in 0..12 {
+        produce(&mut broker.client(), "t", 0, &Batch::of(["value"]));
+    }
+    assert!(broker.stop().success());
+    let segment = crate::log::segment(&broker, "t");
+    let mut bytes = std::fs::read(&segment).unwrap();
+    bytes[68] ^= 1;
+    std::fs::write(segment, bytes).unwrap();
+    let target = TempDir::new().unwrap();
+    let (from, to) = (broker.data_dir().to_str().unwrap(), target.path().to_str().unwrap());
+    let exported = log(&["export", "--data-dir", from, "--to", to, "--yes"]);
+    std::fs::remove_dir_all(broker.data_dir().join("quorum")).unwrap();
+    for ended in [exported, import(broker.data_dir(), target.path(), &[])] {
+        assert!(ended.expect(1).err.contains("t-0/00000000000000000000.log"));
+    }
+    assert_eq!(contents(target.path()).len(), 0);
+}
+
+#[test]
+fn an_export_without_the_last_partition_fails_and_names_the_retention_that_kafka_lacks() {
+    let mut broker = broker_with("pay", 1);
+    assert!(broker.stop().success());
+    let (scratch, kafka, _) = without_metadata("pay");
+    add_metadata(&kafka, "pay", 2);
+    let from = broker.data_dir().to_str().unwrap();
+    let export = |to: &Path, how| log(&["export", "--data-dir", from, "--to", to.to_str().unwrap(), "--replace", how]);
+    assert!(export(&kafka, "--dry-run").expect(0).out.contains("set retention.ms=-1 on the topic in Kafka"));
+
+    std::fs::remove_dir_all(broker.data_dir().join("pay-1")).unwrap();
+    let empty = scratch.path().join("out");
+    assert!(export(&empty, "--yes").expect(1).err.contains("(missing: 1)"));
+    export(&empty, "--accept-data-loss").expect(0);
 }

@@ -9,9 +9,31 @@ use jackdaw_storage::inspect::{FileKind, directory_meta, snapshot_producers};
 
 use super::{Destination, ExportError, Topics, directory};
 use crate::files::{self, FileError};
-use crate::plan::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
+use crate::plan::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, is_internal};
 use crate::quorum::{Command, State};
 use crate::source::{FoundPartition, QUORUM};
+
+/// What the export could not compare, given the reason why it has no metadata and whether it has the static settings.
+pub(super) fn not_compared(no_metadata: Option<String>, has_file: bool, destination: &Destination) -> Vec<String> {
+    let mut notes = Vec::new();
+    notes
+        .extend(no_metadata.map(|reason| format!("topics, partition counts and retention are not compared: {reason}")));
+    if destination.is_kafkas && destination.image.is_none() {
+        notes.push("Kafka's partition counts, replicas and configs are not compared: --to has no metadata".to_owned());
+    }
+    if destination.is_kafkas {
+        let files = if has_file { "Kafka's" } else { "Kafka's and Jackdaw's (--source-config)" };
+        notes.push(format!("the retention settings in {files} server.properties are not compared"));
+    }
+    notes
+}
+
+/// The default selection leaves out all names that begin like those of the internal topics.
+pub(super) fn underscored_topics(all: &[FoundPartition], patterns: &[String]) -> Vec<String> {
+    let names: BTreeSet<&str> = all.iter().map(|found| found.topic.as_str()).collect();
+    let left = names.into_iter().filter(|name| patterns.is_empty() && name.starts_with("__") && !is_internal(name));
+    left.map(|name| format!("topic {name} is not exported: select it with --topic")).collect()
+}
 
 /// Transactions that are open: their coordinator stays behind, so that nobody would ever end them.
 pub(super) fn open_transactions(topics: &Topics<'_>) -> Result<Vec<String>, ExportError> {

@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 use jackdaw_broker::topics::seed::{self, Seed, SeedTopic};
 use jackdaw_broker_core::metadata::catalog::PRODUCER_ID_BLOCK;
-use jackdaw_log_tools::copy;
 use jackdaw_log_tools::files::{self, FileError};
 use jackdaw_log_tools::plan::{Plan, PlannedTopic};
 use jackdaw_log_tools::source::FoundPartition;
+use jackdaw_log_tools::{copy, verify};
 use jackdaw_storage::inspect::{
     checkpoint_entries, directory_meta, encode_checkpoint, encode_topic_id_file, id_to_text, partition_dir,
 };
@@ -23,7 +23,7 @@ use jackdaw_storage::{Log, LogConfig, LogDir, LogDirOptions, UNFINISHED_IMPORT};
 use serde::{Deserialize, Serialize};
 
 use super::transactions::Decisions;
-use super::{ImportError, legacy};
+use super::{ImportError, groups, legacy};
 
 /// Copies on their way.
 const STAGING: &str = "import-staging";
@@ -57,8 +57,8 @@ pub(super) struct Staged {
     largest_producer_id: i64,
     /// Partition by partition, bytes of torn ends that were cut.
     pub(super) cut: Vec<(String, u64)>,
-    /// Transactions that were open, and how they ended.
-    pub(super) ended: Vec<String>,
+    /// Completed transactions, lowered offsets and accepted losses.
+    pub(super) warnings: Vec<String>,
 }
 
 fn open_dir(
@@ -159,7 +159,13 @@ impl Target {
     }
 
     /// Copies everything, and has our own recovery look at the copies.
-    pub(super) fn stage(&self, plan: &Plan<'_>, now_ms: i64, done: &mut dyn FnMut(u64)) -> Result<Staged, ImportError> {
+    pub(super) fn stage(
+        &self,
+        plan: &Plan<'_>,
+        unclean: bool,
+        now_ms: i64,
+        done: &mut dyn FnMut(u64),
+    ) -> Result<Staged, ImportError> {
         let staging = self.staging();
         std::fs::create_dir(&staging).map_err(FileError::new("create", &staging))?;
         let (mut points, mut watermarks, mut starts, mut cleaned) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -198,10 +204,23 @@ impl Target {
         if plan.is_clean {
             write(&staging.join(CLEAN_SHUTDOWN), b"")?;
         }
-        self.check_copies(&Decisions::read(&plan.transactions, plan.knows_decisions)?, now_ms)
+        // An unreadable record may have been a decision to commit.
+        let is_intact = || plan.transactions.iter().all(|copy| verify::lost_records(copy, &copy.path).is_empty());
+        let decisions = Decisions::read(&plan.transactions, plan.knows_decisions && (unclean || is_intact()))?;
+        let mut staged = self.check_copies(plan, &decisions, now_ms)?;
+        // Recovery trusts the segments below the recovery point.
+        let mut lost = Vec::new();
+        for copy in plan.topics.iter().flat_map(|topic| topic.partitions.iter().flatten()) {
+            lost.extend(verify::lost_records(copy, &staging.join(format!("{}-{}", copy.topic, copy.partition))));
+        }
+        if !lost.is_empty() && !unclean {
+            return Err(ImportError::Lost(lost));
+        }
+        staged.warnings.extend(lost.iter().map(|lost| format!("records are lost (--unclean): {lost}")));
+        Ok(staged)
     }
 
-    fn check_copies(&self, decisions: &Decisions, now_ms: i64) -> Result<Staged, ImportError> {
+    fn check_copies(&self, plan: &Plan<'_>, decisions: &Decisions, now_ms: i64) -> Result<Staged, ImportError> {
         let staging = self.staging();
         let cut = std::sync::Mutex::new(Vec::new());
         let told = |progress: jackdaw_storage::RecoveryProgress| {
@@ -222,16 +241,17 @@ impl Target {
         if !undecided.is_empty() {
             return Err(ImportError::Undecided(undecided.join(", ")));
         }
-        let mut ended = Vec::new();
+        let mut warnings = Vec::new();
         for log in dir.logs() {
-            ended.extend(decisions.end_open(&log, now_ms)?);
+            warnings.extend(decisions.end_open(&log, now_ms)?);
         }
+        warnings.extend(groups::bind(&dir.logs(), plan, now_ms)?);
         let producers = dir.logs().into_iter().flat_map(|log| log.producers());
         let largest_producer_id = producers.map(|producer| producer.producer_id).max().unwrap_or(-1);
         dir.close()?;
         drop(dir);
         copy::sync_all(&staging).map_err(FileError::new("sync", &staging))?;
-        Ok(Staged { largest_producer_id, cut: cut.into_inner().unwrap_or_default(), ended })
+        Ok(Staged { largest_producer_id, cut: cut.into_inner().unwrap_or_default(), warnings })
     }
 
     /// Puts the copies into place and makes them known; all of them or none.

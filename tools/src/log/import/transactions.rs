@@ -98,13 +98,14 @@ fn marker(producer: &ProducerState, commit: bool, now_ms: i64) -> Bytes {
     builder.build()
 }
 
-fn append(log: &Log, marker: Bytes, now_ms: i64) -> Result<(), StorageError> {
+/// Appends a coordinator's batch to a copy.
+pub(super) fn append(log: &Log, batch: Bytes, now_ms: i64) -> Result<(), StorageError> {
     let refused = |reason: String| StorageError::Corrupt {
         path: log.path().into(),
         position: 0,
-        reason: format!("cannot complete an open transaction: {reason}").into(),
+        reason: format!("cannot append to the copy: {reason}").into(),
     };
-    let batch = Batch::check(marker).map_err(|error| refused(error.to_string()))?;
+    let batch = Batch::check(batch).map_err(|error| refused(error.to_string()))?;
     let leader_epoch = log.latest_epoch().unwrap_or(0);
     let mut results = Vec::new();
     log.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }], now_ms, &mut results);
