@@ -9,6 +9,8 @@
 //! 5. `faults`: the schedule, and how each fault is injected, verified and healed. `admin` sends the admin requests for this.
 //! 6. `report`: the replica comparison, the availability timeline and the verdict.
 //!
+//! `operator` is the run of `--operator`, which has its own clusters and checker.
+//!
 //! With `--tiered`, the store is a mock in the harness, which each node reaches on its own 127.0.0.1. The final check
 //! of the bucket is that of `log verify --remote` (`tools/src/log/audit.rs`): it judges by the newest checkpoint, as a
 //! restore does.
@@ -16,6 +18,7 @@
 mod admin;
 mod environment;
 mod faults;
+mod operator;
 mod random_config;
 mod report;
 mod session;
@@ -104,6 +107,8 @@ pub(crate) struct RunArgs {
     #[arg(long)]
     loopback: bool,
     #[command(flatten)]
+    operator: operator::OperatorArgs,
+    #[command(flatten)]
     fixed: Fixed,
     /// What `fixed` and the seed come to.
     #[arg(skip)]
@@ -144,6 +149,9 @@ const INTERRUPTED: u8 = 130;
 pub(crate) fn run(args: &RunArgs, audit: AuditBucket) -> ExitCode {
     let seed = args.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let args = &RunArgs { seed: Some(seed), drawn: args.fixed.draw(seed), ..args.clone() };
+    if args.operator.operator {
+        return finish(operator::run(args));
+    }
     let means = setup::Means::find(args);
     if args.dry_run {
         return finish(setup::print_schedule(args, &means).map(|()| true));

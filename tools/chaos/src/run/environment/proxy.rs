@@ -51,6 +51,9 @@ pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids:
 /// The node that has connected from this port, or the clients' host, 0.
 fn owner(port: u16, to: u16, pids: &Pids) -> usize {
     let pids = pids.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    if pids.is_empty() {
+        return 0;
+    }
     let found = inode(port, to).map(|inode| format!("socket:[{inode}]"));
     let Some(socket) = found else { return 0 };
     let has = |pid: u32| {

@@ -158,7 +158,7 @@ impl Consumer {
         Ok(())
     }
 
-    async fn commit(&mut self, group: &str) -> Result<(), ClientError> {
+    pub(crate) async fn commit(&mut self, group: &str) -> Result<(), ClientError> {
         let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
         for (key, position) in self.keys.iter().zip(&self.positions) {
             let partition = OffsetCommitRequestPartition::default()
@@ -182,7 +182,7 @@ impl Consumer {
     }
 
     /// What the group had committed; with it comes how new a leader has to be.
-    async fn committed(&mut self, group: &str) -> Result<BTreeMap<String, Option<i64>>, ClientError> {
+    pub(crate) async fn committed(&mut self, group: &str) -> Result<BTreeMap<String, Option<i64>>, ClientError> {
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for key in &self.keys {
             topics.entry(&key.topic).or_default().push(key.partition);

@@ -97,6 +97,11 @@ impl Transactor {
         self.identity.is_some()
     }
 
+    /// The producer id and epoch, once it has them.
+    pub(crate) fn identity(&self) -> Option<(i64, i16)> {
+        self.identity
+    }
+
     fn have(&mut self, identity: (i64, i16)) {
         self.identity = Some(identity);
         self.sequences.clear();

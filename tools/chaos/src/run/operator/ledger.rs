@@ -1,0 +1,151 @@
+//! The checker: which records each cluster must have, and which ones each group has received.
+//!
+//! A cluster *owes* the records that it has acknowledged, and those that it has taken over in a promotion or a failover.
+//! Only an announced loss ends that. So a former primary still owes the records that never reached the standby.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use crate::run::report::loss;
+
+/// The index of one of the two clusters.
+pub(super) type Site = usize;
+pub(super) const SITE_NAMES: [&str; 2] = ["a", "b"];
+
+/// A record at its position. Mirrors, restores and imports all preserve offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Record {
+    pub(super) topic: &'static str,
+    pub(super) partition: i32,
+    pub(super) offset: i64,
+    /// Unique in a sequence, except that a tombstone has the key of the record that it deletes.
+    pub(super) key: u64,
+    pub(super) is_tombstone: bool,
+}
+
+pub(super) type Records = BTreeSet<Record>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Lost,
+    Skipped,
+    /// An aborted record, a deleted key or a denied topic was readable.
+    Exposed,
+    /// A cluster without a fault does not serve its clients.
+    Unavailable,
+    Panic,
+}
+
+#[derive(Debug)]
+pub(super) struct Violation {
+    pub(super) kind: Kind,
+    pub(super) message: String,
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.kind {
+            Kind::Lost | Kind::Skipped | Kind::Exposed => formatter.write_str(&loss::mark(&self.message)),
+            Kind::Unavailable | Kind::Panic => formatter.write_str(&self.message),
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Ledger {
+    owed: [Records; 2],
+    /// The keys of transactions, and whether their commit was requested.
+    transactional: BTreeMap<u64, bool>,
+    received: BTreeSet<(&'static str, u64)>,
+}
+
+impl Ledger {
+    pub(super) fn owed(&self, site: Site) -> &Records {
+        &self.owed[site]
+    }
+
+    pub(super) fn acknowledge(&mut self, site: Site, records: impl IntoIterator<Item = Record>) {
+        self.owed[site].extend(records);
+    }
+
+    pub(super) fn transact(&mut self, key: u64, may_commit: bool) {
+        self.transactional.insert(key, may_commit);
+    }
+
+    /// A command has announced that one cluster loses these records.
+    pub(super) fn announce_loss(&mut self, site: Site, is_lost: impl Fn(&Record) -> bool) {
+        self.owed[site].retain(|record| !is_lost(record));
+    }
+
+    /// These records of a cluster are deleted in a way that mirrors follow. Other records at their offsets are not.
+    pub(super) fn announce_deletion(&mut self, site: Site, is_deleted: impl Fn(&Record) -> bool) {
+        let deleted: Records = self.owed[site].iter().copied().filter(is_deleted).collect();
+        self.owed.iter_mut().for_each(|owed| owed.retain(|record| !deleted.contains(record)));
+    }
+
+    /// A failover announces the loss of the end of each partition, and of open transactions, but not of a gap.
+    pub(super) fn fail_over(&mut self, to: Site, found: &Records) {
+        let source = &self.owed[1 - to];
+        let ends: BTreeMap<_, _> = source.intersection(found).map(|it| ((it.topic, it.partition), it.offset)).collect();
+        let is_copied = |it: &Record| {
+            let is_before_end = ends.get(&(it.topic, it.partition)).is_some_and(|end| it.offset < *end);
+            found.contains(it) || is_before_end && !it.is_tombstone && !self.transactional.contains_key(&it.key)
+        };
+        let copied: Vec<Record> = source.iter().copied().filter(is_copied).collect();
+        self.acknowledge(to, copied);
+    }
+
+    /// Checks all that a `read_committed` consumer has found in a cluster.
+    pub(super) fn check(&self, site: Site, found: &Records) -> Result<(), Violation> {
+        self.check_committed(site, found)?;
+        let (tombstones, lost): (Records, Records) = self.owed[site].difference(found).partition(|it| it.is_tombstone);
+        forbid(Kind::Lost, site, "acknowledged records are missing, and no command announced it", lost.iter())?;
+        let revived = found.iter().filter(|it| !it.is_tombstone && tombstones.iter().any(|gone| gone.key == it.key));
+        forbid(Kind::Exposed, site, "deleted keys are readable without their tombstones", revived)
+    }
+
+    pub(super) fn check_committed(&self, site: Site, found: &Records) -> Result<(), Violation> {
+        let aborted = found.iter().filter(|it| self.transactional.get(&it.key) == Some(&false));
+        forbid(Kind::Exposed, site, "aborted records were read", aborted)
+    }
+
+    pub(super) fn has_received(&self, group: &'static str, record: &Record) -> bool {
+        self.received.contains(&(group, record.key))
+    }
+
+    /// A group has reached the end of `log`, and has received `read` on the way. After a reset, earlier reads do not count.
+    pub(super) fn consume(
+        &mut self,
+        site: Site,
+        group: &'static str,
+        log: &Records,
+        read: &Records,
+        was_reset: bool,
+    ) -> Result<(), Violation> {
+        self.check_committed(site, read)?;
+        self.received.extend(read.iter().map(|record| (group, record.key)));
+        let is_skipped = |it: &&Record| if was_reset { !read.contains(*it) } else { !self.has_received(group, it) };
+        let what = format!("group {group} skipped records{}", if was_reset { " after its reset" } else { "" });
+        forbid(Kind::Skipped, site, &what, self.owed[site].intersection(log).filter(is_skipped))
+    }
+}
+
+fn forbid<'a>(kind: Kind, site: Site, what: &str, records: impl Iterator<Item = &'a Record>) -> Result<(), Violation> {
+    let mut ranges: BTreeMap<(&str, i32), (usize, i64, i64)> = BTreeMap::new();
+    for record in records {
+        let range = ranges.entry((record.topic, record.partition)).or_insert((0, record.offset, 0));
+        *range = (range.0 + 1, range.1, record.offset);
+    }
+    if ranges.is_empty() {
+        return Ok(());
+    }
+    let ranges: Vec<String> = (ranges.iter())
+        .map(|((topic, partition), (count, first, last))| {
+            format!("{count} of {topic}-{partition} at offsets {first} to {last}")
+        })
+        .collect();
+    Err(Violation { kind, message: format!("cluster {}: {what}: {}", SITE_NAMES[site], ranges.join(", ")) })
+}
+
+#[cfg(test)]
+mod tests;
