@@ -13,6 +13,7 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::names;
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
 
@@ -208,6 +209,7 @@ impl Cleaner {
     /// The log with the largest share of dirty bytes, of those that are due and nobody is at.
     fn find_due(&self, tried: &HashSet<TopicPartition>) -> Option<Due> {
         let now_ms = self.clock.now_ms();
+        let is_held = now_ms < self.config.load().deletion_hold_until_ms();
         let (mut dirtiest, mut best) = (0.0f64, None::<Due>);
         for flusher in &self.flushers {
             let dir = flusher.dir();
@@ -215,7 +217,7 @@ impl Cleaner {
                 continue;
             }
             for log in dir.logs_to_compact() {
-                if self.is_to_be_left_alone(&log, tried) {
+                if self.is_to_be_left_alone(&log, tried) || is_held && !names::is_internal(log.topic()) {
                     continue;
                 }
                 let dirty = match log.compaction_candidate(now_ms) {

@@ -127,12 +127,14 @@ impl Round<'_> {
     fn look(&self) -> Vec<(Arc<Partition>, Outlook)> {
         let mut found = Vec::new();
         let registry = self.broker.topics.registry();
+        let is_held = self.now_ms < self.broker.config().deletion_hold_until_ms();
         let dirs = self.broker.flushers().iter().filter(|flusher| flusher.is_available());
         for (log, outlook) in dirs.flat_map(|flusher| flusher.dir().retention_candidates(self.now_ms)) {
             let hosted = registry.topic(log.topic()).and_then(|topic| topic.partition(log.partition()).ok());
             let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), &log)) else { continue };
             match outlook {
                 Ok(_) if log.tiering().is_some() => self.enforce_local(partition),
+                Ok(_) if is_held => {}
                 Ok(outlook) => found.push((partition.clone(), outlook)),
                 Err(error) => self.failed(partition, &error),
             }

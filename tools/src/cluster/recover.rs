@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::Args;
 use jackdaw_broker::peer::{Peer, PeerConfig};
 use jackdaw_broker_core::config::quorum::host_and_port;
+use jackdaw_broker_core::config::remote::DELETION_HOLD;
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
 use jackdaw_broker_core::controller::recovery;
 use jackdaw_broker_core::metadata::image::Image;
@@ -27,6 +28,8 @@ use uuid::Uuid;
 
 /// How long a former voter may take to accept a connection.
 const PROBE: Duration = Duration::from_secs(2);
+/// How long retention and compaction pause.
+const HOLD_MS: i64 = 24 * 3_600_000;
 /// The table lists this many partitions; `--json` lists all.
 const LISTED: usize = 20;
 
@@ -40,6 +43,7 @@ const LISTED: usize = 20;
 /// 4. On each other controller, delete quorum/ in the data directory, start it, and run `jackdaw cluster add-voter`.
 /// 5. Start the brokers.
 /// 6. If a broker or its disk is lost for good, run `jackdaw topic elect --unclean` once all others are running.
+/// 7. Check the retention configs, and run `jackdaw cluster confirm-restore`. Until then, or for a day, no record expires.
 ///
 /// Metadata changes that had not reached the chosen controller are lost. Each partition stays offline until its replicas
 /// have reported their logs, or for recovery.leader.election.wait.ms. Then the replica with the best log leads.
@@ -129,7 +133,9 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
     recovery.finish(commands(&mut metadata, node, now_ms.cast_signed())?, now_ms).map_err(failed)?;
     let done = format!(
         "node {node} is now the only voter. Start it. Then, on each other controller, delete quorum/, start it, and run \
-         `jackdaw cluster add-voter`. Then start the brokers; `jackdaw cluster health` shows which are awaited"
+         `jackdaw cluster add-voter`. Then start the brokers; `jackdaw cluster health` shows which are awaited. \
+         Retention and compaction pause for a day, so disk usage grows: check the topics' configs, which may be outdated, \
+         and run `jackdaw cluster confirm-restore`"
     );
     report.done(done, Summary { result: "recovered", ..summary })
 }
@@ -167,6 +173,10 @@ fn commands(metadata: &mut MetadataMachine, node: i32, now_ms: i64) -> Result<Ve
     let (mut partitions, mut cluster) = (recovery::partition_records(image), recovery::cluster_records(image, node));
     recovery::skip_by_clock(&mut partitions, now_ms);
     recovery::skip_by_clock(&mut cluster, now_ms);
+    // The lost metadata may have extended a topic's retention.
+    let mut configs = (*image.cluster_configs).clone();
+    configs.insert(DELETION_HOLD.to_owned(), (now_ms + HOLD_MS).to_string());
+    cluster.push(Record::BrokerConfigsChanged { broker: None, configs });
     // The bucket may have records that this metadata does not list, which the sweeper would delete. Another token fences
     // the cluster until an operator decides.
     if !image.tiered.owner.token.is_nil() {

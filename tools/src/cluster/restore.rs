@@ -39,7 +39,7 @@ const CACHE_BYTES: usize = 32 << 20;
 /// 1. Stop the nodes of the old cluster, if any still run. The restore fences them: they stop uploading.
 /// 2. Run this command on one node that is both a broker and a controller, with an empty data directory.
 /// 3. Start that node, and the other nodes with empty directories, all with the same remote.log.storage.url.
-/// 4. Check the topics, and run `jackdaw cluster confirm-restore`. Until then, or for a day, nothing tiered is deleted.
+/// 4. Check the topics, and run `jackdaw cluster confirm-restore`. Until then, or for a day, no record expires.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct RestoreArgs {

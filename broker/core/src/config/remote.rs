@@ -15,7 +15,7 @@ pub const ENABLE: &str = "remote.storage.enable";
 pub const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
 /// The broker setting that suspends expiry and sweeping. Internal.
 #[doc(hidden)]
-pub const DELETION_HOLD: &str = "remote.log.deletion.hold.until.ms";
+pub const DELETION_HOLD: &str = "log.deletion.hold.until.ms";
 /// The value of [`DELETION_HOLD`] from a restore until the active controller sets the time. Internal.
 #[doc(hidden)]
 pub const HOLD_NOT_STARTED: i64 = -1;
@@ -101,7 +101,7 @@ impl RemoteSettings {
 }
 
 impl Config {
-    /// `remote.log.deletion.hold.until.ms`. Internal.
+    /// `log.deletion.hold.until.ms`. Internal.
     #[doc(hidden)]
     pub fn deletion_hold_until_ms(&self) -> i64 {
         self.values.long(DELETION_HOLD)

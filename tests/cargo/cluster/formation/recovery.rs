@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Cluster, ClusterOptions};
+use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, requests};
 
 use crate::{Producer, expected, numbered, texts};
 
@@ -291,4 +292,32 @@ fn a_partition_that_a_recovery_forgot_has_its_records_when_it_is_added_again() {
     grow(&cluster, "3");
     assert_eq!(texts(&cluster.read_all("orders", 1)), expected(50), "[DATA_LOSS]");
     assert_eq!(cluster.produce("orders", 2, &numbered(0, 1)), 0);
+}
+
+#[test]
+fn an_outdated_retention_deletes_nothing_until_the_recovery_is_confirmed() {
+    let mut cluster = ClusterOptions::nodes(1).set("log.retention.check.interval.ms", 10).start();
+    cluster.create_topic("orders", 1, 1, &[]);
+    let (quorum, outdated) = (cluster.data_dir(1).join("quorum"), tempfile::tempdir().unwrap());
+    cluster.stop(1);
+    copy(&quorum, outdated.path());
+    cluster.start_node(1);
+    requests::alter_topic(&mut cluster.client(1), "orders", &[("retention.ms", "-1")]);
+    cluster.create_topic("later", 1, 1, &[]);
+    for topic in ["later", "orders"] {
+        cluster.produce(topic, 0, &Batch::of(["old"]).timestamp(1));
+    }
+    cluster.stop(1);
+    copy(outdated.path(), &quorum);
+    let shown = recover(&cluster, 1, "--yes").unwrap();
+    cluster.start_node(1);
+    cluster.wait_for("a leader", |cluster| cluster.high_watermark(1, "orders", 0));
+
+    // Waits for records that never arrive, while retention has many rounds.
+    cluster.client(1).call(12, &requests::fetch_request("orders", 0, 1, 500, 1));
+    let start = |cluster: &Cluster| requests::list_offset(&mut cluster.client(1), "orders", 0, -2);
+    assert_eq!(start(&cluster), 0, "{DATA_LOSS}");
+    assert!(shown.contains("In this directory: later-0"), "{shown}");
+    cluster.jackdaw(&["cluster", "confirm-restore", "--yes"]);
+    cluster.wait_for("retention", |cluster| (start(cluster) == 1).then_some(()));
 }

@@ -129,7 +129,7 @@ fn a_restored_cluster_deletes_nothing_until_the_restore_is_confirmed() {
 fn a_hold_whose_time_has_passed_delays_no_deletion() {
     let bucket = Bucket::new();
     let options = options(&bucket).set("remote.log.sweep.grace.ms", 10);
-    let broker = options.set("remote.log.deletion.hold.until.ms", 1_600_000_000_000_i64).start();
+    let broker = options.set("log.deletion.hold.until.ms", 1_600_000_000_000_i64).start();
     tiered_topic(&mut broker.client(), "orders", 30);
     broker.wait_for_log("deleted unused objects");
 }

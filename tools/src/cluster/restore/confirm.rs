@@ -1,4 +1,4 @@
-//! `jackdaw cluster confirm-restore`: ends the hold on deletions that a restore has placed.
+//! `jackdaw cluster confirm-restore`: ends the hold on deletions that a restore or a recovery has placed.
 
 use clap::Args;
 use jackdaw_broker_core::config::remote::DELETION_HOLD;
@@ -7,9 +7,9 @@ use jackdaw_terminal::output::{CliError, Confirmation, ConnectArgs};
 use jackdaw_terminal::report::Report;
 use serde_json::json;
 
-/// Let a restored cluster expire tiered records and delete unused objects
+/// Let a restored or recovered cluster expire records and delete unused objects
 ///
-/// A restored cluster does neither during its first day, so that a wrong restore can be repeated. Check the topics and
+/// It does neither during its first day, because its configs may be outdated or the restore wrong. Check the topics and
 /// their retention before you confirm.
 #[derive(Debug, Args)]
 pub(crate) struct ConfirmRestoreArgs {
@@ -23,7 +23,8 @@ pub(crate) async fn run(args: &ConfirmRestoreArgs, connect: &ConnectArgs, report
     if configs.iter().all(|config| config.name.as_str() != DELETION_HOLD) {
         return report.done("no restore awaits confirmation", json!({ "result": "unchanged" }));
     }
-    report.say("Retention will apply to tiered topics, and the objects and checkpoints that were not restored will be deleted.")?;
+    report
+        .say("Retention will apply again, and the objects and checkpoints that were not restored will be deleted.")?;
     if args.confirmation.dry_run {
         return report.done("nothing was changed (--dry-run)", json!({ "result": "would confirm" }));
     }

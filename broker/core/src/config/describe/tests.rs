@@ -66,7 +66,7 @@ const OWN: &[&str] = &[
     "remote.log.storage.url",
     "remote.log.sweep.grace.ms",
     "remote.log.upload.buffer.bytes",
-    "remote.log.deletion.hold.until.ms",
+    "log.deletion.hold.until.ms",
     "authorizer.required",
     "remote.upload.max.age.ms",
     "retention.hold.groups",

@@ -365,14 +365,15 @@ pub(super) const DEFS: &[Def] = &[
         "Jackdaw only. How often changed metadata and group offsets are uploaded for `jackdaw cluster restore`.",
     ),
     row(
-        "remote.log.deletion.hold.until.ms",
+        "log.deletion.hold.until.ms",
         Long,
         Some("0"),
         Check::Range(-1, MAX_LONG),
         Low,
         ClusterWide,
-        "Jackdaw only. Until this time, in milliseconds since the epoch, no tiered record expires and no object is \
-         deleted. `jackdaw cluster restore` sets -1 for all brokers, which the controller replaces with the time a day later.",
+        "Jackdaw only. Until this time, in milliseconds since the epoch, retention and compaction pause, and no \
+         object is deleted. `jackdaw cluster recover` sets it for a day. \
+         `jackdaw cluster restore` sets -1 for all brokers, which the controller replaces with the time a day later.",
     ),
     row(
         "remote.log.sweep.grace.ms",

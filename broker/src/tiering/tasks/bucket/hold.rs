@@ -26,7 +26,7 @@ pub(super) async fn start(broker: &Arc<Broker>) -> Result<(), String> {
     let commit = move || broker.topics.change(|catalog| (started(catalog.image(), until_ms).into_iter().collect(), ()));
     spawn::blocking(commit).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
     tracing::warn!(
-        "this cluster was restored, so for a day no tiered record expires and no object is deleted: check the topics and \
+        "this cluster was restored, so for a day no record expires and no object is deleted: check the topics and \
          their retention, then run `jackdaw cluster confirm-restore`"
     );
     Ok(())
