@@ -10,6 +10,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   case $1 in
     basic) wanted+=(python3 node npm javac mvn) ;;
     programs) wanted+=(python3 curl) ;;
+    operator) wanted+=(python3) ;;
     scripts) wanted+=(python3 shellcheck) ;;
     examples) wanted+=(python3 javac mvn) ;;
     instructions) wanted+=(python3 valgrind) ;;

@@ -121,7 +121,7 @@ pieces() { # KIND NAME: what of it is tried once more, a line each; nothing wher
     cargo) # the tests that failed, each after a tab; the whole program if it crashed; nothing if it hung
       if grep -q '^test result: ' "$logs/$2.log"; then failed_tests "$logs/$2.log" | sed "s/^/$2\t/"
       elif [[ ! -e $scratch/hung-$2 ]]; then echo "$2"; fi ;;
-    client | login | suite | scenario | example | misuse | benchmark | packages | chaos | finds | short | interrupted) echo "$2" ;;
+    client | login | suite | scenario | example | misuse | benchmark | packages | chaos | operator | finds | short | interrupted) echo "$2" ;;
   esac
 }
 
@@ -168,7 +168,7 @@ summary() { # exits 0 if all passed
         ok=$(count '^PASS' "$log") later=$(count '^later ' "$log")
         mapfile -t -O ${#raced[@]} raced < <(sed -n 's/^again //p' "$log") ;;
       build | install) ok=0 later=0 ;;
-      format | lint | chaos | short) ok=$((status == 0)) later=0 ;;
+      format | lint | chaos | operator | short) ok=$((status == 0)) later=0 ;;
       *) ok=$(count '^ok ' "$log") later=$(count '^later ' "$log") ;;
     esac
     bad=0

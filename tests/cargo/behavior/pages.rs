@@ -69,6 +69,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ),
     ("sudo jackdaw chaos run", "", "takes minutes: tests/run chaos types it"),
     ("jackdaw chaos run --loopback", "", "the same"),
+    ("jackdaw chaos run --operator --seed 0", "", "takes minutes: the soak tier runs these seeds"),
     ("kafka-", "", "would start Java each time: tests/scenarios types it"),
     ("jackdaw zookeeper-bridge", "", "needs ZooKeeper: tools/tests/zookeeper_bridge.rs runs it"),
     ("jackdaw user add alice", "echo alice-secret | jackdaw user add alice", "asks for the password"),
