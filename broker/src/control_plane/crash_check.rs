@@ -2,8 +2,8 @@
 //!
 //! Startup cannot see every loss: a snapshot of a running broker, or a disk that dropped synced writes, leaves a consistent log. A
 //! replica that ends below another one's high watermark has lost committed records, and is reported as suspect. The check runs
-//! after the listeners are open and before the broker is unfenced, so of two brokers that start together, one reaches the other.
-//! A broker that is down is not awaited, because an ordinary crash loses nothing.
+//! after the listeners are open and before the broker is unfenced, so brokers that start together can respond to each other.
+//! A broker that is down is awaited only briefly, because an ordinary crash loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,9 +20,11 @@ use jackdaw_storage::Log;
 use crate::broker::Broker;
 use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
 
-/// How long a broker that does not respond delays startup.
+/// How long a fenced broker that does not respond delays startup.
 const TIMEOUT: Duration = Duration::from_secs(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The same for one that the controller considers alive.
+const ACTIVE_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const UNKNOWN: i64 = -1;
 
 /// Whether a broker that registers with `previous_epoch` must run the check before it is unfenced.
@@ -50,7 +52,7 @@ pub(super) async fn incomplete_replicas(broker: &Broker) -> Vec<PartitionId> {
     let mut comparisons = Vec::new();
     for (other, partitions) in &by_broker {
         for partitions in partitions.chunks(REPORTED_AT_ONCE) {
-            comparisons.push(compare(broker, &image, *other, partitions));
+            comparisons.push(compare(broker, *other, partitions));
         }
     }
     let incomplete: BTreeSet<_> = join_all(comparisons).await.into_iter().flatten().flatten().collect();
@@ -58,10 +60,23 @@ pub(super) async fn incomplete_replicas(broker: &Broker) -> Vec<PartitionId> {
 }
 
 /// The partitions of which broker `other` has committed records that this one lacks; none without a response.
-async fn compare(broker: &Broker, image: &Image, other: i32, partitions: &[PartitionId]) -> Option<Vec<PartitionId>> {
+async fn compare(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Option<Vec<PartitionId>> {
     let request =
         ListOffsetsRequest::default().with_unknown_tagged_field(COMMITTED_ENDS_TAG, write_partitions(partitions));
-    let response = broker.channel.broker(image, other)?.call(&request, LIST_OFFSETS_VERSION, TIMEOUT).await.ok()?;
+    let began = broker.clock.monotonic();
+    let response = loop {
+        let peer = broker.channel.broker(&broker.topics.image(), other)?;
+        let error = match peer.call(&request, LIST_OFFSETS_VERSION, TIMEOUT).await {
+            Ok(response) => break response,
+            Err(error) => error,
+        };
+        let timeout = if broker.topics.image().is_active(other) { ACTIVE_TIMEOUT } else { TIMEOUT };
+        if broker.clock.monotonic() >= began + timeout {
+            tracing::warn!(other_broker = other, %error, "cannot compare logs after an unclean shutdown; trusting the local ones");
+            return None;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    };
     let ends = read_longs(response.unknown_tagged_fields.get(&COMMITTED_ENDS_TAG)?);
     let mut incomplete = Vec::new();
     for (&(id, index), &[high_watermark, epoch]) in partitions.iter().zip(ends.as_chunks().0) {
@@ -72,8 +87,8 @@ async fn compare(broker: &Broker, image: &Image, other: i32, partitions: &[Parti
         let is_outdated = || (0..epoch_before(&log, end)).contains(&epoch);
         if end < high_watermark && log.quarantine().is_none() && !is_outdated() {
             tracing::warn!(
-                topic = %partition.topic(), partition = index, end, high_watermark, broker = other,
-                "the log has lost records: it ends below the high watermark of the replica on this other broker"
+                topic = %partition.topic(), partition = index, end, high_watermark, other_broker = other,
+                "the log has lost records: it ends below the high watermark of another replica"
             );
             incomplete.push((id, index));
         }
