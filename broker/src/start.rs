@@ -383,7 +383,7 @@ impl Running {
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
-        let missing_logs = log_reports::missing_logs(&broker);
+        let missing_logs = spawn::in_place(|| log_reports::missing_logs(&broker));
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);

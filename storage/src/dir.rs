@@ -38,7 +38,7 @@ use crate::journal::Journal;
 use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
-use crate::suspects::Suspects;
+use crate::suspects::{MISSING_DISK, Suspects};
 
 use closed::{take_closed_index, write_closed_index};
 pub use corruption::{DAMAGE_REPORT, DamagedRange};
@@ -218,6 +218,20 @@ impl LogDir {
     #[doc(hidden)]
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
         self.shared.suspects.clear(&self.shared.disk)
+    }
+
+    /// Whether [`LogDir::set_missing_disk`] has marked the directory. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_missing_disk(&self) -> Result<bool, StorageError> {
+        self.shared.disk.exists(&self.path().join(MISSING_DISK))
+    }
+
+    /// Stores whether empty logs here may replace those of a missing disk. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn set_missing_disk(&self, is_missing: bool) -> Result<(), StorageError> {
+        let (disk, path) = (&self.shared.disk, self.path().join(MISSING_DISK));
+        if is_missing { disk.replace_file(&path, &[]) } else { disk.remove_file(&path) }?;
+        disk.sync_dir(self.path())
     }
 
     /// What is known to be damaged: what the start found, and what reads have met since.

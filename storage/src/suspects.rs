@@ -15,6 +15,9 @@ use crate::error::StorageError;
 /// The file, in the root of the directory. Apache Kafka and earlier releases ignore it.
 pub(crate) const SUSPECT_LOGS: &str = "suspect-logs";
 
+/// An empty file in the root of the directory: another disk of the broker is missing, and its replicas have not all been copied.
+pub(crate) const MISSING_DISK: &str = "missing-disk";
+
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
 enum Stored {
     #[default]

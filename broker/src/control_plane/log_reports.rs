@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 
 use super::call::call_controller;
 use crate::broker::Broker;
+use crate::spawn;
 use crate::topics::{FindError, Topic};
 
 /// The time between two checks of the logs, and of whether the controller still has their reports.
@@ -31,24 +32,38 @@ pub(crate) fn missing_logs(broker: &Broker) -> HashSet<PartitionId> {
     let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
     let is_present = |id: &String| broker.flushers().iter().any(|it| it.dir().directory_id().to_string() == *id);
     let lacks_disk = catalog.image().brokers.get(&node).is_some_and(|it| !it.registration.dirs.iter().all(is_present));
+    let lacked_disk = broker.flushers().iter().any(|it| it.dir().has_missing_disk().unwrap_or(true));
     let mut missing = HashSet::new();
     for topic in catalog.image().topics() {
         let awaiting = (0..)
             .zip(&topic.partitions)
-            .filter(|(_, it)| (lacks_disk || awaits_recovery(it)) && it.replicas.contains(&node));
+            .filter(|(_, it)| (lacks_disk || lacked_disk || awaits_recovery(it)) && it.replicas.contains(&node));
         missing.extend(awaiting.map(|(index, _)| (topic.id, index)));
     }
-    if missing.is_empty() {
+    if missing.is_empty() && !lacked_disk {
         return missing;
     }
     for log in broker.flushers().iter().flat_map(|flusher| flusher.dir().logs()) {
         // A log from before topic ids has none.
         let topic = catalog.image().topic(log.topic()).filter(|it| it.id == log.topic_id() || log.topic_id().is_nil());
-        if let Some(topic) = topic {
+        // An earlier startup may have created an empty log in place of a missing one.
+        if let Some(topic) = topic.filter(|_| !lacked_disk || log.log_end_offset() > 0) {
             missing.remove(&(topic.id, log.partition()));
         }
     }
+    if lacks_disk || lacked_disk {
+        store_missing_disk(broker, !missing.is_empty());
+    }
     missing
+}
+
+/// The registration replaces the broker's disks in the metadata, so the next startup needs a local record of a missing one.
+fn store_missing_disk(broker: &Broker, is_missing: bool) {
+    for dir in broker.flushers().iter().map(|flusher| flusher.dir()) {
+        if let Err(error) = dir.set_missing_disk(is_missing) {
+            tracing::warn!(dir = %dir.path().display(), %error, "cannot record whether a disk is missing");
+        }
+    }
 }
 
 /// Runs until its task is dropped. `missing` is the result of [`missing_logs`].
@@ -88,6 +103,11 @@ impl Reporter {
                 let partition = registry.image.topic_by_id(*id).and_then(|it| it.partitions.get(*index as usize));
                 partition.is_some_and(|it| it.replicas.contains(&node) && !it.isr.contains(&node))
             });
+            if self.missing.is_empty() {
+                // Not awaited, because a disk may hang.
+                let broker = broker.clone();
+                drop(spawn::blocking(move || store_missing_disk(&broker, false)));
+            }
         }
         if self.sent.is_empty() {
             return false;

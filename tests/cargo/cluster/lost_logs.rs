@@ -120,3 +120,20 @@ fn replica_on_a_snapshot_of_a_running_broker_does_not_lead() {
     cluster.wait_isr("orders", 0, &[2, 3]);
     assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat(), "[DATA_LOSS]");
 }
+
+#[test]
+fn empty_log_in_place_of_a_missing_disk_is_reported_as_such_after_another_restart() {
+    let mut cluster = cluster_after_a_crash();
+    fs::remove_dir_all(cluster.data_dir(2)).unwrap();
+    cluster.start_node(2);
+    cluster.wait_for("the empty log", |cluster| cluster.data_dir(2).join("orders-0").exists().then_some(()));
+    cluster.restart(2);
+    cluster.wait_for("the report", |cluster| {
+        let (Ok(output) | Err(output)) = cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--dry-run"]);
+        output.contains("the log was missing").then_some(())
+    });
+    cluster.start_node(3);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster
+        .wait_for("the end of the copy", |cluster| (!cluster.data_dir(2).join("missing-disk").exists()).then_some(()));
+}
