@@ -19,6 +19,8 @@ use std::io;
 
 pub use crate::epochs::EpochStart;
 pub use crate::journal::JournalFlaw;
+#[doc(hidden)]
+pub use crate::segment_list::start_marker_base;
 pub use batches::{BatchAt, Check, Damage, Item, SegmentReader};
 pub use entries::{
     INDEX_ENTRY_LEN, IndexEntry, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, index_entry, time_entry, txn_entry,

@@ -69,6 +69,8 @@ pub(crate) struct LoadRequest<'a> {
     pub(crate) high_watermark: i64,
     /// The last broker closed the directory in order.
     pub(crate) clean: bool,
+    /// Jackdaw closed the directory, so its checkpoint has every log start offset. Kafka's omits most of them.
+    pub(crate) is_start_exact: bool,
     pub(crate) watch: &'a Watch<'a>,
 }
 
@@ -93,6 +95,7 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let topic_id = read_topic_id(disk, &request.path)?;
     let checked_from = if request.clean { i64::MAX } else { request.recovery_point.unwrap_or(0) };
     let stored_epochs = read_epochs(disk, &request.path)?;
+    lost::infer_start_marker(&request, &mut listing, stored_epochs.as_ref())?;
     let mut epochs = stored_epochs.clone();
     if let Some(epochs) = &mut epochs {
         // The file may be older than a truncation: the batches say better what it says of offsets above.

@@ -6,6 +6,8 @@
 //!
 //! A full disk or a crash can leave a log without its list. The loss of the first segment must still be noticed, because followers
 //! would delete it too. So the name of an empty file, the *start marker*, has its base offset: a rename is atomic and needs no block.
+//! It has no `.tmp` suffix, so it survives a cleanup by hand. If an earlier release leaves it outdated, the checkpointed log start
+//! offset overrides it.
 //!
 //! ```text
 //! version i16 = 1 | crc u32 (CRC-32C of all that follows) | for each segment: base offset i64, synced bytes u32
@@ -17,15 +19,17 @@ use jackdaw_protocol::crc::crc32c;
 pub(crate) const SEGMENT_LIST: &str = "segment-list.tmp";
 
 /// The list and the start marker, as a shell pattern.
-pub(crate) const SEGMENT_LIST_FILES: &str = "segment-list*.tmp";
+pub(crate) const SEGMENT_LIST_FILES: &str = "segment-list*";
 
 pub(crate) fn start_marker_name(base: i64) -> String {
-    format!("segment-list-from-{base}.tmp")
+    format!("segment-list-from-{base}")
 }
 
-/// The base offset in the name of a start marker.
-pub(crate) fn start_marker_base(name: &str) -> Option<i64> {
-    let base = name.strip_prefix("segment-list-from-")?.strip_suffix(".tmp")?.parse().ok()?;
+/// The base offset in the name of a start marker. Internal to Jackdaw.
+#[doc(hidden)]
+#[must_use]
+pub fn start_marker_base(name: &str) -> Option<i64> {
+    let base = name.strip_prefix("segment-list-from-")?.parse().ok()?;
     (base >= 0 && name == start_marker_name(base)).then_some(base)
 }
 

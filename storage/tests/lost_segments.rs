@@ -10,7 +10,7 @@ use crate::support::faulty::Faulty;
 use crate::support::*;
 
 const LIST: &str = "segment-list.tmp";
-const START_MARKER: &str = "segment-list-from-0.tmp";
+const START_MARKER: &str = "segment-list-from-0";
 
 fn fill(log: &Log) {
     while log.segment_count() < 6 {
@@ -91,7 +91,7 @@ fn deleting_the_files_that_the_report_names_accepts_the_loss() {
         assert_eq!(holes(temp.path()), [(0, base(&files[2]))]);
         let partition = partition_path(temp.path());
         let report = fs::read_to_string(temp.path().join(DAMAGE_REPORT)).unwrap();
-        assert!(report.contains(&format!("delete {}/segment-list*.tmp", partition.display())), "{report}");
+        assert!(report.contains(&format!("delete {}/segment-list*", partition.display())), "{report}");
         [LIST, START_MARKER].iter().for_each(|name| fs::remove_file(partition.join(name)).unwrap());
         let dir = open(temp.path(), &tiny());
         assert_eq!(only_log(&dir).log_start_offset(), base(&files[2]));
@@ -170,5 +170,21 @@ fn lost_first_segment_is_noticed_after_a_crash_has_emptied_or_removed_the_list()
         for _startup in 0..2 {
             assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
         }
+    }
+}
+
+#[test]
+fn lost_first_segment_is_noticed_after_the_clean_shutdown_of_an_earlier_release() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    fill(&create(&dir, &tiny()));
+    dir.close().unwrap();
+    drop(dir);
+    let partition = partition_path(temp.path());
+    let files = data_files(&partition);
+    [LIST, START_MARKER].iter().for_each(|name| fs::remove_file(partition.join(name)).unwrap());
+    fs::remove_file(&files[0]).unwrap();
+    for _startup in 0..2 {
+        assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
     }
 }

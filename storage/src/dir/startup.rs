@@ -254,7 +254,7 @@ pub(super) fn load_all(
 ) -> Result<Vec<PathBuf>, OpenError> {
     let (disk, mut strays) = (&shared.disk, Vec::new());
     let mut found = stored_logs(disk, &mut strays)?;
-    let total = found.len();
+    let (total, is_start_exact) = (found.len(), closed.is_some());
     let known = load_closed(shared, closed, options.recovery_threads, config_for);
     found.retain(|(topic, partition)| !known.contains(topic, *partition));
     let loaded = AtomicUsize::new(total - found.len());
@@ -281,6 +281,7 @@ pub(super) fn load_all(
         checkpoints: &checkpoints,
         policies: Policies { config_for, by_topic: Mutex::default() },
         clean,
+        is_start_exact,
         watch: &watch,
     };
     let failure = Mutex::new(None);
@@ -323,6 +324,7 @@ struct Loading<'a> {
     checkpoints: &'a Checkpoints,
     policies: Policies<'a>,
     clean: bool,
+    is_start_exact: bool,
     watch: &'a Watch<'a>,
 }
 
@@ -343,6 +345,7 @@ impl Loading<'_> {
             log_start: self.checkpoints.log_starts.get(key).copied(),
             high_watermark: self.checkpoints.high_watermarks.get(key).copied().unwrap_or(0),
             clean: self.clean,
+            is_start_exact: self.is_start_exact,
             watch: self.watch,
         })?;
         let Loaded { log, checked_bytes, cut_bytes } = loaded;

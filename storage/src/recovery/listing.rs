@@ -67,8 +67,10 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
         if name == SEGMENT_LIST {
             let bytes = disk.read_file(&path.join(name))?.unwrap_or_default();
             listing.expected = decode_segment_list(&bytes).unwrap_or_default();
-        } else if start_marker_base(name).is_some_and(|base| Some(base) == listing.marked_base) {
-            continue;
+        } else if let Some(base) = start_marker_base(name) {
+            if Some(base) != listing.marked_base {
+                disk.remove_file(&path.join(name))?; // restored with the files of a backup
+            }
         } else if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_stray) {
             disk.remove_file(&path.join(name))?;
         } else if let Some(base) = base_of(name, "log") {

@@ -2,13 +2,34 @@
 
 use std::ops::Bound;
 
-use super::Loader;
 use super::listing::Listing;
+use super::{LoadRequest, Loader};
+use crate::disk::unless_full;
+use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::log::Hole;
 use crate::segment::End;
-use crate::segment_list::{ListedSegment, SEGMENT_LIST_FILES};
+use crate::segment_list::{ListedSegment, SEGMENT_LIST_FILES, start_marker_name};
 use crate::walk::{WalkError, Walker, Want};
+
+/// Gives a log of an earlier release its start marker, if the checkpoint and the leader epochs of a clean shutdown both begin
+/// before its first segment. A quarantined log has had one, which the operator has deleted to accept the loss.
+pub(super) fn infer_start_marker(
+    request: &LoadRequest<'_>,
+    listing: &mut Listing,
+    epochs: Option<&Epochs>,
+) -> Result<(), StorageError> {
+    if !request.is_start_exact || listing.marked_base.is_some() || listing.was_quarantined || listing.has_local_start {
+        return Ok(());
+    }
+    let Some(first_epoch) = epochs.and_then(|epochs| epochs.entries().first()) else { return Ok(()) };
+    let start = first_epoch.start_offset.max(request.log_start.unwrap_or(0));
+    if listing.logs.keys().next().is_some_and(|first| start < *first) {
+        listing.marked_base = Some(start);
+        unless_full(request.disk.write_file(&request.path.join(start_marker_name(start)), &[]))?;
+    }
+    Ok(())
+}
 
 impl Loader<'_> {
     /// Quarantines the log if records are missing before its last segment. Fetching from the leader would not restore them.

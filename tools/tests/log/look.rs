@@ -215,6 +215,14 @@ fn a_missing_segment_is_damage_unless_compaction_was_there() {
 }
 
 #[test]
+fn a_missing_first_segment_is_reported() {
+    let (broker, bases) = with_segments("orders");
+    std::fs::remove_file(broker.data_dir().join(format!("orders-0/{:020}.log", 0))).unwrap();
+    let found = verify(broker.data_dir()).expect(1).of_type("damage");
+    assert_eq!(found[0]["what"], format!("no segment contains offsets 0 to {}, before this one", bases[1] - 1));
+}
+
+#[test]
 fn a_checkpoint_that_nothing_was_written_to_yet_is_sound() {
     let (broker, _) = with_segments("unwritten");
     let path = broker.data_dir().join("cleaner-offset-checkpoint");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use jackdaw_protocol::records::{Batch, Header, records};
 use jackdaw_storage::inspect::{
     Check, EpochStart, FileKind, Item, abort_flag_base, epoch_starts, loss_check_purpose, partition_dir,
-    segment_file_name, snapshot_producers, topic_id_of,
+    segment_file_name, snapshot_producers, start_marker_base, topic_id_of,
 };
 
 use super::directory::FOREIGN;
@@ -311,6 +311,14 @@ impl Walk<'_> {
                 }
                 _ => {}
             }
+        }
+        // A running broker may have renamed the marker while the directory was listed.
+        let marked = files.iter().filter_map(|file| start_marker_base(&file.name).filter(|_| file.path.exists())).max();
+        if let Some((start, (first, file))) = marked.map(|base| base.max(self.log_start)).zip(segments.first())
+            && start < *first
+        {
+            let text = format!("no segment contains offsets {start} to {}, before this one", first - 1);
+            self.report.damage(&file.path, None, text);
         }
         self.tell_gaps();
         self.missing_snapshots(dir, files, segments);
