@@ -16,6 +16,7 @@ use jackdaw_broker_core::group::{GroupError, GroupId};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::rewinds;
 use jackdaw_protocol::messages::ResponseError;
 use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
@@ -365,7 +366,7 @@ fn targets(image: &Image, mirror: &str) -> Targets {
     let is_failback = image.mirrors.get(mirror).is_some_and(|mirror| mirror.failback);
     let mirroring = image.mirrors.topics_of(mirror).filter(|(_, topic)| topic.state == MirrorState::Mirroring);
     let targets = mirroring.filter_map(|(id, topic)| {
-        let since_ms = if is_failback { topic.since_ms } else { 0 };
+        let since_ms = if is_failback { rewinds::mirrored_since_ms(image, id, topic) } else { 0 };
         Some((image.topic_by_id(id)?.name.clone(), Target { id, source_id: topic.source_id, since_ms }))
     });
     targets.collect()

@@ -7,6 +7,7 @@ use uuid::Uuid;
 use super::classic::Committer;
 use super::records::{OffsetValue, Record};
 use super::{GroupError, GroupId, Step, limits};
+use crate::metadata::rewinds;
 
 /// An OffsetCommit request.
 #[derive(Clone, Debug)]
@@ -83,9 +84,15 @@ fn offset_record(
     if size > step.config.max_record_bytes {
         return Err(GroupError::RecordTooLarge { size, limit: step.config.max_record_bytes });
     }
+    // This commit is later than the request for the rewind, so a coordinator that loads it would not lower it.
+    let (offset, leader_epoch) =
+        match rewinds::truncating_at(&step.config.environment.image, commit.topic_id, commit.partition) {
+            Some(end) if end < commit.offset => (end, -1),
+            _ => (commit.offset, commit.leader_epoch),
+        };
     let value = OffsetValue {
-        offset: commit.offset,
-        leader_epoch: commit.leader_epoch,
+        offset,
+        leader_epoch,
         metadata: commit.metadata,
         commit_timestamp_ms: step.now_ms,
         expire_timestamp_ms,

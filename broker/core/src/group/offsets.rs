@@ -297,6 +297,21 @@ impl OpenTransactions {
         producers.filter_map(|producer_id| self.by_producer.get(producer_id))
     }
 
+    /// Lowers each offset for which `lowered` returns another, given its topic and partition.
+    pub(super) fn lower(&mut self, lowered: impl Fn(&str, i32, &OffsetValue) -> Option<i64>) {
+        for ((_, topic, partition), held) in self.by_producer.values_mut().flatten() {
+            if let Some(offset) = lowered(topic, *partition, &held.value) {
+                (held.value.offset, held.value.leader_epoch) = (offset, -1);
+            }
+        }
+    }
+
+    /// The lowest offset that open transactions hold for a group in one partition.
+    pub(super) fn lowest(&self, group: &Arc<str>, topic: &Arc<str>, partition: i32) -> Option<i64> {
+        let place: Place = (group.clone(), topic.clone(), partition);
+        self.of_producers(group).filter_map(|held| Some(held.get(&place)?.value.offset)).min()
+    }
+
     /// All that open transactions hold: group, topic, partition and what would be committed.
     pub fn iter(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<str>, i32, &OffsetValue)> {
         let held = self.by_producer.values().flatten();

@@ -42,6 +42,31 @@ fn commit(address: SocketAddr, group: &str, offset: i64, leader_epoch: i32) {
     assert_eq!(client.call(7, &request).topics[0].partitions[0].error_code, 0);
 }
 
+/// Leaves an offset in an open transaction, and returns the request that commits it.
+fn commit_in_transaction(broker: &Broker, group: &str, offset: i64) -> EndTxnRequest {
+    let (client, id) = (&mut broker.client(), TransactionalId(text(group)));
+    requests::coordinator(client, group);
+    let init =
+        InitProducerIdRequest::default().with_transactional_id(Some(id.clone())).with_transaction_timeout_ms(600_000);
+    let producer = broker.until("a producer id", || {
+        client.call(3, &FindCoordinatorRequest::default().with_key(id.0.clone()).with_key_type(1));
+        Some(client.call(2, &init)).filter(|it| it.error_code == 0)
+    });
+    let add = AddOffsetsToTxnRequest::default().with_transactional_id(id.clone()).with_group_id(GroupId(text(group)));
+    assert_eq!(client.call(3, &add.with_producer_id(producer.producer_id)).error_code, 0);
+    let partition = TxnOffsetCommitRequestPartition::default()
+        .with_committed_offset(offset)
+        .with_committed_metadata(Some(text("note")));
+    let topic = TxnOffsetCommitRequestTopic::default().with_name(requests::topic("t")).with_partitions(vec![partition]);
+    let pending = TxnOffsetCommitRequest::default()
+        .with_transactional_id(id.clone())
+        .with_group_id(GroupId(text(group)))
+        .with_producer_id(producer.producer_id)
+        .with_topics(vec![topic]);
+    assert_eq!(client.call(3, &pending).topics[0].partitions[0].error_code, 0);
+    EndTxnRequest::default().with_transactional_id(id).with_producer_id(producer.producer_id).with_committed(true)
+}
+
 /// The group's offset in `t-0` with its leader epoch, from whichever broker coordinates it.
 fn committed(target: &impl Destination, group: &str) -> Option<(i64, i32)> {
     let request = OffsetFetchRequest::default().with_group_id(GroupId(text(group))).with_topics(None);
@@ -215,15 +240,21 @@ fn a_restarted_coordinator_keeps_local_commits_and_follows_resets_and_deletions(
     assert_eq!(offsets, [Some(1), Some(2), None, Some(6), Some(6)], "{DATA_LOSS}");
 }
 
-#[test]
-fn a_rewind_lowers_the_offsets_beyond_its_truncation_once() {
-    let (mut primary, standby) = (source(), options().start());
+/// A primary that ends at offset 15 and its standby that ends at 20. They diverge at 10.
+fn diverged() -> (Broker, Broker) {
+    let (primary, standby) = (source(), options().start());
     standby.create_mirror(primary.address(), "t");
     standby.wait_end("t", 0, 10);
     standby.alter(&request("failover"));
     standby.wait_state("t", "stopped");
     requests::produce(&mut primary.client(), "t", 0, &numbered(10, 5));
     requests::produce(&mut standby.client(), "t", 0, &numbered(100, 9));
+    (primary, standby)
+}
+
+#[test]
+fn a_rewind_lowers_the_offsets_beyond_its_truncation_once() {
+    let (mut primary, standby) = diverged();
     commit(primary.address(), "ahead", 15, 0);
     commit(primary.address(), "behind", 4, 0);
 
@@ -244,30 +275,55 @@ fn a_rewind_lowers_the_offsets_beyond_its_truncation_once() {
 #[test]
 fn promote_waits_for_a_transaction_that_holds_the_first_offset_of_a_group() {
     let (source, target) = (source(), options().start());
-    let (client, id) = (&mut source.client(), TransactionalId(text("a producer")));
-    requests::coordinator(client, "app");
-    let init =
-        InitProducerIdRequest::default().with_transactional_id(Some(id.clone())).with_transaction_timeout_ms(600_000);
-    let producer = source.until("a producer id", || {
-        client.call(3, &FindCoordinatorRequest::default().with_key(id.0.clone()).with_key_type(1));
-        Some(client.call(2, &init)).filter(|it| it.error_code == 0)
-    });
-    let add = AddOffsetsToTxnRequest::default().with_transactional_id(id.clone()).with_group_id(GroupId(text("app")));
-    assert_eq!(client.call(3, &add.with_producer_id(producer.producer_id)).error_code, 0);
-    let partition =
-        TxnOffsetCommitRequestPartition::default().with_committed_offset(3).with_committed_metadata(Some(text("note")));
-    let topic = TxnOffsetCommitRequestTopic::default().with_name(requests::topic("t")).with_partitions(vec![partition]);
-    let pending = TxnOffsetCommitRequest::default()
-        .with_transactional_id(id.clone())
-        .with_group_id(GroupId(text("app")))
-        .with_producer_id(producer.producer_id)
-        .with_topics(vec![topic]);
-    assert_eq!(client.call(3, &pending).topics[0].partitions[0].error_code, 0);
+    let end = commit_in_transaction(&source, "app", 3);
     target.create_mirror(source.address(), "t");
     wait_not_ready(&target, "a transaction with its offsets is open");
 
-    let end = EndTxnRequest::default().with_transactional_id(id).with_producer_id(producer.producer_id);
-    assert_eq!(client.call(3, &end.with_committed(true)).error_code, 0);
+    assert_eq!(source.client().call(3, &end).error_code, 0);
     target.alter(&request("promote"));
     assert_eq!(committed(&target, "app"), Some((3, -1)), "{DATA_LOSS}");
+}
+
+#[test]
+fn a_rewind_keeps_a_local_commit_that_is_later_than_the_failback() {
+    let (primary, standby) = diverged();
+    let groups = ["before", "after"];
+    groups.iter().for_each(|group| commit(standby.address(), group, 18, -1));
+    commit(primary.address(), "before", 4, -1);
+    primary.alter(&create_request(standby.address(), "t").with_failback(true));
+    primary.wait_state("t", "failed");
+    commit(primary.address(), "after", 4, -1);
+    primary.alter(&request("rewind"));
+    primary.wait_end("t", 0, 20);
+    primary.alter(&request("promote"));
+    assert_eq!(groups.map(|group| committed(&primary, group)), [Some((18, -1)), Some((4, -1))], "{DATA_LOSS}");
+}
+
+#[test]
+fn a_rewind_lowers_the_offsets_of_open_transactions() {
+    let (mut primary, standby) = diverged();
+    commit(primary.address(), "reset", 15, -1);
+    let ends = [commit_in_transaction(&primary, "ahead", 15), commit_in_transaction(&primary, "reset", 4)];
+    primary.alter(&create_request(standby.address(), "t").with_failback(true));
+    primary.alter(&request("rewind"));
+    primary.wait_end("t", 0, 20);
+    ends.iter().for_each(|end| assert_eq!(primary.client().call(3, end).error_code, 0));
+    let offsets = |broker: &Broker| ["ahead", "reset"].map(|group| broker.until(group, || committed(broker, group)).0);
+    assert_eq!(offsets(&primary), [10, 4], "{DATA_LOSS}");
+    primary.kill();
+    primary.start_again();
+    assert_eq!(offsets(&primary), [10, 4], "{DATA_LOSS}");
+}
+
+#[test]
+fn a_commit_during_a_rewind_is_not_above_its_truncation() {
+    let (primary, standby) = diverged();
+    let proxy = Proxy::to(standby.address());
+    primary.alter(&create_request(proxy.address(), "t").with_failback(true));
+    primary.alter(&request("rewind").with_validate_only(true));
+    proxy.edit::<FetchRequest>(|_, response| response.error_code = ResponseError::UnknownServerError.code());
+    primary.alter(&request("rewind"));
+    primary.wait_state("t", "rewinding");
+    commit(primary.address(), "app", 15, 0);
+    assert_eq!(committed(&primary, "app"), Some((10, -1)), "{DATA_LOSS}");
 }

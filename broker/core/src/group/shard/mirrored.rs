@@ -153,14 +153,21 @@ impl Shard {
         if rewinds::all(&image).next().is_none() {
             return;
         }
+        let truncated_at = |topic: &str, partition: i32, value: &OffsetValue| {
+            let id = image.topic(topic)?.id;
+            let running = before.and_then(|it| it.topic(id)).filter(|it| it.state == MirrorState::Rewinding);
+            let committed_ms = value.commit_timestamp_ms.min(running.map_or(i64::MAX, |it| it.since_ms));
+            let later = rewinds::of(&image, id, partition).iter().filter(|it| it.at_ms >= committed_ms);
+            later.map(|rewind| rewind.offset).min().filter(|offset| *offset < value.offset)
+        };
+        // Only its producer can write in a transaction, so the next load lowers these again.
+        self.transactions.lower(truncated_at);
         let mut lowered = Vec::new();
         for (group, present) in &self.groups {
             for (topic, partition, value) in present.offsets.iter() {
-                let Some(id) = image.topic(topic).map(|topic| topic.id) else { continue };
-                let running = before.and_then(|it| it.topic(id)).filter(|it| it.state == MirrorState::Rewinding);
-                let committed_ms = value.commit_timestamp_ms.min(running.map_or(i64::MAX, |it| it.since_ms));
-                let later = rewinds::of(&image, id, partition).iter().filter(|it| it.at_ms >= committed_ms);
-                if let Some(offset) = later.map(|rewind| rewind.offset).min().filter(|offset| *offset < value.offset) {
+                if let Some(offset) = truncated_at(topic, partition, value) {
+                    // The new record also overrides what an open transaction has written before it.
+                    let offset = offset.min(self.transactions.lowest(group, topic, partition).unwrap_or(offset));
                     let value = Some(OffsetValue { offset, leader_epoch: -1, ..value.clone() });
                     let record = Record::Offset { group: group.clone(), topic: topic.clone(), partition, value };
                     lowered.push((record, present.offsets.is_copy(topic, partition)));
