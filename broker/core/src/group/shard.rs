@@ -478,7 +478,12 @@ impl Shard {
 
     /// DescribeGroups; `None` for a group that is missing or not classic.
     pub fn describe(&self, group: &str) -> Option<DescribedGroup> {
-        let classic = self.groups.get(group)?.membership.classic()?;
+        let Some(present) = self.groups.get(group) else {
+            let (protocol_type, protocol, members) = Default::default();
+            let pending = DescribedGroup { state: StateName::Empty, protocol_type, protocol, members };
+            return self.transactions.hold_any(group).then_some(pending);
+        };
+        let classic = present.membership.classic()?;
         Some(DescribedGroup {
             state: classic.state(),
             protocol_type: classic.protocol_type().cloned().unwrap_or_default(),

@@ -11,9 +11,9 @@ use jackdaw_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use jackdaw_protocol::messages::{
-    AddOffsetsToTxnRequest, AlterMirrorResponse, DeleteGroupsRequest, EndTxnRequest, FetchRequest,
-    FindCoordinatorRequest, GroupId, InitProducerIdRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
-    OffsetForLeaderEpochRequest, ResponseError, TransactionalId, TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, AlterMirrorResponse, DeleteGroupsRequest, DescribeGroupsRequest, EndTxnRequest,
+    FetchRequest, FindCoordinatorRequest, GroupId, InitProducerIdRequest, ListGroupsRequest, OffsetCommitRequest,
+    OffsetFetchRequest, OffsetForLeaderEpochRequest, ResponseError, TransactionalId, TxnOffsetCommitRequest,
 };
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Broker, Client, Cluster, DATA_LOSS, transactions};
@@ -326,4 +326,13 @@ fn a_commit_during_a_rewind_is_not_above_its_truncation() {
     primary.wait_state("t", "rewinding");
     commit(primary.address(), "app", 15, 0);
     assert_eq!(committed(&primary, "app"), Some((10, -1)), "{DATA_LOSS}");
+}
+
+#[test]
+fn a_group_whose_only_offset_is_in_an_open_transaction_is_listed_and_described_as_empty() {
+    let broker = source();
+    commit_in_transaction(&broker, "app", 3);
+    let listed = broker.client().call(4, &ListGroupsRequest::default()).groups.remove(0);
+    let described = broker.client().call(5, &DescribeGroupsRequest::default().with_groups(vec![listed.group_id]));
+    assert_eq!([listed.group_state.as_str(), described.groups[0].group_state.as_str()], ["Empty"; 2]);
 }
