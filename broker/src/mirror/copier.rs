@@ -268,10 +268,11 @@ impl Copier {
         // A leader that has not learned of its successor keeps responding without an error.
         self.unrouted.extend(self.entries.keys());
         for entry in self.entries.values_mut().filter(|entry| entry.led.is_matched()) {
-            let partition = &entry.led.partition;
-            let period_ms = (partition.with_config(|config| config.delete_retention_ms) / 8).max(MIN_REPORT_MS);
-            if let Some(at_ms) = partition.mirror().track(|tracker| tracker.needed_since_ms())
-                && entry.reported_caught_up_ms.is_none_or(|reported| at_ms - reported >= period_ms)
+            let (since_ms, period_ms) = entry
+                .led
+                .track(|tracker, retention_ms| (tracker.needed_since_ms(), (retention_ms / 8).max(MIN_REPORT_MS)));
+            if let Some(at_ms) = since_ms
+                && entry.reported_caught_up_ms.is_none_or(|reported| at_ms.saturating_sub(reported) >= period_ms)
             {
                 entry.reported_caught_up_ms = Some(at_ms);
                 self.reports.send(&entry.led, Event::CaughtUp(at_ms));
@@ -430,7 +431,7 @@ impl Copier {
             let key = led.key();
             if let Some((copied, _)) = copied {
                 let is_member = self.fetchers.get(place).is_some_and(|fetcher| fetcher.has(&key));
-                led.partition.mirror().track(|tracker| tracker.record(&copied, at_ms, is_member.then_some(&contact)));
+                led.track(|tracker, _| tracker.record(&copied, at_ms, is_member.then_some(&contact)));
                 let Some(entry) = self.entries.get_mut(&key) else { continue };
                 if matches!((&next, is_member), (Next::Continue, true) | (Next::Rewound, _)) {
                     entry.failures = 0;

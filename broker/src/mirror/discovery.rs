@@ -38,7 +38,8 @@ const MIN_ISR: &str = "min.insync.replicas";
 const NO_READ: &str = "the principal lacks the Read permission on this topic at the source";
 /// The warning for a topic of [`Found::without_settings`].
 pub(crate) const NO_SETTINGS: &str = "its settings are not copied, and it is created with unlimited retention: the \
-                                      principal lacks the DescribeConfigs permission on it at the source";
+                                      principal lacks the DescribeConfigs permission on it at the source; if the source \
+                                      compacts it with a lower delete.retention.ms than this cluster's, deleted keys may remain here";
 
 /// What a mirror finds at its source.
 pub(crate) struct Found {
@@ -55,6 +56,8 @@ pub(crate) struct Found {
 /// What a source has reported for one topic.
 struct Described {
     id: Uuid,
+    /// The local topic at that time. One that `rewind` has recreated since may have newer settings.
+    local_id: Option<Uuid>,
     /// When it was read, on the monotonic clock.
     at: Duration,
     settings: Settings,
@@ -140,12 +143,17 @@ impl Discovery {
                 Err(error) => _ = skipped.insert(topic.to_string(), format!("the source reports {error}")),
             }
         }
-        self.described.retain(|topic, described| wanted.get(topic).is_some_and(|listed| listed.id == described.id));
+        let local_id = |topic: &str| image.topic(topic).map(|local| local.id);
+        self.described.retain(|topic, described| {
+            described.local_id.is_none_or(|id| local_id(topic) == Some(id))
+                && wanted.get(topic).is_some_and(|listed| listed.id == described.id)
+        });
         let due = self.due(wanted.keys(), broker.clock.monotonic());
         for topics in due.chunks(BATCH) {
             for (topic, settings) in self.describe(broker, source, topics).await? {
                 if let Some(listed) = wanted.get(&topic) {
-                    self.described.insert(topic, Described { id: listed.id, at: broker.clock.monotonic(), settings });
+                    let (local_id, at) = (local_id(&topic), broker.clock.monotonic());
+                    self.described.insert(topic, Described { id: listed.id, local_id, at, settings });
                 }
             }
         }

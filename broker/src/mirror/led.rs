@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use jackdaw_broker_core::metadata::mirrors::MirrorPartition;
 use jackdaw_broker_core::mirroring::batches::Position;
+use jackdaw_broker_core::mirroring::progress::Tracker;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -54,6 +55,15 @@ impl Led {
     /// Whether the log's records are known to be the source's.
     pub(super) fn is_matched(&self) -> bool {
         self.stored.is_matched() || self.matched_ms.get().is_some()
+    }
+
+    /// Calls `visit` with the partition's tracker and the current `delete.retention.ms`, which the tracker gets first.
+    pub(super) fn track<T>(&self, visit: impl FnOnce(&mut Tracker, i64) -> T) -> T {
+        let retention_ms = self.partition.with_config(|config| config.delete_retention_ms);
+        self.partition.mirror().track(|tracker| {
+            tracker.set_delete_retention(retention_ms);
+            visit(tracker, retention_ms)
+        })
     }
 
     /// The operations on its log, which fail after this leader epoch.

@@ -101,6 +101,7 @@ pub struct MirrorPartition {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_done: bool,
     /// A time at which it had everything that the source had, or its first copy began, in milliseconds since the epoch.
+    /// A later increase of `delete.retention.ms` is subtracted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub caught_up_ms: Option<i64>,
     /// Whether it existed before a failback. It then has no `caught_up_ms` until it has matched the source's log.

@@ -64,6 +64,10 @@ pub struct Tracker {
     newest_ms: Option<i64>,
     /// When this leader appended to an empty log.
     copy_began_ms: Option<i64>,
+    /// The latest `delete.retention.ms` of the topic.
+    delete_retention_ms: Option<i64>,
+    /// When the log was last caught up or empty before that setting was raised, and that time less the increase.
+    backdated_ms: Option<(i64, i64)>,
     /// The session whose responses repeat the last one for this partition.
     session: Option<Arc<Contact>>,
     error: Option<Arc<str>>,
@@ -116,7 +120,18 @@ impl Tracker {
     #[doc(hidden)]
     #[must_use]
     pub fn needed_since_ms(&self) -> Option<i64> {
-        self.caught_up_ms().max(self.copy_began_ms)
+        let since_ms = self.caught_up_ms().max(self.copy_began_ms)?;
+        Some(self.backdated_ms.filter(|(actual, _)| *actual == since_ms).map_or(since_ms, |(_, backdated)| backdated))
+    }
+
+    /// Takes the topic's current `delete.retention.ms`. An increase does not save the tombstones that the source's cleaner
+    /// has already reached, so it backdates [`Tracker::needed_since_ms`] until the log has caught up again.
+    #[doc(hidden)]
+    pub fn set_delete_retention(&mut self, retention_ms: i64) {
+        if let Some(before) = self.delete_retention_ms.replace(retention_ms).filter(|before| *before < retention_ms) {
+            let backdated = self.needed_since_ms().map(|since_ms| since_ms.saturating_sub(retention_ms - before));
+            self.backdated_ms = self.caught_up_ms().max(self.copy_began_ms).zip(backdated);
+        }
     }
 
     /// Whether the source may have removed a tombstone or a marker that this log needs. That takes `delete_retention_ms` from
@@ -124,7 +139,7 @@ impl Tracker {
     #[must_use]
     pub fn may_miss_tombstones(&self, stored_ms: Option<i64>, delete_retention_ms: i64, now_ms: i64) -> bool {
         let since_ms = self.needed_since_ms().max(stored_ms);
-        since_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) > delete_retention_ms)
+        since_ms.is_some_and(|since_ms| now_ms > since_ms.saturating_add(delete_retention_ms))
     }
 
     /// The progress of a partition that is acknowledged up to `end_offset`.

@@ -148,20 +148,21 @@ fn append_in_steps(
 fn check_tombstones(led: &Led, now_ms: i64) -> Option<Next> {
     let (partition, index) = (&led.partition, led.partition.index());
     let (retention_ms, has_settings) = partition.with_config(|config| {
-        (config.delete_retention_ms, config.compact || config.overrides.contains_key("cleanup.policy"))
+        (config.delete_retention_ms, config.compact || config.overrides.contains_key("delete.retention.ms"))
     });
     // Until a leader has reported when the first copy began, the creation of the topic is the earliest possible time.
     let stored_ms = led.stored.caught_up_ms.or(led.matched_ms.get().copied()).unwrap_or(led.since_ms);
-    let reason = if partition.mirror().track(|it| it.may_miss_tombstones(Some(stored_ms), retention_ms, now_ms)) {
+    let is_late = led.track(|tracker, retention_ms| tracker.may_miss_tombstones(Some(stored_ms), retention_ms, now_ms));
+    let reason = if has_settings && is_late {
         format!(
-            "partition {index} lagged for longer than delete.retention.ms ({retention_ms}), and the source has compacted it, \
-             so tombstones and transaction markers may be missing; `jackdaw mirror rewind` copies the topic again; if that \
-             takes longer than this setting, raise it at the source first"
+            "partition {index} lagged for longer than delete.retention.ms ({retention_ms}, or a lower value during the lag), \
+             and the source has compacted it, so tombstones and transaction markers may be missing; `jackdaw mirror rewind` \
+             copies the topic again; if that takes longer than this setting, raise it at the source first"
         )
-    } else if !has_settings && partition.log().has_open_transaction_before(i64::MAX) {
+    } else if !has_settings && (is_late || partition.log().has_open_transaction_before(i64::MAX)) {
         format!(
-            "the source has compacted partition {index} with an unknown delete.retention.ms, so the marker of an open \
-             transaction may be missing; grant DESCRIBE_CONFIGS on the topic at the source, then run `jackdaw mirror rewind`"
+            "the source has compacted partition {index} with an unknown delete.retention.ms, so tombstones and transaction \
+             markers may be missing; grant DESCRIBE_CONFIGS on the topic at the source, then run `jackdaw mirror rewind`"
         )
     } else {
         return None;

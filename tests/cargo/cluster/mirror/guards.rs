@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use jackdaw_protocol::messages::{FetchRequest, MetadataRequest};
+use jackdaw_protocol::messages::{DescribeConfigsRequest, FetchRequest, MetadataRequest, ResponseError};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Broker, DATA_LOSS, requests};
 
+use super::following::setting;
 use super::proxy::Proxy;
 use super::records::mirror_of;
 use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, stored, ten};
@@ -133,4 +134,48 @@ fn a_rewind_deletes_only_the_offsets_that_it_has_announced() {
     assert_eq!(batches_from(&mut mirror.client(), 0), before, "{DATA_LOSS}");
     mirror.alter(&request("rewind"));
     mirror.until("the source's records", || (batches_from(&mut mirror.client(), 0) == source.batches()).then_some(()));
+}
+
+#[test]
+fn a_higher_delete_retention_counts_only_once_the_mirror_has_caught_up() {
+    for (lags, restarts) in [(true, false), (true, true), (false, false)] {
+        let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
+        let log = SourceLog {
+            batches: vec![record("deleted", 0)],
+            high_watermark: lags.then_some(5),
+            ..SourceLog::default()
+        };
+        let source = Scripted::start(log, &[("cleanup.policy", "compact"), ("delete.retention.ms", "1")]);
+        let mut mirror = mirror_of(&source, 1);
+        requests::alter_topic(&mut source.broker.client(), TOPIC, &[("delete.retention.ms", "3600000")]);
+        mirror.until("the setting", || setting(&mirror, TOPIC, "delete.retention.ms").filter(|it| it != "1"));
+        if restarts {
+            mirror.kill();
+            mirror.start_again();
+        }
+        for offset in [1, 2] {
+            source.change(|log| log.batches.push(record("kept", offset)));
+            mirror.wait_end(TOPIC, 0, offset + 1);
+        }
+        source.change(|log| log.batches = vec![record("kept", 4)]);
+        if lags {
+            assert_eq!(mirror.wait_state(TOPIC, "failed").cause.as_deref(), Some("tombstones_expired"));
+            mirror.alter(&request("rewind"));
+        }
+        mirror.wait_end(TOPIC, 0, 5);
+    }
+}
+
+#[test]
+fn without_the_settings_of_the_source_a_gap_in_an_open_transaction_fails_the_topic() {
+    let source = Scripted::with(&[stored(&Batch::of(["aborted"]).producer(7, 0, 0).transactional(), 0, 0)]);
+    source.proxy.edit::<DescribeConfigsRequest>(|_, response| {
+        response.results[0].error_code = ResponseError::TopicAuthorizationFailed.code();
+    });
+    let mirror = options().start();
+    let warning = mirror.create_mirror(source.proxy.address(), TOPIC).topics.remove(0).error_message.unwrap();
+    mirror.wait_end(TOPIC, 0, 1);
+    source.change(|log| log.batches = vec![ten(2, 0)]);
+    assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("grant DESCRIBE_CONFIGS"));
+    assert!(warning.contains("delete.retention.ms"), "{warning}");
 }

@@ -32,7 +32,7 @@ pub(crate) struct SourceLog {
 pub(crate) struct Scripted {
     pub(crate) proxy: Proxy,
     log: Arc<Mutex<SourceLog>>,
-    broker: Broker,
+    pub(crate) broker: Broker,
 }
 
 /// A batch with the base offset and leader epoch that a source has assigned.

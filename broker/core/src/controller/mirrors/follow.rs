@@ -157,9 +157,7 @@ impl Follower<'_> {
         records.extend(self.added_partitions(local)?);
         records.extend(self.changed_configs(local)?);
         let mut epochs = self.raised_epochs(local)?;
-        for (epoch, partition) in epochs.iter_mut().zip(&local.partitions) {
-            *epoch = partition.leader_epoch.saturating_add(1).max(*epoch);
-        }
+        raise_all(&mut epochs, local);
         records.push(Record::LeaderEpochsRaised { id: local.id, epochs });
         self.draft.push(records);
         Ok(())
@@ -184,12 +182,21 @@ impl Follower<'_> {
             }
         };
         let mut records = Vec::new();
-        if is_overtaken || (known.is_nil() && !current.is_nil()) {
+        let (added, configs) = (self.added_partitions(local), self.changed_configs(local));
+        let increase_ms = match &configs {
+            Ok(Some(Record::TopicConfigsChanged { configs, .. })) => delete_retention_increase(&local.configs, configs),
+            _ => None,
+        };
+        if let Some(increase_ms) = increase_ms {
+            backdate(&mut mirrored, local.partitions.len(), increase_ms);
+            // The leaders read the times again, and their reports in flight are ignored.
+            raise_all(&mut epochs, local);
+        }
+        if is_overtaken || increase_ms.is_some() || (known.is_nil() && !current.is_nil()) {
             mirrored.overtaken += u8::from(is_overtaken);
             mirrored.source_id = if known.is_nil() { current } else { known };
             records.push(store(local, mirrored));
         }
-        let (added, configs) = (self.added_partitions(local), self.changed_configs(local));
         match &added {
             Ok(Some(record)) => records.push(record.clone()),
             _ => epochs.truncate(local.partitions.len()),
@@ -259,6 +266,27 @@ impl Follower<'_> {
     fn new_state(&self) -> MirrorTopic {
         let (mirror, since_ms) = (self.mirror.to_owned(), self.surroundings.now_ms);
         MirrorTopic { mirror, source_id: self.source.id, since_ms, ..MirrorTopic::default() }
+    }
+}
+
+/// Makes each of `epochs` higher than its partition's current leader epoch.
+fn raise_all(epochs: &mut [i32], local: &TopicImage) {
+    for (epoch, partition) in epochs.iter_mut().zip(&local.partitions) {
+        *epoch = partition.leader_epoch.saturating_add(1).max(*epoch);
+    }
+}
+
+fn delete_retention_increase(before: &Configs, after: &Configs) -> Option<i64> {
+    let value = |configs: &Configs| configs.get("delete.retention.ms")?.parse::<i64>().ok();
+    value(after)?.checked_sub(value(before)?).filter(|increase| *increase > 0)
+}
+
+/// Keeps the time by which each partition has to catch up, although `delete.retention.ms` grows: the source's cleaner may
+/// already have removed a tombstone, or set the time of its removal.
+fn backdate(mirrored: &mut MirrorTopic, partitions: usize, increase_ms: i64) {
+    mirrored.partitions.resize(partitions, MirrorPartition::default());
+    for partition in mirrored.partitions.iter_mut().filter(|partition| partition.is_matched()) {
+        partition.caught_up_ms = Some(partition.caught_up_ms.unwrap_or(mirrored.since_ms).saturating_sub(increase_ms));
     }
 }
 
