@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::image::Image;
+use super::mirrors::MirrorState;
 use super::record::Record;
 use super::tiered;
 
@@ -12,6 +13,8 @@ use super::tiered;
 /// Generation 3 reads mirrors, and generation 4 tiered storage. Generation 5 has no new metadata record, and reports its
 /// logs for elections.
 pub const READS: u16 = 5;
+/// A node of an earlier generation lowers no group offsets after a mirror's rewind, and its snapshots omit the truncations.
+const KEEPS_REWINDS: u16 = 5;
 
 /// A node could not read the change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -62,19 +65,37 @@ pub fn check(
     own: i32,
     voters: impl FnOnce() -> BTreeMap<i32, Option<u16>>,
 ) -> Result<(), Unread> {
+    if records.iter().any(|record| begins_rewind(image, record)) {
+        // Every node can read the record, so a voter that is down does not hold up a failback.
+        let mut nodes = with_brokers(image, voters()).into_iter();
+        let earlier = nodes.find(|(node, reads)| *node != own && reads.is_some_and(|reads| reads < KEEPS_REWINDS));
+        return earlier.map_or(Ok(()), |(node, _)| Err(Unread { node }));
+    }
     let needed = records.iter().map(generation).max().unwrap_or_default();
     if needed == 0 || needed <= of(image) {
         return Ok(());
     }
-    let mut nodes = voters();
+    match with_brokers(image, voters())
+        .into_iter()
+        .find(|(node, reads)| *node != own && reads.is_none_or(|reads| reads < needed))
+    {
+        Some((node, _)) => Err(Unread { node }),
+        None => Ok(()),
+    }
+}
+
+/// Adds the generations of the registered brokers to those of `nodes`.
+fn with_brokers(image: &Image, mut nodes: BTreeMap<i32, Option<u16>>) -> BTreeMap<i32, Option<u16>> {
     for (id, known) in image.brokers.iter() {
         let reads = nodes.entry(*id).or_default();
         *reads = (*reads).max(Some(known.registration.reads));
     }
-    match nodes.into_iter().find(|(node, reads)| *node != own && reads.is_none_or(|reads| reads < needed)) {
-        Some((node, _)) => Err(Unread { node }),
-        None => Ok(()),
-    }
+    nodes
+}
+
+fn begins_rewind(image: &Image, record: &Record) -> bool {
+    let Record::MirrorTopicChanged { id, topic: Some(next) } = record else { return false };
+    next.state == MirrorState::Rewinding && image.mirrors.topic(*id).is_none_or(|topic| topic.state != next.state)
 }
 
 #[cfg(test)]
