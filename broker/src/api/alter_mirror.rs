@@ -21,7 +21,7 @@ use super::shared::group::wire;
 use super::shared::response_budget::Room;
 use super::{ConnectionInfo, Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
-use crate::mirror::discovery::{Found, NO_SETTINGS, effective_settings, inspect, min_isr_warning};
+use crate::mirror::discovery::{Found, NO_SETTINGS, inspect, min_isr_warning};
 use crate::mirror::source::SourceError;
 use crate::peer::PeerError;
 use crate::topics::Caller;
@@ -125,7 +125,7 @@ fn add_findings(broker: &Broker, response: &mut AlterMirrorResponse, found: &Fou
             topic.error_message = Some(StrBytes::from_static_str(NO_SETTINGS));
         } else if let Some(source) = at_source.get(topic.name.as_str()) {
             let overrides = image.topic(&topic.name).map(|local| local.configs.clone()).unwrap_or_default();
-            topic.error_message = min_isr_warning(&effective_settings(broker, &overrides), source).as_deref().map(wire);
+            topic.error_message = min_isr_warning(&image, &overrides, source).as_deref().map(wire);
         }
     }
     for (name, reason) in &found.skipped {

@@ -64,7 +64,7 @@ struct Described {
 }
 
 enum Settings {
-    /// The topic's own settings, [`DELETION_SETTINGS`], and the source's defaults where they differ from this cluster's.
+    /// The topic's own settings, [`DELETION_SETTINGS`], and the source's defaults where they may differ from this cluster's.
     Known(Configs),
     /// The principal may consume the topic, but lacks DescribeConfigs.
     Hidden,
@@ -105,15 +105,19 @@ pub(super) async fn read_settings(
 }
 
 /// All settings of a topic with these overrides, on this node.
-pub(crate) fn effective_settings(broker: &Broker, overrides: &Configs) -> Configs {
+pub(super) fn effective_settings(broker: &Broker, overrides: &Configs) -> Configs {
     let entries = describe::topic(overrides, &broker.config());
     entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect()
 }
 
-/// The warning for a topic whose writes need fewer replicas here than at the source.
-pub(crate) fn min_isr_warning(local: &Configs, source: &Configs) -> Option<String> {
+/// The warning for a topic with these `overrides` whose writes need fewer replicas here than at the source.
+pub(crate) fn min_isr_warning(image: &Image, overrides: &Configs, source: &Configs) -> Option<String> {
     let value = |configs: &Configs| configs.get(MIN_ISR)?.parse::<i32>().ok();
-    let (local, source) = (value(local)?, value(source)?);
+    let of_brokers = image.brokers.iter().filter_map(|(id, broker)| {
+        let dynamic = image.broker_configs.get(id).and_then(value).or_else(|| value(&image.cluster_configs));
+        dynamic.or(broker.registration.min_insync_replicas)
+    });
+    let (local, source) = (value(overrides).or_else(|| of_brokers.min())?, value(source)?);
     (local < source).then(|| {
         format!("{MIN_ISR} is {source} at the source and {local} here, and is not copied: raise it with `jackdaw config set`")
     })
@@ -228,7 +232,11 @@ impl Discovery {
         }
         let response = source.call_any(&request).await?;
         let defaults = effective_settings(broker, &Configs::new());
-        results.extend(response.results.iter().map(|it| (it.resource_name.as_str().into(), settings(it, &defaults))));
+        // A dedicated controller does not know the defaults in the brokers' files, so any of them may differ.
+        let is_broker = broker.topics.image().brokers.contains_key(&broker.node_id());
+        let differs =
+            |name: &str, value: &str| defaults.get(name).is_some_and(|default| !is_broker || default != value);
+        results.extend(response.results.iter().map(|it| (it.resource_name.as_str().into(), settings(it, differs))));
         Ok(results)
     }
 }
@@ -242,7 +250,7 @@ fn is_wanted(image: &Image, name: &str, mirror: &Mirror, topic: &str) -> bool {
     }
 }
 
-fn settings(result: &DescribeConfigsResult, local_defaults: &Configs) -> Settings {
+fn settings(result: &DescribeConfigsResult, differs: impl Fn(&str, &str) -> bool) -> Settings {
     match ResponseError::try_from_code(result.error_code) {
         None => {}
         Some(ResponseError::TopicAuthorizationFailed) => return Settings::Hidden,
@@ -253,8 +261,7 @@ fn settings(result: &DescribeConfigsResult, local_defaults: &Configs) -> Setting
     let copied = result.configs.iter().filter_map(|config| {
         let (name, value) = (config.name.as_str(), config.value.as_deref()?);
         let is_override = config.config_source == describe::Source::Topic as i8;
-        let differs = local_defaults.get(name).is_some_and(|default| default != value);
-        (is_override || differs || DELETION_SETTINGS.contains(&name) || name == MIN_ISR)
+        (is_override || differs(name, value) || DELETION_SETTINGS.contains(&name) || name == MIN_ISR)
             .then(|| (name.to_owned(), value.to_owned()))
     });
     Settings::Known(copied.collect())

@@ -154,7 +154,10 @@ impl Promotion {
             self.compare_starts(topic, &local_starts, starts, &mut findings);
             match settings.get(&topic.name) {
                 Some(theirs) => {
-                    compare_settings(&topic.name, &effective_settings(broker, &topic.configs), theirs, &mut findings)
+                    compare_settings(&topic.name, &effective_settings(broker, &topic.configs), theirs, &mut findings);
+                    if let Some(warning) = min_isr_warning(&self.image, &topic.configs, theirs) {
+                        findings.warn(&topic.name, warning);
+                    }
                 }
                 None => findings.warn(&topic.name, NO_SETTINGS.to_owned()),
             }
@@ -346,9 +349,6 @@ fn compare_settings(topic: &str, local: &Configs, source: &Configs, findings: &m
             Ok(()) => _ = findings.incomplete.insert(topic.to_owned(), format!("{difference}, and is not copied yet")),
             Err(error) => findings.warn(topic, format!("{difference}: {error}")),
         }
-    }
-    if let Some(warning) = min_isr_warning(local, source) {
-        findings.warn(topic, warning);
     }
 }
 

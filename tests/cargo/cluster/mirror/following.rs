@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{
     ResponseError,
 };
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, DATA_LOSS};
+use jackdaw_test_support::{Broker, Client, ClusterOptions, DATA_LOSS};
 
 use super::proxy::Proxy;
 use super::support::{Destination, create_request, options, request};
@@ -24,9 +24,13 @@ pub(super) fn source_with(topic: &str) -> Broker {
 }
 
 pub(super) fn setting(broker: &Broker, topic: &str, name: &str) -> Option<String> {
+    setting_at(&mut broker.client(), topic, name)
+}
+
+fn setting_at(client: &mut Client, topic: &str, name: &str) -> Option<String> {
     let resource = DescribeConfigsResource::default().with_resource_type(2).with_resource_name(text(topic));
     let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
-    let configs = broker.client().call(4, &request).results.remove(0).configs;
+    let configs = client.call(4, &request).results.remove(0).configs;
     Some(configs.into_iter().find(|config| config.name.as_str() == name)?.value?.to_string())
 }
 
@@ -192,4 +196,22 @@ fn the_next_request_waits_for_the_throttle_time_of_a_distant_source() {
     assert_eq!((response.error_code, response.topics.len()), (0, 1), "{response:?}");
     let throttled_at = proxy.requests::<MetadataRequest>().pop().unwrap().1;
     assert!(proxy.requests::<DescribeConfigsRequest>()[0].1 >= throttled_at + THROTTLE);
+}
+
+#[test]
+fn the_defaults_of_a_dedicated_controller_do_not_count() {
+    let source = source_with("t");
+    requests::alter_topic(&mut source.client(), "t", &[("min.insync.replicas", "2")]);
+    let nodes = ClusterOptions::nodes(1).and_brokers(1).set_of(2, "log.message.timestamp.type", "LogAppendTime");
+    let mut target = nodes.set_of(1, "min.insync.replicas", 2).set_of(2, "min.insync.replicas", 1).prepare();
+    target.configure(1, "process.roles", "controller");
+    for name in ["listeners", "advertised.listeners"] {
+        target.configure(1, name, format!("CONTROLLER://{}", target.controller_address(1)));
+    }
+    target.launch(1);
+    target.start_node(2);
+    let warning = target.create_mirror(source.address(), "t").topics.remove(0).error_message.unwrap();
+    assert!(warning.contains("min.insync.replicas is 2 at the source and 1 here"), "{warning}");
+    target.wait_end("t", 0, 5);
+    assert_eq!(setting_at(&mut target.client(2), "t", "message.timestamp.type").unwrap(), "CreateTime");
 }
