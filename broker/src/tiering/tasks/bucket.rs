@@ -20,6 +20,8 @@
 //!   quorum. No head changes while the metadata says so.
 //! - A node writes only to a store in which it has read the current token. Each store gets another token.
 //! - A cluster whose metadata does not descend from the newest checkpoint is a started backup, and gives up its token.
+//! - A broker uploads only after a checkpoint has its registration. A backup lacks every later registration, so it is
+//!   recognized even if no checkpoint lists those uploads.
 //! - A broker's settings are in the bucket before its first record, so a restore knows the inherited retention.
 //! - A checkpoint contains no password, key or token (`broker/core/src/metadata/checkpoint.rs`).
 
@@ -34,6 +36,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::checkpoint;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_tiered::checkpoint::CheckpointId;
 
 use self::ownership::Ownership;
@@ -70,6 +73,7 @@ pub(crate) fn may_delete(broker: &Broker, tiering: &Tiering) -> bool {
 async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
     let (mut ownership, mut uploaded) = (Ownership::new(broker, &tiering.remote), None);
     loop {
+        let epoch = newest_broker_epoch(&broker.topics.image());
         // The first record of a cluster has to be that of its first broker.
         let is_active = broker.cluster.is_active_controller() && !broker.topics.image().brokers.is_empty();
         let result =
@@ -84,8 +88,17 @@ async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
             _ => interval.min(POLL),
         };
         tiering.checkpoints.record("upload a checkpoint", result);
-        tokio::time::sleep(pause).await;
+        if is_active {
+            // The uploads of a broker that registers wait for the next checkpoint.
+            broker.topics.call_while(|image| newest_broker_epoch(image) == epoch, tokio::time::sleep(pause)).await;
+        } else {
+            tokio::time::sleep(pause).await;
+        }
     }
+}
+
+fn newest_broker_epoch(image: &Image) -> Option<i64> {
+    image.brokers.values().map(|broker| broker.registration.epoch).max()
 }
 
 /// Checks the ownership, and uploads the metadata unless it is that of `uploaded`, the last upload with its monotonic time.

@@ -1,5 +1,6 @@
 //! Nothing counts in a bucket that the cluster has not claimed.
 
+use std::path::Path;
 use std::process::Command;
 
 use jackdaw_protocol::messages::DescribeTieringRequest;
@@ -8,7 +9,7 @@ use jackdaw_test_support::{Broker, Client, DATA_LOSS, commands, requests};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 use tempfile::TempDir;
 
-use super::restore::{end_offset, options, restored, wait_restorable, wait_served};
+use super::restore::{end_offset, options, restore, restored, wait_restorable, wait_served};
 use super::support::{
     Bucket, LATEST_TIERED, TIERED, assert_history, fill, listed, tiered_topic, until, wait_tiered, wait_unfenced,
     with_store,
@@ -21,6 +22,10 @@ fn upload_error(client: &mut Client) -> String {
         let response = client.call(0, &DescribeTieringRequest::default());
         response.topics.first()?.partitions.first()?.error.as_ref().map(ToString::to_string)
     })
+}
+
+fn copy_dir(from: &Path, to: &Path) {
+    commands::run(Command::new("cp").arg("-R").arg(from.join(".")).arg(to), "").expect(0);
 }
 
 /// Starts an empty broker with the id of a cluster that has used the bucket for longer.
@@ -76,7 +81,7 @@ fn a_started_backup_is_fenced_and_stays_fenced() {
     let mut live = options(&bucket).start();
     tiered_topic(&mut live.client(), "orders", 30);
     assert!(live.stop().success());
-    commands::run(Command::new("cp").arg("-R").arg(live.data_dir().join(".")).arg(backup.path()), "").expect(0);
+    copy_dir(live.data_dir(), backup.path());
     live.start_again();
     tiered_topic(&mut live.client(), "later", 30);
     wait_restorable(&bucket, "the later topic", |it| end_offset(it, "later") >= Some(15));
@@ -149,4 +154,73 @@ fn a_wrong_store_gets_another_token_and_the_right_one_is_accepted_again() {
     assert!(broker.stop().success());
     broker.start_again_with(options(&bucket));
     tiered_topic(&mut broker.client(), "orders", 30);
+}
+
+#[test]
+fn a_restarted_broker_uploads_only_after_a_checkpoint_that_fences_its_backup() {
+    let (s3, backup) = (MockS3::start().unwrap(), TempDir::new().unwrap());
+    let options = || with_store(Bucket::new().broker(), &s3).set("remote.log.storage.request.timeout.ms", 1000);
+    let mut live = options().start();
+    requests::create_topic_with(&mut live.client(), "orders", 1, TIERED);
+    tiered_topic(&mut live.client(), "earlier", 30);
+    assert!(live.stop().success());
+    copy_dir(live.data_dir(), backup.path());
+    s3.inject(Op::Put, "checkpoints", Fault::Down);
+    live.start_again();
+    let client = &mut live.client();
+    wait_served(client, "orders");
+    fill(client, "orders", 0, 0..30);
+    until("the upload to wait", || upload_error(client).contains("no checkpoint has").then_some(()));
+    s3.heal();
+    wait_tiered(client, "orders", 0, 15);
+    live.kill();
+    options().data_dir(backup.path()).start().wait_for_log("this cluster is fenced");
+}
+
+#[test]
+fn two_copies_that_have_both_written_checkpoints_are_both_fenced() {
+    let (bucket, replica, backup) = (Bucket::new(), Bucket::new(), TempDir::new().unwrap());
+    let mut live = options(&bucket).start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    assert!(live.stop().success());
+    copy_dir(live.data_dir(), backup.path());
+    copy_dir(bucket.path(), replica.path());
+    live.start_again();
+    tiered_topic(&mut live.client(), "later", 30);
+    let copy = options(&replica).data_dir(backup.path()).start();
+    for index in 0..20 {
+        requests::create_topic(&mut copy.client(), &format!("drill-{index}"), 1);
+    }
+    wait_restorable(&replica, "all topics", |it| end_offset(it, "drill-19").is_some());
+
+    // The two buckets stand for one in which each copy sees the other's objects late.
+    copy_dir(&replica.cluster_dir().join("checkpoints"), &bucket.cluster_dir().join("checkpoints"));
+    live.wait_for_log("two copies of this cluster have used it");
+    copy_dir(&bucket.cluster_dir().join("owners"), &replica.cluster_dir().join("owners"));
+    copy.wait_for_log("two copies of this cluster have used it");
+    assert_history(&mut live.client(), "later", 0, 0..30);
+}
+
+#[test]
+fn a_restore_skips_the_higher_checkpoints_of_an_abandoned_cluster_with_the_same_owner_number() {
+    let (abandoned, bucket) = (Bucket::new(), Bucket::new());
+    fenced_successor(&abandoned).kill();
+    let mut live = options(&bucket).environment("CLUSTER_ID", "MkU3OEVBNTcwNTJENDM2Qg").start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    wait_restorable(&bucket, "the records", |it| end_offset(it, "orders") >= Some(15));
+    live.kill();
+    // An earlier release claimed the same number again after its owner object was deleted.
+    let highest = wait_restorable(&abandoned, "anything", |_| true);
+    let highest = highest["checkpoint"].as_str().unwrap();
+    let file = |bucket: &Bucket| bucket.cluster_dir().join("checkpoints").join(highest);
+    std::fs::copy(file(&abandoned), file(&bucket)).unwrap();
+
+    let summary = wait_restorable(&bucket, "anything", |_| true);
+    assert_eq!(summary["checkpoints"].as_array().unwrap().last().unwrap()["checkpoint"], highest);
+    assert!(end_offset(&summary, "orders") >= Some(15), "{DATA_LOSS} {summary}");
+    let selected = restore(&bucket, Path::new("unused"), &["--dry-run", "--checkpoint", highest]).expect(0);
+    assert!(selected.out.contains("whose data was abandoned"));
+
+    live.start_again();
+    wait_restorable(&bucket, "the next owner", |it| it["owner"] == 1 && end_offset(it, "orders") >= Some(15));
 }

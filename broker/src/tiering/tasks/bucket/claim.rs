@@ -17,6 +17,8 @@ use crate::tiering::Tiering;
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 /// Failures are reported once the pause has doubled up to this. Before that, the controller may still be claiming.
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// The pauses between the checks for a checkpoint with this broker's registration.
+const CHECKPOINT_PAUSES_MS: [u64; 10] = [10, 20, 50, 100, 200, 400, 500, 1000, 1000, 1000];
 
 /// Confirms the claim without waiting for an upload, so that `doctor` reports a wrong URL, and keeps the broker's settings
 /// in the bucket current.
@@ -39,7 +41,7 @@ pub(super) async fn run(broker: &Broker, tiering: &Tiering) {
     }
 }
 
-/// Succeeds if this node's store has the cluster's token, and no checkpoint of another cluster with that owner number.
+/// Succeeds if this node's store has the cluster's token, and a newest checkpoint that is this cluster's and knows this broker.
 /// After a success it sends no request until the owner changes; the active controller notices a later takeover.
 pub(crate) async fn confirm(broker: &Broker, tiering: &Tiering) -> Result<(), String> {
     let status = &tiering.checkpoints;
@@ -76,6 +78,9 @@ async fn check(broker: &Broker, store: &Store, owner: Owner) -> Result<(), Strin
         Ok(()) if owner.fenced => return Err("this cluster is fenced: the active controller logs why".to_owned()),
         Ok(()) => {}
     }
+    if broker.cluster.roles().broker {
+        await_registration_checkpoint(broker, store, owner).await?;
+    }
     let Some(newest) = newest_checkpoint(store, owner, None).await? else { return Ok(()) };
     if owner::is_of_same_cluster(newest.tiered.owner.token, owner.token)
         && lineage::descends_from(broker.topics.quorum().catalog().image(), &newest)
@@ -86,6 +91,24 @@ async fn check(broker: &Broker, store: &Store, owner: Owner) -> Result<(), Strin
         "checkpoint {}-{} has changes that this node lacks: waiting for the active controller",
         owner.number, newest.version
     ))
+}
+
+/// Waits for a checkpoint from after this broker's registration. A broker epoch is the metadata version of that registration.
+async fn await_registration_checkpoint(broker: &Broker, store: &Store, owner: Owner) -> Result<(), String> {
+    for pause_ms in CHECKPOINT_PAUSES_MS {
+        if broker.topics.image().tiered.owner != owner {
+            return Err("the owner has changed during the check".to_owned());
+        }
+        if let Ok(epoch) = u64::try_from(broker.lifecycle.epoch()) {
+            let listed = CheckpointId::list(store).await.map_err(|error| error.to_string())?;
+            if listed.iter().any(|(id, _)| id.owner == owner.number && id.version >= epoch) {
+                return Ok(());
+            }
+        }
+        tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+    }
+    Err("no checkpoint has this broker's registration yet: check that the active controller can write the store"
+        .to_owned())
 }
 
 /// Uploads the broker's settings unless they are the `saved` ones. Those of a dedicated controller apply to no topic.
