@@ -19,7 +19,8 @@ pub fn descends_from(image: &Image, checkpoint: &Image) -> bool {
             Some(now) => {
                 now.generation > then.generation || (now.generation == then.generation && now.manifest == then.manifest)
             }
-            None => image.topic_by_id(topic).is_none(),
+            // A mirror recreates a deleted topic with the same id.
+            None => image.topic_by_id(topic).is_none() || image.mirrors.topics.get(&topic).is_some(),
         });
     image.version >= checkpoint.version && has_registrations && has_uploads
 }
