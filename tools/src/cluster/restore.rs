@@ -124,7 +124,9 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     };
     let mut contents =
         Contents::read(&remote, args.checkpoint, &config, Some(&preview)).await.map_err(after_takeover)?;
-    let has_other_losses = contents.losses().next().is_some() && !contents.losses().eq(preview.losses());
+    let announced = preview.missing_offsets_partitions();
+    let has_other_losses = (contents.losses().next().is_some() && !contents.losses().eq(preview.losses()))
+        || contents.missing_offsets_partitions().iter().any(|partition| !announced.contains(partition));
     let unannounced = has_other_losses.then(|| "a newer checkpoint lacks other objects than those listed".to_owned());
     if let Some(reason) = objection(&contents, args, &config).or(unannounced) {
         return Err(after_takeover(failed(reason)));
@@ -156,6 +158,13 @@ fn objection(contents: &Contents, args: &RestoreArgs, config: &Config) -> Option
             "the bucket lacks {offsets} offsets that the checkpoint lists, first of {}-{} ({}): wait if the bucket is still \
              being replicated, or pass --accept-data-loss",
             first.topic, first.partition, first.reason
+        ));
+    }
+    let missing = contents.missing_offsets_partitions().len();
+    if missing > 0 && !args.accept_data_loss {
+        return Some(format!(
+            "the bucket lacks the group offsets in {missing} of the partitions of __consumer_offsets: wait if the bucket is \
+             still being replicated, or pass --accept-data-loss"
         ));
     }
     let is_open = contents.needs_authorizer && authorization::asked_for(config).is_none();

@@ -9,7 +9,9 @@ use tempfile::TempDir;
 use super::restore::{
     committed, end_offset, jackdaw, options, restore, restored, wait_restorable, wait_served, with_acls,
 };
-use super::support::{Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_unfenced};
+use super::support::{
+    Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_tiered, wait_unfenced,
+};
 
 /// Tiers `orders` in four commits of one object each, with a checkpoint after each. Returns the end offsets of the objects.
 fn four_objects(bucket: &Bucket) -> [i64; 4] {
@@ -174,4 +176,44 @@ fn an_earlier_checkpoint_restores_a_deleted_topic_with_its_group_offsets() {
     restore(&bucket, dir.path(), &["--yes", "--checkpoint", earlier["checkpoint"].as_str().unwrap()]).expect(0);
     let new = options(&bucket).data_dir(dir.path()).start();
     assert!(committed(&mut new.client(), "readers").contains(&("orders".to_owned(), 7, String::new())), "{DATA_LOSS}");
+}
+
+/// Loses a cluster whose group `readers` has committed offset 30 of `orders`, which is beyond the tiered end.
+fn lose_cluster_with_group(bucket: &Bucket) {
+    let mut old = options(bucket).start();
+    let client = &mut old.client();
+    tiered_topic(client, "orders", 30);
+    requests::coordinator(client, "readers");
+    assert_eq!(requests::commit(client, "readers", "orders", 30, ""), 0);
+    wait_restorable(bucket, "the offset", |it| it["groups"][0]["offsets"][0]["offset"] == 20);
+    old.kill();
+}
+
+#[test]
+fn missing_group_offsets_are_a_loss_that_needs_consent() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    lose_cluster_with_group(&bucket);
+    std::fs::remove_dir_all(bucket.cluster_dir().join("offsets")).unwrap();
+    let before = bucket.objects();
+    let rejected = restore(&bucket, dir.path(), &["--yes"]).expect(1);
+    assert!(rejected.out.contains("loss: the groups") && rejected.err.contains("--accept-data-loss"));
+    assert_eq!(bucket.objects(), before);
+    let summary = restore(&bucket, dir.path(), &["--yes", "--accept-data-loss", "--json"]).expect(0).out;
+    assert_eq!(serde_json::from_str::<Value>(&summary).unwrap()["missing_offsets_partitions"], json!([0, 1]));
+}
+
+#[test]
+fn a_second_restore_does_not_bring_back_offsets_beyond_the_end_of_the_first() {
+    let bucket = Bucket::new();
+    lose_cluster_with_group(&bucket);
+    // With the default interval it uploads no group offsets, and checkpoints only at startup.
+    let (mut second, _dir) = restored(&bucket, bucket.broker(), "orders");
+    fill(&mut second.client(), "orders", 0, 20..60);
+    wait_tiered(&mut second.client(), "orders", 0, 45);
+    second.kill();
+    second.start_again();
+    wait_restorable(&bucket, "the new records", |it| end_offset(it, "orders") >= Some(45));
+    second.kill();
+    let (third, _third_dir) = restored(&bucket, options(&bucket), "orders");
+    assert_eq!(committed(&mut third.client(), "readers")[0].1, 20, "{DATA_LOSS}");
 }

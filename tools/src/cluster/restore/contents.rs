@@ -66,6 +66,12 @@ impl Contents {
         self.incomplete.iter().flat_map(|objects| &objects.losses)
     }
 
+    /// The partitions of `__consumer_offsets` of which the bucket has no copy.
+    pub(super) fn missing_offsets_partitions(&self) -> Vec<i32> {
+        let partitions = self.checkpoint.image.topic(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
+        (0..).take(partitions).filter(|partition| !self.offsets.contains_key(partition)).collect()
+    }
+
     /// Completes the metadata after the takeover: the manifests of incomplete partitions, the hold on deletions, and whether
     /// nodes may start without an authorizer.
     pub(super) async fn finish(&mut self, remote: &Remote, owner: u32, may_be_open: bool) -> Result<(), CliError> {
@@ -88,8 +94,9 @@ impl Contents {
     /// skip new records.
     async fn upload_offsets(&self, remote: &Remote, owner: u32) -> Result<(), CliError> {
         let Some(topic) = self.checkpoint.image.topic(CONSUMER_OFFSETS) else { return Ok(()) };
-        for (partition, records) in &self.offsets {
-            let id = OffsetsId { topic_id: topic.id, partition: *partition, owner, leader_epoch: 0, end_offset: 0 };
+        for partition in (0..).take(topic.partitions.len()) {
+            let records = self.offsets.get(&partition).map_or(&[][..], Vec::as_slice);
+            let id = OffsetsId { topic_id: topic.id, partition, owner, leader_epoch: 0, end_offset: 0 };
             id.put(remote.store(), &encode_offsets(records)).await.map_err(failed)?;
         }
         Ok(())
@@ -134,14 +141,6 @@ impl Contents {
                 "the bucket lacks the static settings of {} of {brokers} brokers, so those are not compared: check the \
                  retention and the security settings",
                 brokers - known_brokers
-            ));
-        }
-        let partitions = image.topic(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
-        if self.offsets.len() < partitions {
-            self.notes.push(format!(
-                "the bucket lacks {} of {partitions} partitions of {CONSUMER_OFFSETS}: their groups lose their offsets, and \
-                 start at auto.offset.reset",
-                partitions - self.offsets.len()
             ));
         }
     }

@@ -35,6 +35,8 @@ pub(super) struct Summary {
     /// The static settings that differ from those of the old brokers.
     settings: Vec<Difference>,
     losses: Vec<Loss>,
+    /// The partitions of `__consumer_offsets` whose groups lose their offsets.
+    missing_offsets_partitions: Vec<i32>,
     notes: Vec<String>,
     result: &'static str,
 }
@@ -116,6 +118,7 @@ impl Summary {
             users: checkpoint.image.access.scram.len(),
             settings: contents.settings.clone(),
             losses: contents.losses().cloned().collect(),
+            missing_offsets_partitions: contents.missing_offsets_partitions(),
             notes: [restore.omissions(), contents.notes.clone()].concat(),
             result: "would restore",
         }
@@ -153,6 +156,12 @@ impl Summary {
             let line =
                 format!("loss: {topic}-{partition} loses offsets {start_offset} to {}: {reason}", end_offset - 1);
             output::line(&output::visible(&line))?;
+        }
+        if !self.missing_offsets_partitions.is_empty() {
+            output::line(&format!(
+                "loss: the groups in these partitions of __consumer_offsets lose their offsets, and start at auto.offset.reset: {}",
+                id_list(&self.missing_offsets_partitions)
+            ))?;
         }
         self.notes.iter().try_for_each(|note| output::line(&output::visible(&format!("note: {note}"))))
     }
