@@ -5,7 +5,9 @@
 
 use std::cmp::Reverse;
 
+use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
+use jackdaw_protocol::extensions::write_longs;
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
 };
@@ -25,6 +27,9 @@ use crate::topics::{Registry, Topic};
 const MAX_TOPICS: usize = 100_000;
 /// The most incidents of one log directory in a response.
 const MAX_INCIDENTS: usize = 20;
+/// The tags of two 64-bit fields of the response, which `tools/admin/src/nodes.rs` reads.
+const DELETION_HOLD_TAG: i32 = 1;
+const UNENFORCED_ACLS_TAG: i32 = 2;
 
 impl Handler for DescribeNodeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {
@@ -73,6 +78,17 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_latency_bounds_us(BOUNDS_MICROS.map(u64::cast_signed).to_vec())
         .with_apis(broker.requests.read().iter().map(api).collect())
         .with_discard_incidents(discard_incidents(ctx))
+        .with_unknown_tagged_fields(safeguards(ctx).map(|(tag, value)| (tag, write_longs(&[value]))).collect())
+}
+
+/// The tagged fields for `doctor`. Each is omitted if it is 0.
+fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, i64)> {
+    let broker = ctx.broker;
+    let until_ms = broker.config().deletion_hold_until_ms();
+    let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
+    let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
+    let fields = [(DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }), (UNENFORCED_ACLS_TAG, clamp(acls).into())];
+    fields.into_iter().filter(|(_, value)| *value != 0)
 }
 
 fn discard_incidents(ctx: &Context<'_>) -> Vec<DiscardIncident> {

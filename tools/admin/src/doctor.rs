@@ -8,6 +8,7 @@ mod machines;
 mod mirrors;
 mod misuse;
 mod replication;
+mod safeguards;
 mod storage;
 mod tiering;
 
@@ -34,6 +35,8 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("mirrors", mirrors::findings, &[Source::Mirrors]),
     ("discarded records", discarded::findings, &[Source::Stats]),
     ("tiered storage", tiering::findings, &[Source::Tiering]),
+    ("deletion hold", safeguards::deletion_hold, &[Source::Stats]),
+    ("ACL enforcement", safeguards::acl_enforcement, &[Source::Stats]),
 ];
 
 /// Gathers the facts and runs all checks.

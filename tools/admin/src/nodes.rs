@@ -3,11 +3,16 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
+use jackdaw_protocol::extensions::read_longs;
 use jackdaw_protocol::messages::describe_node_response::{ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use serde::Serialize;
 
 use crate::survey::Survey;
+
+/// The tags of two 64-bit fields of the response, which `broker/src/api/describe_node.rs` writes.
+const DELETION_HOLD_TAG: i32 = 1;
+const UNENFORCED_ACLS_TAG: i32 = 2;
 
 /// The state of a broker's process. Counters are totals since its startup.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -35,6 +40,12 @@ pub struct NodeStats {
     /// By log directory. Only the doctor reports them.
     #[serde(skip)]
     pub(crate) discard_incidents: Vec<DiscardIncident>,
+    /// The end of a hold on deletions that is in effect; negative if the controller has not set it yet.
+    #[serde(skip)]
+    pub(crate) deletion_hold_until_ms: Option<i64>,
+    /// The number of the cluster's ACLs, if it has any and this broker has no authorizer.
+    #[serde(skip)]
+    pub(crate) unenforced_acls: Option<i64>,
 }
 
 /// Committed records that a broker has discarded.
@@ -119,6 +130,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         end_offset: it.end_offset,
         kept_from: it.kept_from,
     });
+    let tagged = |tag: i32| read_longs(response.unknown_tagged_fields.get(&tag)?).pop();
     Ok(NodeStats {
         version: response.version.to_string(),
         uptime_ms: count(response.uptime_ms),
@@ -137,6 +149,8 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         latency_bounds_us: response.latency_bounds_us.iter().copied().map(count).collect(),
         apis: response.apis.iter().map(api).collect(),
         discard_incidents: incidents.collect(),
+        deletion_hold_until_ms: tagged(DELETION_HOLD_TAG),
+        unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
     })
 }
 

@@ -1,8 +1,10 @@
 //! A restore names what it loses or changes, and the restored cluster deletes and exposes nothing by accident.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use jackdaw_test_support::{DATA_LOSS, requests};
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::{Broker, DATA_LOSS, commands, requests};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -216,4 +218,24 @@ fn a_second_restore_does_not_bring_back_offsets_beyond_the_end_of_the_first() {
     second.kill();
     let (third, _third_dir) = restored(&bucket, options(&bucket), "orders");
     assert_eq!(committed(&mut third.client(), "readers")[0].1, 20, "{DATA_LOSS}");
+}
+
+#[test]
+fn the_doctor_reports_an_unconfirmed_restore_and_acls_without_an_authorizer() {
+    let reported = |broker: &Broker| {
+        let report = commands::run(Command::new(binary()).args(["doctor", "-b", &broker.address().to_string()]), "");
+        ["[deletions-held]", "[acls-not-enforced]"].map(|kind| report.out.contains(kind))
+    };
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let mut old = with_acls(options(&bucket)).start();
+    jackdaw(&old, &["acl", "add", "--allow-principal", "User:alice", "--operation", "read", "--topic", "orders"]);
+    wait_restorable(&bucket, "the ACL", |it| it["acls"] == 1);
+    assert_eq!(reported(&old), [false, false]);
+    old.kill();
+
+    restore(&bucket, dir.path(), &["--yes", "--without-authorizer"]).expect(0);
+    let new = options(&bucket).data_dir(dir.path()).start();
+    assert_eq!(reported(&new), [true, true]);
+    jackdaw(&new, &["cluster", "confirm-restore", "--yes"]);
+    new.wait_for("the hold to end", || reported(&new) == [false, true]);
 }

@@ -280,5 +280,15 @@ fn a_check_without_its_facts_is_unknown() {
     let unknown = vec![(Source::Stats, Unknown::because("statistics", Cause::Denied, "denied"))];
     let checks = examine(&Facts { unknown, ..healthy() }).checks;
     let names: Vec<&str> = checks.iter().filter(|it| it.outcome == Outcome::Unknown).map(|it| it.name).collect();
-    assert_eq!(names, ["descriptors and connections", "certificates", "versions", "discarded records"]);
+    assert_eq!(
+        names,
+        [
+            "descriptors and connections",
+            "certificates",
+            "versions",
+            "discarded records",
+            "deletion hold",
+            "ACL enforcement"
+        ]
+    );
 }
