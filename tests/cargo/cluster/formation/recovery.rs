@@ -321,3 +321,21 @@ fn an_outdated_retention_deletes_nothing_until_the_recovery_is_confirmed() {
     cluster.jackdaw(&["cluster", "confirm-restore", "--yes"]);
     cluster.wait_for("retention", |cluster| (start(cluster) == 1).then_some(()));
 }
+
+#[test]
+fn compaction_pauses_until_the_recovery_is_confirmed() {
+    let mut cluster = ClusterOptions::nodes(1).set("log.cleaner.backoff.ms", 10).start();
+    let configs = [("cleanup.policy", "compact"), ("segment.ms", "1"), ("min.cleanable.dirty.ratio", "0")];
+    cluster.create_topic("state", 1, 1, &configs);
+    cluster.stop(1);
+    recover(&cluster, 1, "--yes").unwrap();
+    cluster.start_node(1);
+    for timestamp in [10, 20, 30, 40] {
+        cluster.produce("state", 0, &Batch::of(["value"]).key("key").timestamp(timestamp));
+    }
+    // Waits for records that never arrive, while the cleaner has many rounds.
+    cluster.client(1).call(12, &requests::fetch_request("state", 0, 4, 500, 1));
+    assert_eq!(cluster.read_all("state", 0).len(), 4, "{DATA_LOSS}");
+    cluster.jackdaw(&["cluster", "confirm-restore", "--yes"]);
+    cluster.wait_for("compaction", |cluster| (cluster.read_all("state", 0).len() < 4).then_some(()));
+}
