@@ -1,12 +1,14 @@
 //! InitializeShareGroupState, 0: the group coordinator creates or resets the state of share partitions.
 
 use jackdaw_broker_core::share::coordinator::Command;
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_protocol::messages::initialize_share_group_state_request::PartitionData;
 use jackdaw_protocol::messages::initialize_share_group_state_response::{InitializeStateResult, PartitionResult};
 use jackdaw_protocol::messages::{InitializeShareGroupStateRequest, InitializeShareGroupStateResponse};
 
 use super::shared::share_state::{Executed, Requested, execute};
 use super::{Context, Handler, Reply};
+use crate::share::calls::WithHistory;
 
 impl Handler for InitializeShareGroupStateRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<InitializeShareGroupStateResponse> {
@@ -22,7 +24,8 @@ impl Handler for InitializeShareGroupStateRequest {
 }
 
 fn command(data: &PartitionData) -> Requested {
-    (data.partition, Ok(Command::Initialize { state_epoch: data.state_epoch, start_offset: data.start_offset }.into()))
+    let value = Command::Initialize { state_epoch: data.state_epoch, start_offset: data.start_offset };
+    (data.partition, Ok(WithHistory { value, history: EpochHistory::from_tags(&data.unknown_tagged_fields) }))
 }
 
 fn result(executed: Executed) -> PartitionResult {

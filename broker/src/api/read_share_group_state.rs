@@ -8,6 +8,7 @@ use jackdaw_protocol::messages::{ReadShareGroupStateRequest, ReadShareGroupState
 
 use super::shared::share_state::{Executed, Requested, execute};
 use super::{Context, Handler, Reply};
+use crate::share::calls::WithHistory;
 
 impl Handler for ReadShareGroupStateRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ReadShareGroupStateResponse> {
@@ -23,7 +24,8 @@ impl Handler for ReadShareGroupStateRequest {
 }
 
 fn command(data: &PartitionData) -> Requested {
-    (data.partition, Ok(Command::Read { leader_epoch: data.leader_epoch }.into()))
+    let value = Command::Read { leader_epoch: data.leader_epoch };
+    (data.partition, Ok(WithHistory { value, history: EpochHistory::from_tags(&data.unknown_tagged_fields) }))
 }
 
 fn result(executed: Executed) -> PartitionResult {

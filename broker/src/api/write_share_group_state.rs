@@ -1,7 +1,6 @@
 //! WriteShareGroupState, 0 to 1: a leader stores changes of share partitions. Version 1 adds the number of finished records.
 
 use jackdaw_broker_core::share::coordinator::Command;
-use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{DeliveryState, StateBatch, StateError, StateWrite};
 use jackdaw_protocol::messages::write_share_group_state_request::PartitionData;
 use jackdaw_protocol::messages::write_share_group_state_response::{PartitionResult, WriteStateResult};
@@ -9,7 +8,6 @@ use jackdaw_protocol::messages::{WriteShareGroupStateRequest, WriteShareGroupSta
 
 use super::shared::share_state::{Executed, Requested, execute};
 use super::{Context, Handler, Reply};
-use crate::share::calls::WithHistory;
 
 impl Handler for WriteShareGroupStateRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<WriteShareGroupStateResponse> {
@@ -40,8 +38,7 @@ fn command(data: &PartitionData) -> Requested {
         delivery_complete_count: data.delivery_complete_count,
         batches,
     });
-    let history = EpochHistory::from_tags(&data.unknown_tagged_fields);
-    (data.partition, write.map(|write| WithHistory { value: Command::Write(write), history }))
+    (data.partition, write.map(|write| Command::Write(write).into()))
 }
 
 fn result(executed: Executed) -> PartitionResult {

@@ -33,7 +33,7 @@ pub(crate) struct Call {
     pub(crate) result: oneshot::Sender<Result<WithHistory<State>, StateError>>,
 }
 
-/// A command or its result. A write can store the history of its leader's log, and a read returns the stored one.
+/// A command or its result. An initialization or a read can store the history of the log, and a read returns the stored one.
 #[derive(Clone, Default)]
 pub(crate) struct WithHistory<T> {
     pub(crate) value: T,

@@ -5,7 +5,6 @@ mod dead_letters;
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use jackdaw_broker_core::config::group::ShareOffsetReset;
@@ -29,14 +28,12 @@ struct Task {
     broker: Arc<Broker>,
     led: Arc<LedPartition>,
     partition: Arc<Partition>,
-    /// Whether a write of this task has stored the epoch history of the log.
-    is_history_stored: AtomicBool,
 }
 
 /// Starts the task of a new share partition.
 pub(crate) fn start(broker: Arc<Broker>, led: Arc<LedPartition>, partition: Arc<Partition>) {
     spawn::task(async move {
-        let task = Task { broker, led, partition, is_history_stored: AtomicBool::new(false) };
+        let task = Task { broker, led, partition };
         let error = tokio::select! {
             biased;
             result = task.run() => result.err(),
@@ -82,7 +79,8 @@ impl Task {
     async fn load(&self) -> Result<i32, StateError> {
         let (key, leader_epoch) = (&self.led.key, self.led.leader_epoch);
         share::state::truncation::discard_lost_offsets(&self.broker, key, &self.partition, leader_epoch).await?;
-        let mut stored = share::state::read(&self.broker, key, leader_epoch).await?;
+        let history = share::state::truncation::history(&self.partition, leader_epoch)?;
+        let mut stored = share::state::read(&self.broker, key, leader_epoch, Some(history)).await?;
         let settings = self.settings();
         if stored.start_offset < 0 {
             stored.start_offset = self.reset_offset(settings.config.auto_offset_reset).await?;
@@ -118,11 +116,7 @@ impl Task {
         let Update { start_offset, delivery_complete_count, batches } = update;
         let leader_epoch = self.led.leader_epoch;
         let write = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
-        let is_first = !self.is_history_stored.load(Ordering::Relaxed);
-        let history = is_first.then(|| share::state::truncation::history(&self.partition, leader_epoch)).transpose()?;
-        share::state::write(&self.broker, &self.led.key, write, history).await?;
-        self.is_history_stored.store(true, Ordering::Relaxed);
-        Ok(())
+        share::state::write(&self.broker, &self.led.key, write).await
     }
 
     /// Returns when the share partition is closed.
@@ -181,7 +175,8 @@ impl Task {
                 }
             }
             Call::Verify(start_offset) => {
-                let is_unchanged = match share::state::read(&self.broker, &self.led.key, self.led.leader_epoch).await {
+                let stored = share::state::read(&self.broker, &self.led.key, self.led.leader_epoch, None).await;
+                let is_unchanged = match stored {
                     Ok(stored) => (stored.state_epoch, stored.start_offset) == (state_epoch, start_offset),
                     // If the state has changed, the next write is fenced.
                     Err(error) => !is_outdated(&error),

@@ -21,12 +21,13 @@
 //! - Updates merge in any order: the start offset only rises, and for each offset the higher delivery count wins, then
 //!   the higher state.
 //! - A write must name the stored state epoch, and a leader epoch that is not below the last one that read the state.
-//! - A leader's first write stores the leader epochs of its log with the state, and a reset stores the current leader epoch.
+//! - A leader that loads the state stores the leader epochs of its log with it, and so does a reset (`histories`).
 //!   The next leader compares them with its log before it delivers a record.
 //! - The log is deleted only below the oldest snapshot in use, and only after the records that supersede the deleted
 //!   ones are committed.
 //! - The whole state of a share partition fits into one record; a write that would exceed that is rejected.
 
+mod histories;
 pub(crate) mod jobs;
 pub(crate) mod lag;
 mod remote;
@@ -59,20 +60,33 @@ const CREATION_BACKOFF: Duration = Duration::from_secs(2);
 /// The commands of one job or request that are in flight at a time.
 const CONCURRENT_CALLS: usize = 256;
 
-/// Reads the state of a share partition, and fences leaders with a lower epoch.
-pub(crate) async fn read(broker: &Arc<Broker>, key: &ShareKey, leader_epoch: i32) -> Result<StoredState, StateError> {
-    let State { state_epoch, start_offset, batches, .. } = call(broker, key, Command::Read { leader_epoch }).await?;
+/// Reads the state of a share partition, fences leaders with a lower epoch, and stores `history`.
+pub(crate) async fn read(
+    broker: &Arc<Broker>,
+    key: &ShareKey,
+    leader_epoch: i32,
+    history: Option<EpochHistory>,
+) -> Result<StoredState, StateError> {
+    let read = WithHistory { value: Command::Read { leader_epoch }, history };
+    let State { state_epoch, start_offset, batches, .. } = call_with_history(broker, key, read).await?.value;
     Ok(StoredState { state_epoch, start_offset, batches })
 }
 
 /// Merges `write` into the state of a share partition. `Ok` means that it is durable and replicated.
-pub(crate) async fn write(
+pub(crate) async fn write(broker: &Arc<Broker>, key: &ShareKey, write: StateWrite) -> Result<(), StateError> {
+    call(broker, key, Command::Write(write)).await.map(drop)
+}
+
+/// Replaces state of a lower epoch. `start_offset` refers to the log that has `history`.
+async fn replace(
     broker: &Arc<Broker>,
     key: &ShareKey,
-    write: StateWrite,
+    state_epoch: i32,
+    start_offset: i64,
     history: Option<EpochHistory>,
 ) -> Result<(), StateError> {
-    call_with_history(broker, key, WithHistory { value: Command::Write(write), history }).await.map(drop)
+    let value = Command::Initialize { state_epoch, start_offset };
+    call_with_history(broker, key, WithHistory { value, history }).await.map(drop)
 }
 
 /// The share partitions of `group` for `partitions`.

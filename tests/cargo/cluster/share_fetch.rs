@@ -2,9 +2,9 @@
 
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::messages::elect_leaders_request::TopicPartitions;
-use jackdaw_test_support::messages::{CreateTopicsRequest, ElectLeadersRequest};
+use jackdaw_test_support::messages::{CreateTopicsRequest, ElectLeadersRequest, FindCoordinatorRequest};
 use jackdaw_test_support::share_consumer::{self, ACCEPT, REJECT, RELEASE, Range, ShareConsumer};
-use jackdaw_test_support::{Broker, Cluster, ClusterOptions, DATA_LOSS, Options, requests};
+use jackdaw_test_support::{Broker, Cluster, ClusterOptions, DATA_LOSS, Options, batch, requests, share_group};
 
 use crate::{another, numbered, texts};
 
@@ -23,6 +23,8 @@ fn with_separate_coordinator(groups: &[&str]) -> (Cluster, [i32; 3]) {
         .set("share.coordinator.state.topic.num.partitions", 1)
         .set("share.coordinator.state.topic.replication.factor", 1)
         .set("share.coordinator.state.topic.min.isr", 1)
+        .set("offsets.topic.num.partitions", 3)
+        .set("offsets.topic.replication.factor", 1)
         .start();
     let initialize = |group: &str, topic: &str| {
         cluster.wait_for("share state", |cluster| {
@@ -88,9 +90,46 @@ fn records_that_reuse_offsets_after_the_first_power_loss_are_delivered() {
     }
 }
 
+/// Gives the epoch histories in a stopped broker's share state an unknown tag.
+fn hide_histories(broker: &Broker) {
+    const TAG: [u8; 3] = [0xc4, 0x94, 0x01];
+    let segment = broker.data_dir().join("__share_group_state-0/00000000000000000000.log");
+    let mut bytes = std::fs::read(&segment).unwrap();
+    while let Some(position) = bytes.windows(TAG.len()).position(|window| window == TAG) {
+        bytes[position] += 1;
+    }
+    let mut rest = &mut bytes[..];
+    while !rest.is_empty() {
+        let size = 12 + u32::from_be_bytes(rest[8..12].try_into().unwrap()) as usize;
+        let (first, later) = rest.split_at_mut(size);
+        batch::seal(first);
+        rest = later;
+    }
+    std::fs::write(segment, bytes).unwrap();
+}
+
+#[test]
+fn state_of_an_earlier_release_beyond_the_log_is_rewound_to_the_end_of_its_epoch() {
+    let mut broker = Options::new().set("share.coordinator.state.topic.num.partitions", 1).start();
+    requests::create_topic(&mut broker.client(), "jobs", 1);
+    broker.wait_for("share state", || share_consumer::try_initialize(&mut broker.client(), "g", "jobs", 1, 0));
+    lose_unsynced_records(&mut broker, |broker| {
+        let mut consumer = ShareConsumer::new(broker.client(), "g", "jobs");
+        assert_eq!(consumer.fetch(500), [(0, 5, 1)]);
+        assert_eq!(consumer.acknowledge(0, 5, &[ACCEPT]), 0);
+    });
+    assert!(broker.stop().success());
+    hide_histories(&broker);
+    broker.start_again();
+    assert_eq!(requests::produce(&mut broker.client(), "jobs", 0, &numbered(6, 2)), 3);
+    assert_eq!(ShareConsumer::new(broker.client(), "g", "jobs").fetch(500), [(3, 4, 1)], "{DATA_LOSS}");
+}
+
 #[test]
 fn records_that_return_with_a_second_unclean_election_are_delivered() {
     let (mut cluster, [coordinator, a, b]) = with_separate_coordinator(&["g"]);
+    let find = FindCoordinatorRequest::default().with_key(requests::text("g"));
+    cluster.wait_for("the group coordinators", |cluster| cluster.ask_any(3, &find).filter(|it| it.error_code == 0));
     cluster.produce("jobs", 0, &numbered(0, 3));
     cluster.stop(b);
     cluster.wait_isr("jobs", 0, &[a]);
@@ -102,11 +141,43 @@ fn records_that_return_with_a_second_unclean_election_are_delivered() {
     let mut consumer = ShareConsumer::new(cluster.client(b), "g", "jobs");
     assert_eq!(wait_for_records(&cluster, &mut consumer), [(0, 5, 1)]);
     assert_eq!(consumer.acknowledge(0, 5, &[ACCEPT]), 0);
+    // Each node coordinates one of these groups, and only one of the nodes has the log.
+    let [local, remote] = [b, coordinator].map(|node| {
+        cluster.wait_for("a reset", |cluster| {
+            ["r0", "r1", "r2"].into_iter().find(|group| {
+                let response = cluster.ask(node, 0, &share_group::alter_offsets(group, "jobs", &[6]));
+                response.is_some_and(|it| it.error_code == 0 && it.responses[0].partitions[0].error_code == 0)
+            })
+        })
+    });
+    // This state has no epochs of the log until a leader loads it.
+    assert!(share_consumer::try_initialize(&mut cluster.client(coordinator), "loaded", "jobs", 1, 5));
+    assert_eq!(wait_for_records(&cluster, &mut ShareConsumer::new(cluster.client(b), "loaded", "jobs")), [(5, 5, 1)]);
     cluster.kill(b);
     cluster.start_node(a);
     elect_unclean(&cluster, coordinator, a);
-    let mut consumer = ShareConsumer::new(cluster.client(a), "g", "jobs");
-    assert_eq!(wait_for_records(&cluster, &mut consumer), [(3, 7, 1)], "{DATA_LOSS}");
+    for group in ["g", local, remote, "loaded"] {
+        let mut consumer = ShareConsumer::new(cluster.client(a), group, "jobs");
+        assert_eq!(wait_for_records(&cluster, &mut consumer), [(3, 7, 1)], "{DATA_LOSS} {group}");
+    }
+}
+
+#[test]
+fn accepted_records_stay_finished_through_leader_epochs_with_and_without_records() {
+    let (mut cluster, [_, mut leader, mut follower]) = with_separate_coordinator(&["g"]);
+    for offset in 0..4 {
+        if offset % 2 == 0 {
+            (0..2).for_each(|next| assert_eq!(cluster.produce("jobs", 0, &numbered(0, 1)), offset + next));
+        }
+        let mut consumer = ShareConsumer::new(cluster.client(leader), "g", "jobs");
+        assert_eq!(wait_for_records(&cluster, &mut consumer)[0].0, offset);
+        assert_eq!(consumer.acknowledge(offset, offset, &[ACCEPT]), 0);
+        cluster.wait_isr("jobs", 0, &[leader.min(follower), leader.max(follower)]);
+        cluster.stop(leader);
+        cluster.wait_leader("jobs", 0, |id| id == follower);
+        cluster.start_node(leader);
+        (leader, follower) = (follower, leader);
+    }
 }
 
 #[test]

@@ -185,7 +185,7 @@ impl Shard {
         self.entries.iter().filter_map(record).collect()
     }
 
-    /// Like [`Shard::execute`], and a write also stores `history`. Internal.
+    /// Like [`Shard::execute`], and an initialization or a read also stores `history`. Internal.
     #[doc(hidden)]
     pub fn execute_with_history(
         &mut self,
@@ -205,10 +205,10 @@ impl Shard {
         }
         match command {
             Command::Initialize { state_epoch, start_offset } => {
-                self.initialize(key, state_epoch, start_offset, step)?
+                self.initialize(key, state_epoch, start_offset, history, step)?
             }
-            Command::Read { leader_epoch } => return self.read(key, leader_epoch, step),
-            Command::Write(write) => self.write(key, write, history, step)?,
+            Command::Read { leader_epoch } => return self.read(key, leader_epoch, history, step),
+            Command::Write(write) => self.write(key, write, None, step)?,
             Command::Delete if self.entries.contains_key(key) => self.append(Record::Tombstone(key.clone()), step),
             Command::Delete | Command::Summary => {}
         }
@@ -220,6 +220,7 @@ impl Shard {
         key: &ShareKey,
         state_epoch: i32,
         start_offset: i64,
+        history: Option<EpochHistory>,
         step: &mut Step<'_>,
     ) -> Result<(), StateError> {
         check_start_offset(start_offset)?;
@@ -244,19 +245,26 @@ impl Shard {
             batches: Vec::new(),
         };
         let epoch = stored.map_or(0, |stored| stored.epoch.wrapping_add(1));
-        let history = leader_epoch_of(key, &step.config.image).map(EpochHistory::ending_in);
+        let history = history.or_else(|| leader_epoch_of(key, &step.config.image).map(EpochHistory::ending_in));
         let snapshot = Snapshot { epoch, created_ms: step.now_ms, written_ms: step.now_ms, state, history };
         self.append(Record::Snapshot(key.clone(), snapshot), step);
         Ok(())
     }
 
-    fn read(&mut self, key: &ShareKey, leader_epoch: i32, step: &mut Step<'_>) -> Result<State, StateError> {
+    fn read(
+        &mut self,
+        key: &ShareKey,
+        leader_epoch: i32,
+        history: Option<EpochHistory>,
+        step: &mut Step<'_>,
+    ) -> Result<State, StateError> {
         let state = self.entry_for_leader(key, leader_epoch)?.current.state.clone();
-        if leader_epoch > state.leader_epoch {
+        let history = history.filter(|history| self.history(key) != Some(history));
+        if leader_epoch > state.leader_epoch || history.is_some() {
             let State { state_epoch, start_offset, delivery_complete_count, .. } = state;
             let batches = Vec::new();
             let write = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
-            self.write(key, write, None, step)?;
+            self.write(key, write, history, step)?;
         }
         Ok(State { leader_epoch: leader_epoch.max(state.leader_epoch), ..state })
     }

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
 
-/// The tagged field for the history in snapshots and updates, and in the partitions of WriteShareGroupState requests and
-/// ReadShareGroupState responses. Kafka and earlier releases ignore it.
+/// The tagged field for the history in snapshots and updates, and in the partitions of InitializeShareGroupState and
+/// ReadShareGroupState. Kafka and earlier releases ignore it.
 const TAG: i32 = 0x4a44;
 /// The most earlier epochs that a history has.
 const MAX_EARLIER: usize = 16;
@@ -16,7 +16,7 @@ const ENTRY_BYTES: usize = 12;
 /// The most that a history adds to a record: the tag and the length, the leader epoch, and the entries.
 pub(super) const MAX_BYTES: usize = 5 + 4 + MAX_EARLIER * ENTRY_BYTES;
 
-/// The leader epochs of a log at the time when a share partition's state last changed.
+/// The leader epochs of a log at the time when a share partition's state was last loaded or reset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EpochHistory {
     /// The partition's leader epoch. The state covers no record of a later one.
@@ -36,6 +36,17 @@ impl EpochHistory {
         let previous = |&(epoch, end): &(i32, i64)| if end > log_start { epoch_end(epoch - 1) } else { None };
         let earlier = std::iter::successors(epoch_end(leader_epoch - 1), previous).take(MAX_EARLIER).collect();
         EpochHistory { leader_epoch, earlier }
+    }
+
+    /// The lowest epoch in the history.
+    pub fn oldest_epoch(&self) -> i32 {
+        self.earlier.last().map_or(self.leader_epoch, |(epoch, _)| *epoch)
+    }
+
+    /// Adds the epoch before the oldest one. Returns whether the history needs the one before that too.
+    pub fn add_earlier(&mut self, epoch: i32, end_offset: i64) -> bool {
+        self.earlier.push((epoch, end_offset));
+        epoch > 0 && end_offset > 0 && self.earlier.len() < MAX_EARLIER
     }
 
     /// The offset below which a later leader's log has the records of this history. `None` if the leader is not a later one.

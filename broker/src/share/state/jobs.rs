@@ -9,10 +9,11 @@ use jackdaw_broker_core::group::assignors::Assignment;
 use jackdaw_broker_core::group::share::{Job, JobOutcome, JobPlan};
 use jackdaw_broker_core::group::{GroupError, GroupId, Token};
 use jackdaw_broker_core::share::coordinator::{Command, NO_STATE_EPOCH};
+use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{ShareKey, StateError, UNINITIALIZED_OFFSET};
 use uuid::Uuid;
 
-use super::{call, call_each, keys};
+use super::{call, call_each, histories, keys, replace};
 use crate::broker::Broker;
 use crate::spawn;
 
@@ -99,6 +100,7 @@ async fn run(
     job: Job,
     offsets: &StartOffsets,
 ) -> Result<Report, GroupError> {
+    let histories = &histories::read(broker, offsets.keys().copied().collect()).await;
     // Read before the job begins. A job that was superseded meanwhile would otherwise outbid its successor's state epoch.
     let epochs = &stored_epochs(broker, group, &job).await;
     let plan = match begin(broker, group, token, &job).await {
@@ -122,7 +124,8 @@ async fn run(
                 return initialize_partition(broker, &key, state_epoch).await;
             };
             // Imported state can have a higher epoch than its group. A concurrent rewind takes the next epoch, and must lose.
-            alter_partition(broker, &key, state_epoch.max(stored_epoch?.saturating_add(2)), start_offset).await
+            let state_epoch = state_epoch.max(stored_epoch?.saturating_add(2));
+            alter_partition(broker, &key, state_epoch, start_offset, histories.get(&id).cloned()).await
         }
     });
     for (key, result) in results.await {
@@ -183,8 +186,9 @@ async fn alter_partition(
     key: &ShareKey,
     state_epoch: i32,
     start_offset: i64,
+    history: Option<EpochHistory>,
 ) -> Result<(), StateError> {
-    call(broker, key, Command::Initialize { state_epoch, start_offset }).await?;
+    replace(broker, key, state_epoch, start_offset, history).await?;
     // Concurrent jobs can derive the same epoch from imported state, and then only the first takes effect.
     let stored = call(broker, key, Command::Summary).await?;
     if stored.start_offset == start_offset { Ok(()) } else { Err(StateError::FencedStateEpoch) }

@@ -11,7 +11,7 @@ use jackdaw_broker_core::share::coordinator::{Command, State};
 use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{DeliveryState, ShareKey, StateBatch, StateError, StateWrite};
 
-use super::{call, call_with_history, write};
+use super::{call, call_with_history, replace, write};
 use crate::broker::Broker;
 use crate::partition::Partition;
 
@@ -36,7 +36,12 @@ pub(crate) fn history(partition: &Partition, leader_epoch: i32) -> Result<EpochH
     Ok(history)
 }
 
-/// The stored state, the leader epoch in which it last changed, and the offset up to which its log agrees with `partition`.
+/// Whether `state` covers no offset from `end` on.
+fn is_below(state: &State, end: i64) -> bool {
+    state.start_offset <= end && state.batches.iter().all(|batch| batch.last_offset < end)
+}
+
+/// The stored state, the leader epoch of its history, and the offset up to which its log agrees with `partition`.
 async fn compare(
     broker: &Arc<Broker>,
     key: &ShareKey,
@@ -58,9 +63,10 @@ async fn compare(
     if summary.state_epoch != stored.value.state_epoch {
         return Err(concurrent_reset());
     }
+    let log_end = partition.log().log_end_offset();
     let end = match summary.leader_epoch {
         // Kafka stores epoch 0 when it resets the offsets, so imported state of that epoch may be of any later one.
-        0 => Some(partition.log().log_end_offset()),
+        0 if is_below(&stored.value, log_end) => Some(log_end),
         epoch => partition.epoch_end_offset(epoch).map(|(_, end)| end),
     };
     Ok((stored.value, summary.leader_epoch, end))
@@ -82,9 +88,8 @@ pub(crate) async fn discard_lost_offsets(
     }
     let rewound_to = rewinds::truncated_since_epoch(&image, key.topic_id, key.partition, last_epoch);
     let end = end.min(rewound_to.unwrap_or(end)).max(partition.log().log_start_offset());
-    let is_intact = stored.start_offset <= end && stored.batches.iter().all(|batch| batch.last_offset < end);
     // If this broker has become a follower, its log proves nothing.
-    if is_intact || partition.check_leader(leader_epoch).is_err() {
+    if is_below(&stored, end) || partition.check_leader(leader_epoch).is_err() {
         return Ok(());
     }
     let (group, topic, index) = (&key.group, partition.topic(), key.partition);
@@ -94,10 +99,10 @@ pub(crate) async fn discard_lost_offsets(
     );
     // Only a new state epoch can lower the start offset. If the write below fails, finished records are delivered again.
     let (state_epoch, start_offset) = (stored.state_epoch.saturating_add(1), stored.start_offset.min(end));
-    match call(broker, key, Command::Initialize { state_epoch, start_offset }).await {
+    match replace(broker, key, state_epoch, start_offset, Some(history(partition, leader_epoch)?)).await {
         Err(StateError::FencedStateEpoch) => return Err(concurrent_reset()),
         result => result?,
-    };
+    }
     // A concurrent reset by an earlier release takes the same state epoch, and then Initialize succeeds without effect.
     // The response of a remote coordinator has no state, so this needs another call.
     let current = call(broker, key, Command::Summary).await?;
@@ -113,5 +118,5 @@ pub(crate) async fn discard_lost_offsets(
     let finished: i64 = finished.map(|batch| batch.last_offset - batch.first_offset + 1).sum();
     let delivery_complete_count = i32::try_from(finished).unwrap_or(i32::MAX);
     let rewound = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };
-    write(broker, key, rewound, Some(history(partition, leader_epoch)?)).await
+    write(broker, key, rewound).await
 }

@@ -232,3 +232,18 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_read_stores_a_new_history_once() {
+    let (mut it, history) = (Coordinator::new(), EpochHistory::ending_in(4));
+    it.initialize(0, 1, 7).unwrap();
+    let (state, records) = (it.read(4), it.log.len());
+    for _ in 0..2 {
+        let read = Command::Read { leader_epoch: 4 };
+        assert_eq!(
+            it.step(|shard, step| shard.execute_with_history(&key(0), read, Some(history.clone()), step)),
+            state
+        );
+    }
+    assert_eq!((it.replayed().history(&key(0)), it.log.len()), (Some(&history), records + 1));
+}
