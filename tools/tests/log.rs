@@ -2,6 +2,7 @@
 
 mod discarded;
 mod exchange;
+mod exchange_checks;
 mod look;
 mod quorum;
 mod recovery;

@@ -107,8 +107,8 @@ enum ExportError {
     Unclean(PathBuf),
     #[error("a broker is running on {}: stop it first", .0.display())]
     Running(PathBuf),
-    #[error("no topic in the data directory matches {0}; its topics are: {1}")]
-    NothingMatches(String, String),
+    #[error("no topic in the data directory matches; its topics are: {0}")]
+    NothingMatches(String),
     #[error("the export would be incomplete ({0}): pass --accept-data-loss to accept the losses in the notes")]
     Incomplete(String),
     #[error("--topic-id {0}: not an id of 22 base64url characters, or no such topic among those to export")]
@@ -204,12 +204,15 @@ fn export(args: &ExportArgs, read_metadata: ReadMetadata) -> Result<(), ExportEr
     let file = args.source_config.as_deref().map(retention::read_properties).transpose()?;
     let retention_of = |topic| Some((topic, comparison::retention_of(topic, metadata.as_ref().ok(), file.as_ref())?));
     let settings: BTreeMap<&str, Settings> = topics.keys().copied().filter_map(retention_of).collect();
-    let mut losses =
+    let comparison::Missing { lost: mut losses, on_other_brokers } =
         comparison::missing_partitions(&topics, metadata.as_ref().ok(), &|it| is_selected(&args.topic, it));
-    losses.extend(outgoing.iter().flat_map(|one| verify::lost_records(one.found, &one.found.path)));
+    for found in topics.values().flatten() {
+        let is_compacted = settings.get(found.topic.as_str()).is_some_and(retention::is_compacted);
+        losses.extend(verify::lost_records(found, &found.path, is_compacted));
+    }
     // These can lose records too, so they need a confirmation even without a terminal.
     let risks = [
-        warnings::other_brokers(&args.data_dir)?,
+        on_other_brokers,
         warnings::tiered_records(&topics)?,
         comparison::shorter_retention(&settings, &destination),
         replica_notes(&topics, &destination),
@@ -218,6 +221,8 @@ fn export(args: &ExportArgs, read_metadata: ReadMetadata) -> Result<(), ExportEr
     let notes = [
         losses.clone(),
         risks.clone(),
+        unmatched(&args.topic, &topics.keys().copied().collect::<Vec<_>>()),
+        warnings::other_brokers(&args.data_dir)?,
         warnings::not_compared(metadata.err(), file.is_some(), &destination),
         warnings::committed_offsets(&partitions, &topics),
         comparison::offsets_of_other_ids(&topics, &ids),
@@ -240,14 +245,18 @@ fn export(args: &ExportArgs, read_metadata: ReadMetadata) -> Result<(), ExportEr
     say(args, &format!("exported {} partitions to {}", outgoing.len(), args.to.display()))
 }
 
-/// The metadata of the first directory that has any, or the reason why there is none.
+/// The metadata of the first directory that has any, with the nodes of all, or the reason why there is none.
 fn metadata(dirs: &[PathBuf], read: ReadMetadata) -> Result<Result<Metadata, String>, FileError> {
+    let mut first = Err(format!("no --data-dir contains {QUORUM}/"));
     for quorum in dirs.iter().map(|dir| dir.join(QUORUM)) {
         if files::is_dir(&quorum)? {
-            return Ok(read(&quorum));
+            match &mut first {
+                Ok(Metadata { nodes, .. }) => nodes.extend(read(&quorum).into_iter().flat_map(|other| other.nodes)),
+                Err(_) => first = read(&quorum),
+            }
         }
     }
-    Ok(Err(format!("no --data-dir contains {QUORUM}/")))
+    Ok(first)
 }
 
 /// The partitions of a stopped data directory of ours.
@@ -295,13 +304,11 @@ fn chosen<'a>(partitions: &'a [FoundPartition], patterns: &[String]) -> Result<T
         }
         known.push(found);
     }
-    let unmatched = unmatched(patterns, &topics.keys().copied().collect::<Vec<_>>());
-    if topics.is_empty() || unmatched.is_some() {
+    if topics.is_empty() {
         let mut there: Vec<&str> = partitions.iter().map(|found| found.topic.as_str()).collect();
         there.sort_unstable();
         there.dedup();
-        let pattern = unmatched.or(patterns.first()).map_or("*", String::as_str);
-        return Err(ExportError::NothingMatches(pattern.to_owned(), there.join(" ")));
+        return Err(ExportError::NothingMatches(there.join(" ")));
     }
     Ok(topics)
 }

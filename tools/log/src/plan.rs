@@ -183,9 +183,10 @@ pub(crate) fn is_internal(topic: &str) -> bool {
     [CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTIONS].contains(&topic)
 }
 
-/// The first pattern that matches none of `names`. An internal topic may not have been created yet.
-pub(crate) fn unmatched<'a>(patterns: &'a [String], names: &[&str]) -> Option<&'a String> {
-    patterns.iter().find(|pattern| !is_internal(pattern) && !names.iter().any(|name| matches(pattern, name)))
+/// A note for each pattern that matches none of `names`. An internal topic may not have been created yet.
+pub(crate) fn unmatched(patterns: &[String], names: &[&str]) -> Vec<String> {
+    let is_unmatched = |pattern: &&String| !is_internal(pattern) && !names.iter().any(|name| matches(pattern, name));
+    patterns.iter().filter(is_unmatched).map(|pattern| format!("--topic {pattern} matches no topic")).collect()
 }
 
 /// Group configs are imported with the groups.
@@ -295,14 +296,12 @@ fn wanted<'a>(
         left(name).is_none() && (patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, name)))
     };
     let wanted: Vec<&str> = names.iter().filter(is_wanted).copied().collect();
-    let unmatched = unmatched(patterns, &wanted);
-    if wanted.is_empty() || unmatched.is_some() {
+    notes.extend(unmatched(patterns, &wanted));
+    if wanted.is_empty() {
         let there: Vec<&str> = names.iter().copied().filter(|name| left(name).is_none()).collect();
         return Err(match patterns {
             [] => PlanError::Nothing,
-            patterns => {
-                PlanError::NothingMatches(unmatched.cloned().unwrap_or_else(|| patterns.join(" ")), there.join(" "))
-            }
+            patterns => PlanError::NothingMatches(patterns.join(" "), there.join(" ")),
         });
     }
     if names.contains(CONSUMER_OFFSETS) && !wanted.contains(&CONSUMER_OFFSETS) {

@@ -69,6 +69,11 @@ pub(crate) fn deletes_more(name: &str, value: &str, other: &str) -> bool {
     limit(value) < limit(other)
 }
 
+/// Whether a topic with these settings is compacted.
+pub fn is_compacted(settings: &Settings) -> bool {
+    settings.get(POLICY).is_some_and(|policy| policy.contains("compact"))
+}
+
 /// `NAME=VALUE` for each setting.
 pub(crate) fn list(settings: &Settings) -> String {
     settings.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")

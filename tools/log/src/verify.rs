@@ -103,17 +103,19 @@ pub fn run(args: &VerifyArgs, audit: remote::AuditRemote) -> ExitCode {
 }
 
 /// Describes the records of `found` that are corrupt or missing in `directory`, which is its own or a closed copy. Reads
-/// every batch.
-pub fn lost_records(found: &FoundPartition, directory: &Path) -> Vec<String> {
+/// every batch. A replica of a compacted topic copies its leader's gaps, and has them before its own cleaner runs.
+pub fn lost_records(found: &FoundPartition, directory: &Path, is_compacted: bool) -> Vec<String> {
     let checkpoint = |offset: Option<i64>| -> HashMap<_, _> {
         offset.map(|offset| ((found.topic.clone(), found.partition), offset)).into_iter().collect()
     };
     let context = partition::Context {
         with_records: false,
+        // Kafka continues an exported log with its own, lower epochs, which loses no record.
+        with_epochs: false,
         is_settled: true,
         recovery_points: &checkpoint(found.recovery_point),
         log_starts: &checkpoint(found.log_start),
-        cleaned: &checkpoint(found.cleaned),
+        cleaned: &checkpoint(found.cleaned.or(is_compacted.then_some(0))),
     };
     let name = format!("{}-{}", found.topic, found.partition);
     let entry = Entry { name: name.clone(), path: directory.to_owned(), is_dir: true, len: 0 };

@@ -14,11 +14,13 @@ pub(super) fn read(quorum: &Path) -> Result<Metadata, String> {
     let catalog = machine.catalog();
     let image = catalog.image();
     let topics = image.topics().map(|topic| {
-        let known = TopicMetadata { id: topic.id, partitions: topic.partitions.len(), configs: topic.configs.clone() };
+        let replicas = topic.partitions.iter().map(|partition| partition.replicas.to_vec()).collect();
+        let known = TopicMetadata { id: topic.id, replicas, configs: topic.configs.clone() };
         (topic.name.to_string(), known)
     });
     let mut broker_settings = (*image.cluster_configs).clone();
-    let own = i32::try_from(node).ok().and_then(|node| image.broker_configs.get(&node));
+    let node = i32::try_from(node).ok();
+    let own = node.and_then(|node| image.broker_configs.get(&node));
     broker_settings.extend(own.cloned().unwrap_or_default());
-    Ok(Metadata { topics: topics.collect(), broker_settings })
+    Ok(Metadata { nodes: node.into_iter().collect(), topics: topics.collect(), broker_settings })
 }

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 use crate::log::{Lines as _, broker_with, contents, dump, log, verify};
 
-fn import(from: &Path, to: &Path, more: &[&str]) -> Ended {
+pub(super) fn import(from: &Path, to: &Path, more: &[&str]) -> Ended {
     let mut arguments = vec!["import", "--from", from.to_str().unwrap(), "--data-dir", to.to_str().unwrap()];
     arguments.extend(["--yes", "--format", "json"]);
     arguments.extend(more);
@@ -70,11 +70,11 @@ fn add_metadata_of(dir: &Path, topic: &str, partitions: u8, brokers: &[i32]) {
     }
 }
 
-fn string(text: &str) -> Vec<u8> {
+pub(super) fn string(text: &str) -> Vec<u8> {
     [&[text.len() as u8 + 1], text.as_bytes()].concat()
 }
 
-fn topic_records(topic: &str, last_of_id: u8, partitions: u8, brokers: &[i32]) -> Vec<Vec<u8>> {
+pub(super) fn topic_records(topic: &str, last_of_id: u8, partitions: u8, brokers: &[i32]) -> Vec<Vec<u8>> {
     let mut id = [0; 16];
     id[15] = last_of_id;
     let mut records = vec![[&[1, 2, 0][..], &string(topic), &id, &[0]].concat()];
@@ -88,7 +88,7 @@ fn topic_records(topic: &str, last_of_id: u8, partitions: u8, brokers: &[i32]) -
     records
 }
 
-fn write_metadata(dir: &Path, records: &[Vec<u8>]) {
+pub(super) fn write_metadata(dir: &Path, records: &[Vec<u8>]) {
     let mut builder = BatchBuilder::new(Codec::None);
     records.iter().for_each(|record| builder.push(1, None, Some(record), &[]));
     let metadata = dir.join("__cluster_metadata-0");
@@ -443,7 +443,7 @@ fn an_unclean_import_keeps_what_lies_behind_a_gap_that_kafkas_cleaner_left() {
 }
 
 /// A transactional batch, and one of nobody behind it.
-fn with_open_transaction(producer: i64) -> Vec<u8> {
+pub(super) fn with_open_transaction(producer: i64) -> Vec<u8> {
     let mut open = BatchBuilder::new(Codec::None).producer(producer, 0, 0).transactional(true);
     open.push(1, Some(b"k"), Some(b"undecided"), &[]);
     let mut plain = BatchBuilder::new(Codec::None);
@@ -658,7 +658,7 @@ fn imported_topics_keep_the_retention_that_they_inherited_in_kafka() {
     let default = [&[1, 4, 0, 4][..], &string(""), &string("log.retention.ms"), &string("-1"), &[0]].concat();
     write_metadata(&source, &[topic_records("kept", 0x67, 2, &[1]), vec![default]].concat());
     assert_eq!(configs(&[])["retention.ms"], "-1", "{DATA_LOSS}");
-    assert!(plan(&["--topic", "kept", "misspelled"]).expect(2).err.contains("matches misspelled;"));
+    assert!(plan(&["--topic", "kept", "misspelled"]).expect(0).out.contains("--topic misspelled matches no topic"));
 }
 
 #[test]

@@ -10,6 +10,8 @@ use crate::retention::{self, Settings};
 
 /// The metadata in the data directories.
 pub struct Metadata {
+    /// The nodes that the directories belong to.
+    pub nodes: Vec<i32>,
     pub topics: BTreeMap<String, TopicMetadata>,
     /// The dynamic settings that apply to the broker.
     pub broker_settings: Settings,
@@ -18,8 +20,24 @@ pub struct Metadata {
 /// One topic in the metadata.
 pub struct TopicMetadata {
     pub id: Uuid,
-    pub partitions: usize,
+    /// The brokers of each partition.
+    pub replicas: Vec<Vec<i32>>,
     pub configs: Settings,
+}
+
+/// A note for each topic of which partitions are missing.
+#[derive(Default)]
+pub(super) struct Missing {
+    pub(super) lost: Vec<String>,
+    /// Only other brokers have these partitions. A cluster can be exported one broker at a time.
+    pub(super) on_other_brokers: Vec<String>,
+}
+
+impl Metadata {
+    fn is_on_other_brokers(&self, topic: &str, partition: usize) -> bool {
+        let replicas = self.topics.get(topic).and_then(|topic| topic.replicas.get(partition));
+        replicas.is_some_and(|replicas| !replicas.iter().any(|broker| self.nodes.contains(broker)))
+    }
 }
 
 /// The selected topics of which the data directories lack partitions.
@@ -27,20 +45,24 @@ pub(super) fn missing_partitions(
     topics: &Topics<'_>,
     metadata: Option<&Metadata>,
     is_selected: &dyn Fn(&str) -> bool,
-) -> Vec<String> {
+) -> Missing {
     let mut counts = BTreeMap::new();
     for (topic, found) in topics {
         counts.insert(*topic, found.iter().map(|one| one.partition as usize + 1).max().unwrap_or(0));
     }
     let known = metadata.into_iter().flat_map(|metadata| &metadata.topics).filter(|(name, _)| is_selected(name));
-    counts.extend(known.map(|(name, topic)| (name.as_str(), topic.partitions)));
-    let mut notes = Vec::new();
+    counts.extend(known.map(|(name, topic)| (name.as_str(), topic.replicas.len())));
+    let mut notes = Missing::default();
     for (topic, count) in counts {
         let id = metadata.and_then(|metadata| Some(metadata.topics.get(topic)?.id));
         let found = topics.get(topic).into_iter().flatten().filter(|one| one.id.zip(id).is_none_or(|(a, b)| a == b));
         let found: Vec<usize> = found.map(|one| one.partition as usize).collect();
-        let missing: Vec<String> = (0..count).filter(|it| !found.contains(it)).map(|it| it.to_string()).collect();
+        let missing: Vec<usize> = (0..count).filter(|it| !found.contains(it)).collect();
         if !missing.is_empty() {
+            let is_elsewhere =
+                metadata.is_some_and(|it| missing.iter().all(|index| it.is_on_other_brokers(topic, *index)));
+            let notes = if is_elsewhere { &mut notes.on_other_brokers } else { &mut notes.lost };
+            let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
             notes.push(format!(
                 "found {} partitions of topic {topic}, but it has at least {count} (missing: {}): add the other data \
                  directories with --data-dir",

@@ -51,6 +51,7 @@ pub(super) fn verify(dir: &Path, with_records: bool, threads: usize, report: &mu
     checkpoint(&root.join("removal-offset-checkpoint"), report)?;
     let context = Context {
         with_records,
+        with_epochs: true,
         is_settled: report.is_clean && !report.is_in_use,
         recovery_points: &checkpoints[0].2,
         log_starts: &checkpoints[2].2,

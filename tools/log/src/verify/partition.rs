@@ -25,6 +25,8 @@ const TOLD_MAX: usize = 20;
 /// What is known of the directory.
 pub(super) struct Context<'a> {
     pub(super) with_records: bool,
+    /// Whether the leader epochs of the batches are checked.
+    pub(super) with_epochs: bool,
     /// Closed in order, and nobody is at work on it.
     pub(super) is_settled: bool,
     pub(super) recovery_points: &'a HashMap<(String, i32), i64>,
@@ -179,7 +181,9 @@ impl Walk<'_> {
                     expected = header.last_offset() + 1;
                     let aborted_from = if expected > self.log_start { self.transactions.apply(&batch) } else { None };
                     indexes.batch(batch.position, &header, aborted_from, self.report)?;
-                    self.epoch(path, batch.position, &header);
+                    if self.context.with_epochs {
+                        self.epoch(path, batch.position, &header);
+                    }
                 }
                 Item::Legacy(_) => legacy += 1,
                 Item::Damage(damage) if self.is_torn_end(&reader, next_base, damage.end) => {

@@ -15,7 +15,7 @@ use jackdaw_broker_core::metadata::catalog::PRODUCER_ID_BLOCK;
 use jackdaw_log_tools::files::{self, FileError};
 use jackdaw_log_tools::plan::{Plan, PlannedTopic};
 use jackdaw_log_tools::source::FoundPartition;
-use jackdaw_log_tools::{copy, verify};
+use jackdaw_log_tools::{copy, retention, verify};
 use jackdaw_storage::inspect::{
     checkpoint_entries, directory_meta, encode_checkpoint, encode_topic_id_file, id_to_text, partition_dir,
 };
@@ -205,13 +205,17 @@ impl Target {
             write(&staging.join(CLEAN_SHUTDOWN), b"")?;
         }
         // An unreadable record may have been a decision to commit.
-        let is_intact = || plan.transactions.iter().all(|copy| verify::lost_records(copy, &copy.path).is_empty());
+        let is_intact =
+            || plan.transactions.iter().all(|copy| verify::lost_records(copy, &copy.path, false).is_empty());
         let decisions = Decisions::read(&plan.transactions, plan.knows_decisions && (unclean || is_intact()))?;
         let mut staged = self.check_copies(plan, &decisions, now_ms)?;
         // Recovery trusts the segments below the recovery point.
         let mut lost = Vec::new();
-        for copy in plan.topics.iter().flat_map(|topic| topic.partitions.iter().flatten()) {
-            lost.extend(verify::lost_records(copy, &staging.join(format!("{}-{}", copy.topic, copy.partition))));
+        for topic in &plan.topics {
+            for copy in topic.partitions.iter().flatten() {
+                let directory = staging.join(format!("{}-{}", copy.topic, copy.partition));
+                lost.extend(verify::lost_records(copy, &directory, retention::is_compacted(&topic.configs)));
+            }
         }
         if !lost.is_empty() && !unclean {
             return Err(ImportError::Lost(lost));
