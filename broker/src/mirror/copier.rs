@@ -28,6 +28,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
+use super::discovery::read_settings;
 use super::led::{Key, Led, Task};
 use super::reports::{REPEAT_AFTER, Reports};
 use super::source::{Source, SourceError, SourceMetadata};
@@ -283,13 +284,21 @@ impl Copier {
     fn request_metadata(&mut self) {
         let keys = std::mem::take(&mut self.unrouted);
         let entries = keys.iter().filter_map(|key| self.entries.get(key));
+        let starting = entries.clone().filter(|entry| entry.route.is_none()).map(|entry| &entry.led);
+        let compacted: Vec<Arc<Led>> =
+            starting.filter(|led| led.partition.with_config(|it| it.compact)).cloned().collect();
         let mut names: Vec<Arc<str>> = entries.map(|entry| entry.led.partition.topic().clone()).collect();
         names.dedup();
-        let source = self.source.clone();
+        let (broker, source) = (self.broker.clone(), self.source.clone());
         self.is_routing = true;
         self.tasks.spawn(spawn::boxed(async move {
-            let result = async { source?.metadata(Some(&names)).await }.await;
-            Done::Metadata(keys, result)
+            let result = async {
+                let source = source?;
+                let metadata = source.metadata(Some(&names)).await?;
+                read_delete_retention(&broker, &source, &compacted).await?;
+                Ok::<_, SourceError>(metadata)
+            };
+            Done::Metadata(keys, result.await)
         }));
     }
 
@@ -499,6 +508,20 @@ impl Copier {
             }
         }
     }
+}
+
+/// Sets [`Led::source_retention_ms`]. After a pause or an outage, the first fetch precedes the controller's copy of the settings.
+async fn read_delete_retention(broker: &Broker, source: &Source, partitions: &[Arc<Led>]) -> Result<(), SourceError> {
+    let mut names: Vec<Arc<str>> = partitions.iter().map(|led| led.partition.topic().clone()).collect();
+    names.dedup();
+    let settings = read_settings(broker, source, &names).await?;
+    for led in partitions {
+        // A topic that is missing or denied cannot be fetched either, and must not delay the others.
+        if let Some(Ok(configs)) = settings.get(led.partition.topic()) {
+            *led.source_retention_ms.lock() = configs.get("delete.retention.ms").and_then(|value| value.parse().ok());
+        }
+    }
+    Ok(())
 }
 
 /// The fetcher for a partition, and its leader epoch at the source.

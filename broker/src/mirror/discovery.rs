@@ -84,21 +84,21 @@ pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Res
     Discovery::default().read(broker, &source, name, mirror).await
 }
 
-/// The current settings of those of `topics` whose settings the principal may read.
+/// The current settings of those of `topics` whose settings the principal may read, or why a topic is unavailable.
 pub(super) async fn read_settings(
     broker: &Broker,
     source: &Source,
     topics: &[Arc<str>],
-) -> Result<HashMap<Arc<str>, Configs>, SourceError> {
+) -> Result<HashMap<Arc<str>, Result<Configs, String>>, SourceError> {
     let (discovery, mut calls, mut known) = (Discovery::default(), Vec::new(), HashMap::new());
     for topics in topics.chunks(BATCH) {
         calls.push(discovery.describe(broker, source, topics));
     }
     for (topic, settings) in try_join_all(calls).await?.into_iter().flatten() {
         match settings {
-            Settings::Known(configs) => _ = known.insert(topic, configs),
+            Settings::Known(configs) => _ = known.insert(topic, Ok(configs)),
             Settings::Hidden => {}
-            Settings::Unavailable(reason) => return Err(SourceError::Unavailable(format!("topic {topic}: {reason}"))),
+            Settings::Unavailable(reason) => _ = known.insert(topic, Err(reason)),
         }
     }
     Ok(known)

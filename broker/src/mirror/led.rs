@@ -41,6 +41,8 @@ pub(super) struct Led {
     pub(super) diverged_at: Mutex<Option<i64>>,
     /// Set when an adopted log first matches the source's: a time at which it lacked nothing.
     pub(super) matched_ms: OnceLock<i64>,
+    /// The source's `delete.retention.ms` when the partition last began to fetch, if it is compacted.
+    pub(super) source_retention_ms: Mutex<Option<i64>>,
 }
 
 impl Led {

@@ -153,7 +153,8 @@ impl Promotion {
             let Some(starts) = starts.get(&topic.name) else { continue };
             self.compare_starts(topic, &local_starts, starts, &mut findings);
             match settings.get(&topic.name) {
-                Some(theirs) => {
+                Some(Err(reason)) => return Err(SourceError::Unavailable(format!("topic {}: {reason}", topic.name))),
+                Some(Ok(theirs)) => {
                     compare_settings(&topic.name, &effective_settings(broker, &topic.configs), theirs, &mut findings);
                     if let Some(warning) = min_isr_warning(&self.image, &topic.configs, theirs) {
                         findings.warn(&topic.name, warning);

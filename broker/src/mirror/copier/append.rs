@@ -152,7 +152,9 @@ fn check_tombstones(led: &Led, now_ms: i64) -> Option<Next> {
     });
     // Until a leader has reported when the first copy began, the creation of the topic is the earliest possible time.
     let stored_ms = led.stored.caught_up_ms.or(led.matched_ms.get().copied()).unwrap_or(led.since_ms);
-    let is_late = led.track(|tracker, retention_ms| tracker.may_miss_tombstones(Some(stored_ms), retention_ms, now_ms));
+    let at_source_ms = led.source_retention_ms.lock().unwrap_or(i64::MAX);
+    let is_late =
+        led.track(|tracker, local_ms| tracker.may_miss_tombstones(Some(stored_ms), local_ms.min(at_source_ms), now_ms));
     let reason = if has_settings && is_late {
         format!(
             "partition {index} lagged for longer than delete.retention.ms ({retention_ms}, or a lower value during the lag), \

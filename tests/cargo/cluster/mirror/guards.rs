@@ -179,3 +179,17 @@ fn without_the_settings_of_the_source_a_gap_in_an_open_transaction_fails_the_top
     assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("grant DESCRIBE_CONFIGS"));
     assert!(warning.contains("delete.retention.ms"), "{warning}");
 }
+
+#[test]
+fn a_delete_retention_that_was_lowered_during_a_pause_counts_for_the_first_fetch() {
+    let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
+    let log = SourceLog { batches: vec![record("deleted", 0)], ..SourceLog::default() };
+    let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
+    let mirror = mirror_of(&source, 1);
+    mirror.alter(&request("pause"));
+    mirror.wait_state(TOPIC, "paused");
+    requests::alter_topic(&mut source.broker.client(), TOPIC, &[("delete.retention.ms", "1")]);
+    source.change(|log| log.batches = vec![record("kept", 2)]);
+    mirror.alter(&request("resume"));
+    assert_eq!(mirror.wait_state(TOPIC, "failed").cause.as_deref(), Some("tombstones_expired"));
+}
