@@ -106,6 +106,18 @@ pub const LOCAL_START_TAG: i32 = FIRST_TAG + 4;
 /// [`log_facts`](crate::log_facts). It is far from Kafka's tags, too.
 pub const LOG_FACTS_TAG: i32 = 10_000;
 
+/// Internal. A partition in InitializeShareGroupState and ReadShareGroupState, and a snapshot or update in `__share_group_state`:
+/// the partition's leader epoch, and earlier epochs of its log with their end offsets; 4, and 4 and 8 bytes each.
+#[doc(hidden)]
+pub const EPOCH_HISTORY_TAG: i32 = FIRST_TAG;
+
+/// Internal. The DescribeNode response: the time until which a restored cluster deletes nothing, in milliseconds, 8 bytes.
+#[doc(hidden)]
+pub const DELETION_HOLD_TAG: i32 = 1;
+/// Internal. The DescribeNode response: the number of stored ACLs that no authorizer enforces, 8 bytes.
+#[doc(hidden)]
+pub const UNENFORCED_ACLS_TAG: i32 = 2;
+
 /// Bytes of a partition: its topic's id and its index.
 const PARTITION_BYTES: usize = 20;
 

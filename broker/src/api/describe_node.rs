@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
-use jackdaw_protocol::extensions::write_longs;
+use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, UNENFORCED_ACLS_TAG, write_longs};
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
 };
@@ -27,9 +27,6 @@ use crate::topics::{Registry, Topic};
 const MAX_TOPICS: usize = 100_000;
 /// The most incidents of one log directory in a response.
 const MAX_INCIDENTS: usize = 20;
-/// The tags of two 64-bit fields of the response, which `tools/admin/src/nodes.rs` reads.
-const DELETION_HOLD_TAG: i32 = 1;
-const UNENFORCED_ACLS_TAG: i32 = 2;
 
 impl Handler for DescribeNodeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {

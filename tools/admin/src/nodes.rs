@@ -3,16 +3,12 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
-use jackdaw_protocol::extensions::read_longs;
+use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, UNENFORCED_ACLS_TAG, read_longs};
 use jackdaw_protocol::messages::describe_node_response::{ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use serde::Serialize;
 
 use crate::survey::Survey;
-
-/// The tags of two 64-bit fields of the response, which `broker/src/api/describe_node.rs` writes.
-const DELETION_HOLD_TAG: i32 = 1;
-const UNENFORCED_ACLS_TAG: i32 = 2;
 
 /// The state of a broker's process. Counters are totals since its startup.
 #[derive(Debug, Clone, Default, Serialize)]

@@ -6,10 +6,8 @@
 use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
+use jackdaw_protocol::extensions::EPOCH_HISTORY_TAG;
 
-/// The tagged field for the history in snapshots and updates, and in the partitions of InitializeShareGroupState and
-/// ReadShareGroupState. Kafka and earlier releases ignore it.
-const TAG: i32 = 0x4a44;
 /// The most earlier epochs that a history has.
 const MAX_EARLIER: usize = 16;
 const ENTRY_BYTES: usize = 12;
@@ -69,12 +67,12 @@ impl EpochHistory {
             bytes.put_i32(epoch);
             bytes.put_i64(end);
         }
-        BTreeMap::from([(TAG, bytes.into())])
+        BTreeMap::from([(EPOCH_HISTORY_TAG, bytes.into())])
     }
 
     /// The history in `tags`, if they have one.
     pub fn from_tags(tags: &BTreeMap<i32, Bytes>) -> Option<EpochHistory> {
-        let mut bytes = &tags.get(&TAG)?[..];
+        let mut bytes = &tags.get(&EPOCH_HISTORY_TAG)?[..];
         let leader_epoch = bytes.try_get_i32().ok()?;
         let entries = bytes.chunks_exact(ENTRY_BYTES).take(MAX_EARLIER);
         Some(EpochHistory { leader_epoch, earlier: entries.map(|mut it| (it.get_i32(), it.get_i64())).collect() })
