@@ -30,6 +30,10 @@ pub const REGISTRATION_TAG: i32 = FIRST_TAG;
 /// Jackdaw.
 #[doc(hidden)]
 pub const SUSPECTS_TAG: i32 = FIRST_TAG + 1;
+/// BrokerRegistration: partitions, each with the id and epoch of a broker that continues this broker's log; see
+/// [`write_partition_values`]. Internal.
+#[doc(hidden)]
+pub const SUCCESSORS_TAG: i32 = FIRST_TAG + 2;
 
 /// BrokerHeartbeat: the partitions that the broker cannot serve, see [`write_partitions`].
 pub const OFFLINE_TAG: i32 = FIRST_TAG;
@@ -79,6 +83,11 @@ pub const RECORD_TIMES_TAG: i32 = FIRST_TAG;
 /// replica and the leader epoch of the record before it, 8 bytes each, or -1. Internal.
 #[doc(hidden)]
 pub const COMMITTED_ENDS_TAG: i32 = FIRST_TAG;
+/// ListOffsets without topics: partitions, each with the start offset, end offset and last leader epoch of a log; see
+/// [`write_partition_values`]. In the response: those whose log on this broker continues that one, each with the broker epoch, the
+/// last leader epoch and the end offset. Internal.
+#[doc(hidden)]
+pub const LONGER_LOGS_TAG: i32 = FIRST_TAG + 1;
 
 /// WriteTxnMarkers: the `transaction.version` of the transaction, 1 byte. In Kafka's protocol it comes with version 2.
 pub const TRANSACTION_VERSION_TAG: i32 = FIRST_TAG;
@@ -155,6 +164,27 @@ pub fn write_longs(values: &[i64]) -> Bytes {
 /// The values of [`write_longs`]. An incomplete one at the end is ignored.
 pub fn read_longs(bytes: &Bytes) -> Vec<i64> {
     bytes.as_chunks().0.iter().map(|value| i64::from_be_bytes(*value)).collect()
+}
+
+/// As [`write_partitions`], with `N` values of 8 bytes after each partition. Internal.
+#[doc(hidden)]
+pub fn write_partition_values<const N: usize>(entries: impl Iterator<Item = ((Uuid, i32), [i64; N])>) -> Bytes {
+    let mut bytes = BytesMut::new();
+    for ((id, index), values) in entries {
+        bytes.put_u128(id.as_u128());
+        bytes.put_i32(index);
+        values.into_iter().for_each(|value| bytes.put_i64(value));
+    }
+    bytes.freeze()
+}
+
+/// The entries of [`write_partition_values`]. An incomplete one at the end is ignored. Internal.
+#[doc(hidden)]
+pub fn read_partition_values<const N: usize>(bytes: &Bytes) -> Vec<((Uuid, i32), [i64; N])> {
+    let entry = |mut entry: &[u8]| {
+        ((Uuid::from_u128(entry.get_u128()), entry.get_i32()), std::array::from_fn(|_| entry.get_i64()))
+    };
+    bytes.chunks_exact(PARTITION_BYTES + N * size_of::<i64>()).map(entry).collect()
 }
 
 #[cfg(test)]

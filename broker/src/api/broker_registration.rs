@@ -2,14 +2,17 @@
 //!
 //! Version notes: 2 adds log directories (KIP-858), 3 the epoch of the last clean stop (KIP-966). A tagged field of our
 //! own carries everything that Kafka's message has no field for, above all the settings of the size rule; that of the
-//! answer says why a registration was refused. Another one lists the replicas that may have lost records.
+//! answer says why a registration was refused. Others list the replicas that may have lost records, and their successors.
 
 use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
+use jackdaw_broker_core::controller::registration::successors::Successor;
 use jackdaw_broker_core::controller::registration::{Application, Extras};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
-use jackdaw_protocol::extensions::{REGISTRATION_TAG, SUSPECTS_TAG, read_partitions};
+use jackdaw_protocol::extensions::{
+    REGISTRATION_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, read_partition_values, read_partitions,
+};
 use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use jackdaw_security::acl::Operation;
 
@@ -28,7 +31,13 @@ impl Handler for BrokerRegistrationRequest {
         let connection = (ctx.connection.id != 0).then_some(ctx.connection.id);
         let response = BrokerRegistrationResponse::default();
         let suspects = self.unknown_tagged_fields.get(&SUSPECTS_TAG).map_or_else(Vec::new, read_partitions);
-        let result = ctx.broker.blocking(|| members::register_with_suspects(ctx.broker, &wish, &suspects, connection));
+        let result = ctx.broker.blocking(|| {
+            let granted = members::register_with_suspects(ctx.broker, &wish, &suspects, connection)?;
+            if let (Ok(epoch), Some(reported)) = (&granted, self.unknown_tagged_fields.get(&SUCCESSORS_TAG)) {
+                members::transfer_eligibility(ctx.broker, (wish.broker, *epoch), &successors(reported))?;
+            }
+            Ok(granted)
+        });
         let failure = match result {
             Ok(Ok(epoch)) => {
                 tracing::info!(broker = wish.broker, epoch, "broker registered");
@@ -45,6 +54,15 @@ impl Handler for BrokerRegistrationRequest {
         let refused = response.with_error_code(failure.error.code()).with_broker_epoch(-1);
         Reply::Now(refused.with_unknown_tagged_field(REGISTRATION_TAG, why))
     }
+}
+
+fn successors(reported: &Bytes) -> Vec<Successor> {
+    let entries = read_partition_values(reported).into_iter();
+    entries
+        .filter_map(|(partition, [broker, broker_epoch])| {
+            Some(Successor { partition, broker: broker.try_into().ok()?, broker_epoch })
+        })
+        .collect()
 }
 
 fn tell_of_orphans(image: &Image, broker: i32) {

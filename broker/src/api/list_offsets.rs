@@ -9,15 +9,15 @@
 //! An offset that is looked for and not found is -1 with timestamp -1 and no error.
 //!
 //! Other brokers add [`RECORD_TIMES_TAG`] to a partition, for the lag of their groups in seconds. It reads
-//! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster. So is [`COMMITTED_ENDS_TAG`], which
-//! they send after a crash.
+//! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster. So are [`COMMITTED_ENDS_TAG`] and
+//! [`LONGER_LOGS_TAG`], which they send after a crash.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jackdaw_protocol::extensions::{COMMITTED_ENDS_TAG, RECORD_TIMES_TAG, read_longs, write_longs};
+use jackdaw_protocol::extensions::{COMMITTED_ENDS_TAG, LONGER_LOGS_TAG, RECORD_TIMES_TAG, read_longs, write_longs};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, ResponseError, TopicName};
@@ -27,7 +27,7 @@ use tokio::time::timeout;
 
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
-use crate::control_plane::crash_check::committed_ends;
+use crate::control_plane::crash_check::{committed_ends, longer_logs};
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
 use crate::spawn;
@@ -112,6 +112,12 @@ impl Handler for ListOffsetsRequest {
         {
             let ends = committed_ends(ctx.broker, requested);
             return Reply::Now(ListOffsetsResponse::default().with_unknown_tagged_field(COMMITTED_ENDS_TAG, ends));
+        }
+        if let Some(requested) = self.unknown_tagged_fields.get(&LONGER_LOGS_TAG)
+            && ctx.check_cluster(Operation::ClusterAction).is_ok()
+        {
+            let longer = ctx.broker.blocking(|| longer_logs(ctx.broker, requested));
+            return Reply::Now(ListOffsetsResponse::default().with_unknown_tagged_field(LONGER_LOGS_TAG, longer));
         }
         let visible = match (self.replica_id.0, self.isolation_level) {
             (CONSUMER, READ_COMMITTED) => Visible::Stable,

@@ -1,9 +1,13 @@
-//! After an unclean shutdown, compares the eligible replicas of this broker with the high watermarks of the other replicas.
+//! After an unclean shutdown, compares the eligible replicas of this broker with the other replicas.
 //!
 //! Startup cannot see every loss: a snapshot of a running broker, or a disk that dropped synced writes, leaves a consistent log. A
-//! replica that ends below another one's high watermark has lost committed records, and is reported as suspect. The check runs
-//! after the listeners are open and before the broker is unfenced, so brokers that start together can respond to each other.
-//! A broker that is down is awaited only briefly, because an ordinary crash loses nothing.
+//! replica that ends below another one's high watermark has lost committed records, and is reported as suspect. A high watermark
+//! can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
+//!
+//! The check runs after the listeners are open and before the broker is unfenced, so brokers that start together can respond to
+//! each other. A broker that is down is awaited only briefly, because an ordinary crash loses nothing.
+
+mod longer_logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,6 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use jackdaw_broker_core::controller::log_election::PartitionId;
+use jackdaw_broker_core::controller::registration::successors::Successor;
 use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::extensions::{COMMITTED_ENDS_TAG, read_longs, read_partitions, write_longs, write_partitions};
@@ -19,6 +24,8 @@ use jackdaw_storage::Log;
 
 use crate::broker::Broker;
 use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
+
+pub(crate) use longer_logs::longer_logs;
 
 /// How long a fenced broker that does not respond delays startup.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,8 +39,15 @@ pub(super) fn is_needed(image: &Image, node: i32, previous_epoch: i64) -> bool {
     previous_epoch < 0 && image.topics().any(|topic| topic.partitions.iter().any(|it| is_counted_on(it, node)))
 }
 
-/// The eligible replicas of this broker that lack committed records.
-pub(super) async fn incomplete_replicas(broker: &Broker) -> Vec<PartitionId> {
+/// The eligible replicas of this broker that should not lead.
+pub(super) struct Findings {
+    /// They lack committed records.
+    pub(super) incomplete: Vec<PartitionId>,
+    /// For those that may lack some.
+    pub(super) successors: Vec<Successor>,
+}
+
+pub(super) async fn run(broker: &Broker) -> Findings {
     let (node, deadline) = (broker.node_id(), broker.clock.monotonic() + TIMEOUT);
     // The registration ends the eligibility of most replicas, and those need no check.
     while broker.topics.image().broker_of_epoch(node, broker.lifecycle.epoch()).is_none()
@@ -52,11 +66,20 @@ pub(super) async fn incomplete_replicas(broker: &Broker) -> Vec<PartitionId> {
     let mut comparisons = Vec::new();
     for (other, partitions) in &by_broker {
         for partitions in partitions.chunks(REPORTED_AT_ONCE) {
-            comparisons.push(compare(broker, *other, partitions));
+            comparisons.push(async move {
+                let incomplete = compare(broker, *other, partitions).await?;
+                Some((incomplete, longer_logs::candidates(broker, *other, partitions).await.unwrap_or_default()))
+            });
         }
     }
-    let incomplete: BTreeSet<_> = join_all(comparisons).await.into_iter().flatten().flatten().collect();
-    incomplete.into_iter().collect()
+    let (mut incomplete, mut candidates) = (BTreeSet::new(), Vec::new());
+    for (partitions, longer) in join_all(comparisons).await.into_iter().flatten() {
+        incomplete.extend(partitions);
+        candidates.extend(longer);
+    }
+    let mut successors = longer_logs::best(&broker.topics.image(), candidates);
+    successors.retain(|partition, _| !incomplete.contains(partition));
+    Findings { incomplete: incomplete.into_iter().collect(), successors: successors.into_values().collect() }
 }
 
 /// The partitions of which broker `other` has committed records that this one lacks; none without a response.
@@ -84,11 +107,14 @@ async fn compare(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Opt
         let log = partition.log();
         let end = log.log_end_offset();
         // A high watermark in an earlier leader epoch is from before an unclean election.
-        let is_outdated = || (0..epoch_before(&log, end)).contains(&epoch);
-        if end < high_watermark && log.quarantine().is_none() && !is_outdated() {
+        let last_epoch = epoch_before(&log, end);
+        let is_short = end < high_watermark && !(0..last_epoch).contains(&epoch);
+        // An uncommitted tail can reach beyond the records that replaced it.
+        let lacks_epoch = (0..epoch).contains(&last_epoch);
+        if (is_short || lacks_epoch) && log.quarantine().is_none() {
             tracing::warn!(
                 topic = %partition.topic(), partition = index, end, high_watermark, other_broker = other,
-                "the log has lost records: it ends below the high watermark of another replica"
+                "the log has lost records: it lacks some below the high watermark of another replica"
             );
             incomplete.push((id, index));
         }

@@ -9,7 +9,7 @@ use futures_util::future::select_ok;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
 use jackdaw_broker_core::controller::registration::{
-    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, suspects,
+    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, successors, suspects,
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::limits;
@@ -117,6 +117,27 @@ pub(crate) fn register_with_suspects(
         broker.members.news.notify_one();
     }
     Ok(granted)
+}
+
+/// Transfers the eligibility of broker `from`, which has registered in `epoch`, to the successors of its replicas.
+pub(crate) fn transfer_eligibility(
+    broker: &Broker,
+    (from, epoch): (i32, i64),
+    reported: &[successors::Successor],
+) -> Result<(), ChangeError> {
+    let defaults = election_defaults(&broker.config());
+    let partitions = broker.topics.store().change(|catalog: &Catalog| {
+        let image = catalog.image();
+        let records = image
+            .broker_of_epoch(from, epoch)
+            .map_or_else(Vec::new, |_| successors::transfers(image, from, reported, defaults));
+        let count = records.len();
+        (records, count)
+    })?;
+    if partitions > 0 {
+        tracing::info!(broker = from, partitions, "replicas with longer logs replace a crashed broker in the ELR");
+    }
+    Ok(())
 }
 
 /// Handles a heartbeat. Only one that changes the metadata takes the command lock and blocks.

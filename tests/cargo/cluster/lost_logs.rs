@@ -98,8 +98,8 @@ fn replica_on_an_old_copy_of_one_of_two_disks_waits_for_the_intact_one() {
     assert_nothing_is_lost(cluster);
 }
 
-#[test]
-fn replica_on_a_snapshot_of_a_running_broker_does_not_lead() {
+/// Starts broker 3 on a snapshot that lacks acknowledged records, after `change` to the disk of broker 2.
+fn assert_snapshot_loses_nothing(change: fn(&Path)) {
     let mut cluster = cluster_after_a_crash();
     let (disk, snapshot) = (cluster.data_dir(3).to_owned(), cluster.data_dir(3).with_extension("snapshot"));
     assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
@@ -114,11 +114,25 @@ fn replica_on_a_snapshot_of_a_running_broker_does_not_lead() {
     cluster.wait_for("broker 3 to lead", |cluster| (leader(cluster)? == 3).then_some(()));
     cluster.kill(3);
     fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
+    change(cluster.data_dir(2));
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(&snapshot, &disk).unwrap();
     [2, 3].into_iter().for_each(|id| cluster.start_node(id));
     cluster.wait_isr("orders", 0, &[2, 3]);
     assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat(), "[DATA_LOSS]");
+}
+
+#[test]
+fn replica_on_a_snapshot_of_a_running_broker_does_not_lead() {
+    assert_snapshot_loses_nothing(|_| {});
+}
+
+#[test]
+fn replica_on_a_snapshot_yields_to_a_longer_log_with_an_outdated_high_watermark() {
+    assert_snapshot_loses_nothing(|root| {
+        fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
+        fs::write(root.join("replication-offset-checkpoint"), "0\n0\n").unwrap();
+    });
 }
 
 #[test]

@@ -2,6 +2,8 @@
 //! request in; records, or a refusal that says what to do, out.
 
 #[doc(hidden)]
+pub mod successors;
+#[doc(hidden)]
 pub mod suspects;
 
 use std::collections::BTreeMap;

@@ -1,0 +1,90 @@
+//! Finds the [successors](jackdaw_broker_core::controller::registration::successors) of this broker's replicas: both sides of
+//! [`LONGER_LOGS_TAG`].
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use jackdaw_broker_core::controller::log_election::PartitionId;
+use jackdaw_broker_core::controller::registration::successors::Successor;
+use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, read_partition_values, write_partition_values};
+use jackdaw_protocol::messages::ListOffsetsRequest;
+
+use super::{ACTIVE_TIMEOUT, UNKNOWN, epoch_before};
+use crate::broker::Broker;
+use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
+
+/// A replica that has the whole log of this broker, and more.
+pub(super) struct Candidate {
+    successor: Successor,
+    last_epoch: i64,
+    end: i64,
+}
+
+/// The candidates on broker `other`, which is running.
+pub(super) async fn candidates(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Option<Vec<Candidate>> {
+    let position = |&(id, index): &PartitionId| {
+        // A mirror copies its tail again, and a longer log would undo a rewind.
+        let log = broker.topics.partition_by_id(id, index).filter(|it| !it.mirror().is_read_only())?.log();
+        let end = log.log_end_offset();
+        log.quarantine().is_none().then(|| ((id, index), [log.log_start_offset(), end, epoch_before(&log, end)]))
+    };
+    let positions = write_partition_values(partitions.iter().filter_map(position));
+    let request = ListOffsetsRequest::default().with_unknown_tagged_field(LONGER_LOGS_TAG, positions);
+    let peer = broker.channel.broker(&broker.topics.image(), other)?;
+    let response = peer.call(&request, LIST_OFFSETS_VERSION, ACTIVE_TIMEOUT).await.inspect_err(|error| {
+        tracing::warn!(other_broker = other, %error, "cannot compare log ends after an unclean shutdown; trusting the local logs");
+    });
+    let longer = read_partition_values(response.ok()?.unknown_tagged_fields.get(&LONGER_LOGS_TAG)?);
+    let candidate = |(partition, [broker_epoch, last_epoch, end]): (PartitionId, [i64; 3])| Candidate {
+        successor: Successor { partition, broker: other, broker_epoch },
+        last_epoch,
+        end,
+    };
+    Some(longer.into_iter().map(candidate).collect())
+}
+
+/// One successor for each partition. An eligible one comes first, because a later epoch alone does not show that a log has
+/// every committed record.
+pub(super) fn best(image: &Image, mut candidates: Vec<Candidate>) -> BTreeMap<PartitionId, Successor> {
+    candidates
+        .sort_by_key(|it| (is_eligible(image, it.successor.partition, it.successor.broker), it.last_epoch, it.end));
+    candidates.into_iter().map(|it| (it.successor.partition, it.successor)).collect()
+}
+
+fn is_eligible(image: &Image, (id, index): PartitionId, broker: i32) -> bool {
+    let partition = image.topic_by_id(id).and_then(|topic| topic.partitions.get(usize::try_from(index).ok()?));
+    partition.is_some_and(|partition| is_counted_on(partition, broker))
+}
+
+/// The response to [`LONGER_LOGS_TAG`]. May wait for a sync.
+pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> Bytes {
+    let requested = read_partition_values(requested).into_iter().take(REPORTED_AT_ONCE);
+    write_partition_values(requested.filter_map(|(id, position)| Some((id, continuation(broker, id, position)?))))
+}
+
+fn continuation(broker: &Broker, id: PartitionId, [start, end, last_epoch]: [i64; 3]) -> Option<[i64; 3]> {
+    let partition = broker.topics.partition_by_id(id.0, id.1)?;
+    let (log, flusher, node) = (partition.log(), partition.flusher(), broker.node_id());
+    let own_end = log.log_end_offset();
+    if !(0..own_end).contains(&end) || log.quarantine().is_some() || !flusher.dir().is_online() {
+        return None;
+    }
+    let is_prefix = start == end || (last_epoch != UNKNOWN && epoch_before(&log, end) == last_epoch);
+    // A leader knows which records of its own epoch are committed, and has reported its high watermark.
+    let (leader, leader_epoch) = partition.leader_and_epoch();
+    if !is_prefix || (leader == node && epoch_before(&log, end + 1) == i64::from(leader_epoch)) {
+        return None;
+    }
+    if !is_eligible(&broker.topics.image(), id, node) {
+        // With another start it would lose records, or serve deleted ones.
+        if log.log_start_offset() != start {
+            return None;
+        }
+        if log.flushed_offset() < end {
+            flusher.dir().finish_recovery().ok()?;
+        }
+    }
+    Some([broker.lifecycle.epoch(), epoch_before(&log, own_end), own_end])
+}
