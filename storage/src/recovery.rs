@@ -34,6 +34,7 @@ use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
 use crate::local_start::LOCAL_START;
 use crate::log::{Damage, Directory, Hole, Log, LogParts, SealedFiles, Writer};
+use crate::names::file_name;
 use crate::producers::Producers;
 use crate::segment::scan::Replay;
 use crate::segment::snapshots::{load_producers, remove_snapshots_above, remove_stray_snapshots};
@@ -69,8 +70,8 @@ pub(crate) struct LoadRequest<'a> {
     pub(crate) high_watermark: i64,
     /// The last broker closed the directory in order.
     pub(crate) clean: bool,
-    /// Jackdaw closed the directory, so its checkpoint has every log start offset. Kafka's omits most of them.
-    pub(crate) is_start_exact: bool,
+    /// A log without a start marker gets one from other evidence.
+    pub(crate) infers_start: bool,
     pub(crate) watch: &'a Watch<'a>,
 }
 
@@ -96,6 +97,9 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let checked_from = if request.clean { i64::MAX } else { request.recovery_point.unwrap_or(0) };
     let stored_epochs = read_epochs(disk, &request.path)?;
     lost::infer_start_marker(&request, &mut listing, stored_epochs.as_ref())?;
+    for base in listing.deleted.keys() {
+        disk.remove_file(&request.path.join(file_name(*base, "log.deleted")))?;
+    }
     let mut epochs = stored_epochs.clone();
     if let Some(epochs) = &mut epochs {
         // The file may be older than a truncation: the batches say better what it says of offsets above.

@@ -18,6 +18,9 @@ use jackdaw_protocol::crc::crc32c;
 /// The name of the file. Earlier releases would not update it; the suffix makes them remove it when they load the log.
 pub(crate) const SEGMENT_LIST: &str = "segment-list.tmp";
 
+/// An empty file in the root of a log directory whose logs have been loaded once by a release with segment lists.
+pub(crate) const HAS_SEGMENT_LISTS: &str = ".has-segment-lists";
+
 /// The list and the start marker, as a shell pattern.
 pub(crate) const SEGMENT_LIST_FILES: &str = "segment-list*";
 

@@ -188,3 +188,22 @@ fn lost_first_segment_is_noticed_after_the_clean_shutdown_of_an_earlier_release(
         assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
     }
 }
+
+#[test]
+fn crash_of_an_earlier_release_quarantines_only_what_it_has_not_deleted() {
+    for (deleted, lost) in [(0, 1), (2, 0), (2, 1), (5, 0)] {
+        let (temp, files) = stopped(true, |_| {});
+        drop(open(temp.path(), &tiny()));
+        let partition = partition_path(temp.path());
+        [LIST, START_MARKER, "../.has-segment-lists"]
+            .iter()
+            .for_each(|name| fs::remove_file(partition.join(name)).unwrap());
+        // Retention ran after the last checkpoint.
+        files[..deleted].iter().for_each(|file| fs::rename(file, file.with_extension("log.deleted")).unwrap());
+        files[deleted..][..lost].iter().for_each(|file| fs::remove_file(file).unwrap());
+        let expected = Vec::from_iter((lost > 0).then(|| (base(&files[deleted]), base(&files[deleted + lost]))));
+        for _startup in 0..2 {
+            assert_eq!(holes(temp.path()), expected, "[DATA_LOSS] {deleted} deleted, {lost} lost");
+        }
+    }
+}

@@ -23,6 +23,7 @@ use crate::error::{OpenError, StorageError};
 use crate::journal::{Place, replay};
 use crate::log::Directory;
 use crate::recovery::{LoadRequest, Loaded, Watch, load, unchecked_bytes};
+use crate::segment_list::HAS_SEGMENT_LISTS;
 use crate::suspects::Suspects;
 
 /// Told after each partition that was loaded, and now and then within one that takes long.
@@ -254,7 +255,9 @@ pub(super) fn load_all(
 ) -> Result<Vec<PathBuf>, OpenError> {
     let (disk, mut strays) = (&shared.disk, Vec::new());
     let mut found = stored_logs(disk, &mut strays)?;
-    let (total, is_start_exact) = (found.len(), closed.is_some());
+    let (total, has_lists) = (found.len(), disk.exists(&disk.root().join(HAS_SEGMENT_LISTS))?);
+    // Kafka's checkpoint omits most log start offsets.
+    let infers_start = closed.is_some() || !(has_lists || options.importing);
     let known = load_closed(shared, closed, options.recovery_threads, config_for);
     found.retain(|(topic, partition)| !known.contains(topic, *partition));
     let loaded = AtomicUsize::new(total - found.len());
@@ -281,7 +284,7 @@ pub(super) fn load_all(
         checkpoints: &checkpoints,
         policies: Policies { config_for, by_topic: Mutex::default() },
         clean,
-        is_start_exact,
+        infers_start,
         watch: &watch,
     };
     let failure = Mutex::new(None);
@@ -302,10 +305,13 @@ pub(super) fn load_all(
             }
         }
     });
-    match failure.into_inner() {
-        Some(error) => Err(error),
-        None => Ok(strays),
+    if let Some(error) = failure.into_inner() {
+        return Err(error);
     }
+    if !has_lists && unless_full(disk.write_file(&disk.root().join(HAS_SEGMENT_LISTS), &[]))? {
+        disk.sync_dir(disk.root())?;
+    }
+    Ok(strays)
 }
 
 /// Lets the files that will be appended to be those of this broker before anybody maps them: see `disk/image.rs`.
@@ -324,7 +330,7 @@ struct Loading<'a> {
     checkpoints: &'a Checkpoints,
     policies: Policies<'a>,
     clean: bool,
-    is_start_exact: bool,
+    infers_start: bool,
     watch: &'a Watch<'a>,
 }
 
@@ -345,7 +351,7 @@ impl Loading<'_> {
             log_start: self.checkpoints.log_starts.get(key).copied(),
             high_watermark: self.checkpoints.high_watermarks.get(key).copied().unwrap_or(0),
             clean: self.clean,
-            is_start_exact: self.is_start_exact,
+            infers_start: self.infers_start,
             watch: self.watch,
         })?;
         let Loaded { log, checked_bytes, cut_bytes } = loaded;

@@ -194,7 +194,7 @@ impl LogDir {
             log_start: log_start.filter(|start| *start > 0),
             high_watermark,
             clean: false,
-            is_start_exact: false,
+            infers_start: false,
             watch: &Watch::new(&|_| {}),
         });
         loaded.map(|loaded| Arc::new(loaded.log)).map_err(|error| match error {

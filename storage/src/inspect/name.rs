@@ -10,7 +10,7 @@ use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNA
 use crate::local_start::LOCAL_START;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
-use crate::segment_list::is_segment_list_file;
+use crate::segment_list::{HAS_SEGMENT_LISTS, is_segment_list_file};
 use crate::suspects::{MISSING_DISK, SUSPECT_LOGS};
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -169,6 +169,7 @@ pub fn abort_flag_base(name: &str) -> Option<i64> {
 pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
     match name {
         _ if is_segment_list_file(name) => Some("lets startup detect a lost segment"),
+        HAS_SEGMENT_LISTS => Some("lets startup detect a lost segment"),
         MISSING_DISK => Some("records that empty logs may replace those of a missing disk"),
         PREVIOUS_EPOCH => Some("lets the controller detect an old copy of this directory"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),

@@ -24,6 +24,8 @@ pub(super) struct Listing {
     pub(super) indexes: HashMap<(i64, Kind), u64>,
     pub(super) snapshots: Vec<i64>,
     pub(super) sketches: Vec<i64>,
+    /// The base offsets and sizes of deleted segments that still have their file.
+    pub(super) deleted: BTreeMap<i64, u64>,
     /// The contents of the segment list.
     pub(super) expected: Vec<ListedSegment>,
     /// The base offset of the first segment, according to the start marker.
@@ -48,7 +50,7 @@ pub(super) fn file_size(request: &LoadRequest<'_>, base: i64, len: u64) -> Resul
     })
 }
 
-/// Lists a partition directory, and removes what operations that were never finished left in it.
+/// Lists a partition directory, and removes what operations that were never finished left in it, except deleted segments.
 pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
     let mut listing = Listing::default();
     let mut entries = disk.list(path)?;
@@ -71,6 +73,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             if Some(base) != listing.marked_base {
                 disk.remove_file(&path.join(name))?; // restored with the files of a backup
             }
+        } else if let Some(base) = base_of(name, "log.deleted") {
+            listing.deleted.insert(base, entry.len);
         } else if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_stray) {
             disk.remove_file(&path.join(name))?;
         } else if let Some(base) = base_of(name, "log") {

@@ -1,34 +1,67 @@
 //! Compares a partition directory with its [segment list](crate::segment_list). Opens no segment unless they differ.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use super::listing::Listing;
 use super::{LoadRequest, Loader};
-use crate::disk::unless_full;
+use crate::disk::{DataFile, unless_full};
 use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::log::Hole;
+use crate::names::deleted_path;
 use crate::segment::End;
 use crate::segment_list::{ListedSegment, SEGMENT_LIST_FILES, start_marker_name};
 use crate::walk::{WalkError, Walker, Want};
 
-/// Gives a log of an earlier release its start marker, if the checkpoint and the leader epochs of a clean shutdown both begin
-/// before its first segment. A quarantined log has had one, which the operator has deleted to accept the loss.
+/// Gives a log of an earlier release its start marker, if the checkpoint and the leader epochs both begin before its first
+/// segment. A quarantined log has had one, which the operator has deleted to accept the loss.
 pub(super) fn infer_start_marker(
     request: &LoadRequest<'_>,
     listing: &mut Listing,
     epochs: Option<&Epochs>,
 ) -> Result<(), StorageError> {
-    if !request.is_start_exact || listing.marked_base.is_some() || listing.was_quarantined || listing.has_local_start {
+    if !request.infers_start || listing.marked_base.is_some() || listing.was_quarantined || listing.has_local_start {
         return Ok(());
     }
     let Some(first_epoch) = epochs.and_then(|epochs| epochs.entries().first()) else { return Ok(()) };
-    let start = first_epoch.start_offset.max(request.log_start.unwrap_or(0));
-    if listing.logs.keys().next().is_some_and(|first| start < *first) {
+    let stored = first_epoch.start_offset.max(request.log_start.unwrap_or(0));
+    if let Some(&first) = listing.logs.keys().next().filter(|first| stored < **first) {
+        // Also if nothing is lost, because the deleted segments that show this are removed next.
+        let start = start_after_deletions(request, listing, stored..first)?;
         listing.marked_base = Some(start);
         unless_full(request.disk.write_file(&request.path.join(start_marker_name(start)), &[]))?;
     }
     Ok(())
+}
+
+/// How far the broker itself has deleted the `missing` offsets. After a crash the checkpoint is a few seconds old, but a deleted
+/// segment keeps its file for `file.delete.delay.ms`.
+fn start_after_deletions(
+    request: &LoadRequest<'_>,
+    listing: &Listing,
+    missing: Range<i64>,
+) -> Result<i64, StorageError> {
+    let Some((&base, &len)) = listing.deleted.range(..missing.end).next_back() else { return Ok(missing.start) };
+    let file = request.disk.open_read(&deleted_path(&request.path, base, "log"))?;
+    Ok(match end_of_file(&file, base, len)? {
+        Some(end) if base < missing.start && end <= missing.start => missing.start,
+        // The last offsets of a compacted segment may have no batch.
+        Some(end) if base >= request.cleaned && end > base => end.min(missing.end),
+        _ => missing.end,
+    })
+}
+
+/// The offset after the last batch; `None` if one is corrupt.
+fn end_of_file(file: &DataFile, base: i64, len: u64) -> Result<Option<i64>, StorageError> {
+    let mut walker = Walker::new(file, 0, len, base);
+    loop {
+        match walker.next(|_| Want::Header) {
+            Ok(Some(_)) => {}
+            Ok(None) => return Ok(Some(walker.next_offset())),
+            Err(WalkError::Bad { .. }) => return Ok(None),
+            Err(WalkError::Storage(error)) => return Err(error),
+        }
+    }
 }
 
 impl Loader<'_> {
@@ -72,14 +105,6 @@ impl Loader<'_> {
     fn end_of_segment_at(&self, offset: i64, listing: &Listing) -> Result<Option<i64>, StorageError> {
         let Some((&base, &len)) = listing.logs.range(..=offset).next_back() else { return Ok(None) };
         let file = self.segment_at(base, End { offset: base, size: 0 }).open_read()?;
-        let mut walker = Walker::new(&file, 0, len, base);
-        loop {
-            match walker.next(|_| Want::Header) {
-                Ok(Some(_)) => {}
-                Ok(None) => return Ok(Some(walker.next_offset())),
-                Err(WalkError::Bad { .. }) => return Ok(None),
-                Err(WalkError::Storage(error)) => return Err(error),
-            }
-        }
+        end_of_file(&file, base, len)
     }
 }

@@ -234,7 +234,9 @@ impl Target {
                 cut.push((format!("{}-{}", log.topic, log.partition), log.cut_bytes));
             }
         };
-        let dir = LogDir::open(&staging, LogDirOptions::new(self.node_id), &|_| LogConfig::default(), &told)?;
+        let mut options = LogDirOptions::new(self.node_id);
+        options.importing = true;
+        let dir = LogDir::open(&staging, options, &|_| LogConfig::default(), &told)?;
         let damaged: Vec<String> =
             dir.logs().iter().filter_map(|log| log.quarantine().map(ToString::to_string)).collect();
         if !damaged.is_empty() {
