@@ -13,7 +13,7 @@
 //! - Each replica deletes a local segment only below its high watermark and the committed tiered end, and only after
 //!   `local-start` is durable.
 //! - A follower that gets OFFSET_MOVED_TO_TIERED_STORAGE continues at or below the leader's local start offset
-//!   (`tiering/catch_up.rs`). So every replica has the records within the local limits when tiering is disabled.
+//!   (`tiering/catch_up.rs`). One that skips records instead keeps tiering from being disabled (`tiering/disabling.rs`).
 //! - A new leader whose log ends below the tiered end, or has another leader epoch there (`tiering/head_check.rs`), drops
 //!   its log and continues at the tiered end before it serves. It also writes the lost markers of tiered transactions. Only
 //!   these cases need the store; a clean election does not.
@@ -289,3 +289,6 @@ fn report_restart(replica: &Partition, end: i64, head: &Head) {
         );
     }
 }
+
+#[cfg(test)]
+mod tests;
