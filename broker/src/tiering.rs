@@ -4,7 +4,7 @@
 //!   log with its head. `state`: what each partition keeps. `replica`: brings its log in line with its head.
 //! - Layer 2, in the handle. `progress`: the pending uploads. `checkpoints`: the state of checkpoints and of the sweeper.
 //! - Layer 4, with the whole broker. `tasks`: uploads, retention and the upkeep of logs and the bucket. `heads`: proposes
-//!   changes of heads to the active controller.
+//!   changes of heads to the active controller. `disabling`: compares the replicas before tiering is disabled.
 //!
 //! The older records of a tiered partition are immutable objects in a store, and the quorum decides which of them
 //! count. For each partition the metadata holds one *head* (`broker/core/src/metadata/tiered.rs`): a generation, the
@@ -13,6 +13,7 @@
 
 mod catch_up;
 pub(crate) mod checkpoints;
+pub(crate) mod disabling;
 pub(crate) mod head_check;
 pub(crate) mod heads;
 pub(crate) mod progress;

@@ -111,6 +111,17 @@ pub const COPY_SOURCE_TAG: i32 = FIRST_TAG + 3;
 #[doc(hidden)]
 pub const LOCAL_START_TAG: i32 = FIRST_TAG + 4;
 
+/// DescribeTiering: tiered partitions, see [`write_partitions`]. In the response: for each, the local start offset of
+/// this broker's replica, its first offset within `local.retention.ms`, and 1 if it has `local.retention.bytes`; 8 bytes each, or
+/// -1. Internal.
+#[doc(hidden)]
+pub const LOCAL_LOGS_TAG: i32 = FIRST_TAG;
+
+/// Envelope: the partitions whose replicas allow tiering to be disabled. For each, the topic id, the index and the partition
+/// epoch; 16, 8 and 8 bytes. Internal.
+#[doc(hidden)]
+pub const COMPARED_TAG: i32 = FIRST_TAG;
+
 /// DescribeLogDirs: our tools ask for facts of logs with it, and each partition of the answer has them in it, see
 /// [`log_facts`](crate::log_facts). It is far from Kafka's tags, too.
 pub const LOG_FACTS_TAG: i32 = 10_000;

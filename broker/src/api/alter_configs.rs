@@ -11,9 +11,10 @@ use jackdaw_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     ResponseError, incremental_alter_configs_request as incremental,
 };
+use uuid::Uuid;
 
 use super::errors::Failure;
-use super::incremental_alter_configs::{Mode, alter_resources, objection};
+use super::incremental_alter_configs::{Mode, alter_resources, disables_tiering, objection};
 use super::{Context, Forwarded, Handler, Reply};
 
 fn as_incremental(request: AlterConfigsRequest) -> IncrementalAlterConfigsRequest {
@@ -58,5 +59,9 @@ impl Forwarded for AlterConfigsRequest {
 
     fn objection(&self, ctx: &Context<'_>) -> Option<Failure> {
         objection(&as_incremental(self.clone()), ctx, Mode::Replace)
+    }
+
+    fn disables_tiering(&self, ctx: &Context<'_>) -> Vec<Uuid> {
+        disables_tiering(&as_incremental(self.clone()), ctx, Mode::Replace)
     }
 }

@@ -2,10 +2,13 @@
 //! leads. The API is specific to Jackdaw.
 //!
 //! The response is built on a blocking thread. It sends no request to the object store.
+//!
+//! Other brokers send [`LOCAL_LOGS_TAG`] before tiering is disabled. It is ignored without CLUSTER_ACTION on the cluster.
 
 use std::collections::HashSet;
 
 use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_protocol::extensions::LOCAL_LOGS_TAG;
 use jackdaw_protocol::messages::describe_tiering_response::{DescribedTieredPartition, DescribedTieredTopic};
 use jackdaw_protocol::messages::{DescribeTieringRequest, DescribeTieringResponse, ResponseError, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -15,10 +18,19 @@ use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::partition::Partition;
 use crate::tiering::Tiering;
+use crate::tiering::disabling::local_logs;
 use crate::topics::Topic;
 
 impl Handler for DescribeTieringRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeTieringResponse> {
+        if let Some(requested) = self.unknown_tagged_fields.get(&LOCAL_LOGS_TAG)
+            && ctx.check_cluster(Operation::ClusterAction).is_ok()
+        {
+            let logs = local_logs(ctx.broker.clone(), requested.clone());
+            return Reply::later(async move {
+                DescribeTieringResponse::default().with_unknown_tagged_field(LOCAL_LOGS_TAG, logs.await)
+            });
+        }
         let failed = |error: ResponseError| DescribeTieringResponse::default().with_error_code(error.code());
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             return Reply::Now(failed(denied.error));

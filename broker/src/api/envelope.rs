@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use jackdaw_broker_core::quota::Worked;
+use jackdaw_protocol::extensions::COMPARED_TAG;
 use jackdaw_protocol::frame;
 use jackdaw_protocol::messages::{Decodable, DefaultPrincipalData, EnvelopeRequest, EnvelopeResponse, ResponseError};
 use jackdaw_security::Principal;
@@ -16,6 +17,7 @@ use jackdaw_security::acl::Operation;
 
 use super::shared::local_dispatch;
 use super::{Authenticated, ConnectionInfo, Context, Handler, Reply, Serving};
+use crate::tiering::disabling::Comparison;
 
 impl Handler for EnvelopeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<EnvelopeResponse> {
@@ -25,7 +27,8 @@ impl Handler for EnvelopeRequest {
         if !ctx.broker.channel.is_active() {
             return Reply::Now(refused(ResponseError::NotController));
         }
-        begin(&self, ctx).unwrap_or_else(|error| Reply::Now(refused(error)))
+        let compared = self.unknown_tagged_fields.get(&COMPARED_TAG).cloned().unwrap_or_default();
+        Comparison::with_forwarded(compared, || begin(&self, ctx)).unwrap_or_else(|error| Reply::Now(refused(error)))
     }
 }
 

@@ -12,6 +12,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_broker_core::metadata::read_only;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::tiered::is_enabled;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use jackdaw_protocol::messages::{
@@ -23,6 +24,7 @@ use uuid::Uuid;
 use super::errors::{self, Failure};
 use super::{Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
+use crate::tiering::disabling::Comparison;
 use crate::topics::{AlterBrokerConfigsError, AlterConfigsError};
 
 /// The settings of topics that are altered together may take so much, and those of one topic more: a change of the metadata is bounded.
@@ -93,8 +95,13 @@ pub(super) fn alter_resources(
     ctx: &Context<'_>,
     mode: Mode,
 ) -> IncrementalAlterConfigsResponse {
+    let (mut compared, disabled) = (Comparison::forwarded(), disables_tiering(&request, ctx, mode));
+    if !disabled.is_empty() {
+        let completed = compared.complete(ctx.broker, &disabled);
+        compared = ctx.broker.blocking(|| tokio::runtime::Handle::current().block_on(completed));
+    }
     let resources: Vec<_> = request.resources.into_iter().map(changes).collect();
-    let results = alter_all(ctx, &resources, mode, request.validate_only);
+    let results = alter_all(ctx, &resources, mode, &compared, request.validate_only);
     let response = |(resource, result): (ResourceChanges, Result<(), Failure>)| {
         let (code, message) = match result {
             Ok(()) => (0, None),
@@ -128,6 +135,24 @@ impl Forwarded for IncrementalAlterConfigsRequest {
     fn objection(&self, ctx: &Context<'_>) -> Option<Failure> {
         objection(self, ctx, Mode::Incremental)
     }
+
+    fn disables_tiering(&self, ctx: &Context<'_>) -> Vec<Uuid> {
+        disables_tiering(self, ctx, Mode::Incremental)
+    }
+}
+
+/// The topics whose tiering the request would disable, and that the client may alter.
+pub(super) fn disables_tiering(request: &IncrementalAlterConfigsRequest, ctx: &Context<'_>, mode: Mode) -> Vec<Uuid> {
+    let image = ctx.broker.topics.image();
+    let disabled = |resource: &AlterConfigsResource| {
+        let topic = image.topic(resource.resource_name.as_str()).filter(|topic| is_enabled(&topic.configs))?;
+        let after = mode.apply(Kind::Topic, &topic.configs, &changes(resource.clone()).changes).ok()?;
+        let disables = !is_enabled(&after) && tiered::check_settings(&image, topic, &after).is_ok();
+        (disables && ctx.would_be_allowed(Operation::AlterConfigs, ResourceType::Topic, &topic.name))
+            .then_some(topic.id)
+    };
+    let topics = request.resources.iter().filter(|it| Resource::of(it.resource_type) == Some(Resource::Topic));
+    topics.filter_map(disabled).collect::<HashSet<_>>().into_iter().collect()
 }
 
 /// What this broker's own file has against settings for it, or for all brokers, which the controller does not know where an
@@ -195,6 +220,7 @@ fn alter_all(
     ctx: &Context<'_>,
     resources: &[ResourceChanges],
     mode: Mode,
+    compared: &Comparison,
     validate_only: bool,
 ) -> Vec<Result<(), Failure>> {
     let broker = ctx.broker;
@@ -210,7 +236,7 @@ fn alter_all(
     let admitted = resources.iter().enumerate().filter(|(at, _)| results[*at].is_ok());
     let (topics, others): (Vec<_>, Vec<_>) = admitted.partition(|(_, resource)| is_a(Resource::Topic, resource));
     if !topics.is_empty() {
-        let altered = broker.blocking(|| alter_topics(broker, &topics, mode, validate_only));
+        let altered = broker.blocking(|| alter_topics(broker, &topics, mode, compared, validate_only));
         topics.iter().zip(altered).for_each(|((at, _), result)| results[*at] = result);
     }
     for (at, resource) in others {
@@ -280,6 +306,7 @@ fn alter_topics(
     broker: &Broker,
     topics: &[(usize, &ResourceChanges)],
     mode: Mode,
+    compared: &Comparison,
     validate_only: bool,
 ) -> Vec<Result<(), Failure>> {
     let mut results = Vec::with_capacity(topics.len());
@@ -290,7 +317,7 @@ fn alter_topics(
                 if bytes >= ALTERED_AT_ONCE_BYTES {
                     break;
                 }
-                altered.push(altered_topic(broker, catalog.image(), topic, mode).map(|changed| {
+                altered.push(altered_topic(broker, catalog.image(), topic, mode, compared).map(|changed| {
                     if let Some((id, configs)) = changed.filter(|_| !validate_only) {
                         bytes += configs.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
                         records.push(Record::TopicConfigsChanged { id, configs });
@@ -313,6 +340,7 @@ fn altered_topic(
     image: &Image,
     resource: &ResourceChanges,
     mode: Mode,
+    compared: &Comparison,
 ) -> Result<Option<(Uuid, Settings)>, Failure> {
     alter::check_shape(&resource.changes).map_err(|error| refusal(&error))?;
     let name = resource.name.as_str();
@@ -333,6 +361,9 @@ fn altered_topic(
     };
     read_only::check_settings(image, topic, &after).map_err(|error| errors::read_only(&error))?;
     tiered::check_settings(image, topic, &after).map_err(|error| config(&error))?;
+    if is_enabled(&topic.configs) && !is_enabled(&after) {
+        compared.check(image, topic).map_err(|error| Failure::with(ResponseError::InvalidConfig, error.to_string()))?;
+    }
     Ok((after != topic.configs).then(|| (topic.id, after)))
 }
 

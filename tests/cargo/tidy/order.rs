@@ -47,6 +47,7 @@ const LAYERS: &[&[&str]] = &[
         "share",
         "tasks",
         "tiering/heads",
+        "tiering/disabling",
         "tiering/tasks",
         "transactions",
     ],

@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::future::BoxFuture;
+use jackdaw_protocol::extensions::COMPARED_TAG;
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
     CreateTopicsRequest, Decodable, DefaultPrincipalData, Encodable, EnvelopeRequest, HeaderVersion, Request,
     ResponseError, StrBytes,
 };
+use uuid::Uuid;
 
 use super::admission::admit;
 use super::error_codes::ErrorCodes;
@@ -25,6 +27,7 @@ use crate::broker::Broker;
 use crate::control_plane::auto_create;
 use crate::control_plane::call::{ControllerRequest, call_controller};
 use crate::net::Outgoing;
+use crate::tiering::disabling::Comparison;
 use crate::topics::Caller;
 
 /// A request that only the active controller decides.
@@ -43,6 +46,12 @@ pub trait Forwarded: Handler + ControllerRequest {
     /// Why this broker does not even pass the request on: for what it alone knows, such as its own file.
     fn objection(&self, _ctx: &Context<'_>) -> Option<Failure> {
         None
+    }
+
+    /// The topics whose tiering the request disables. This broker compares their replicas before it forwards the request.
+    #[doc(hidden)]
+    fn disables_tiering(&self, _ctx: &Context<'_>) -> Vec<Uuid> {
+        Vec::new()
     }
 }
 
@@ -80,7 +89,8 @@ pub(crate) fn serve_or_forward<H: Forwarded>(
         let message = failure.message.unwrap_or_default();
         return to.answer::<H>(request.refuse(version, failure.error, &message), out);
     }
-    Served::Later(Box::pin(pass_on(ctx.broker.clone(), envelope::<H>(ctx, &body), request, to)))
+    let sent = send_envelope(ctx.broker.clone(), envelope::<H>(ctx, &body), H::KEY, request.disables_tiering(ctx));
+    Served::Later(Box::pin(pass_on(ctx.broker.clone(), sent, request, to)))
 }
 
 /// Handles a client's request as the active controller. If this one gives way before it has carried out anything, the next one is
@@ -109,15 +119,20 @@ fn serve_here<H: Forwarded>(ctx: &Context<'_>, correlation_id: i32, body: Bytes,
             return to.answer_alone::<H>(response);
         }
         match decode::<H>(version, body) {
-            Ok(request) => pass_on(broker, envelope, request, to).await,
+            Ok(request) => {
+                pass_on(broker.clone(), send_envelope(broker, envelope, H::KEY, Vec::new()), request, to).await
+            }
             Err(reason) => Outgoing::broken(reason),
         }
     }))
 }
 
-/// Asks the active controller, wherever it is.
-async fn pass_on<H: Forwarded>(broker: Arc<Broker>, envelope: EnvelopeRequest, request: H, to: Address) -> Outgoing {
-    let data = match send_envelope(broker.clone(), envelope, H::KEY).await {
+/// The body of the controller's response. The future is boxed, so that it is compiled once and not for each API.
+type Sent = BoxFuture<'static, Result<Bytes, (ResponseError, String)>>;
+
+/// Relays the response of the active controller.
+async fn pass_on<H: Forwarded>(broker: Arc<Broker>, sent: Sent, request: H, to: Address) -> Outgoing {
+    let data = match sent.await {
         Ok(data) => data,
         Err((error, message)) => return to.answer_alone::<H>(request.refuse(to.version, error, &message)),
     };
@@ -133,13 +148,15 @@ async fn pass_on<H: Forwarded>(broker: Arc<Broker>, envelope: EnvelopeRequest, r
     out
 }
 
-/// The body of the controller's response. The future is boxed, so that it is compiled once and not for each API.
-fn send_envelope(
-    broker: Arc<Broker>,
-    envelope: EnvelopeRequest,
-    api_key: i16,
-) -> BoxFuture<'static, Result<Bytes, (ResponseError, String)>> {
+/// Sends a request to the active controller, wherever it is. `disabled` is [`Forwarded::disables_tiering`].
+fn send_envelope(broker: Arc<Broker>, mut envelope: EnvelopeRequest, api_key: i16, disabled: Vec<Uuid>) -> Sent {
     Box::pin(async move {
+        if !disabled.is_empty() {
+            // The rejection is not left to the controller, because one of an earlier release ignores the tag.
+            let compared = Comparison::default().complete(&broker, &disabled).await.into_tag();
+            let compared = compared.map_err(|rejected| (ResponseError::InvalidConfig, rejected.to_string()))?;
+            envelope.unknown_tagged_fields.insert(COMPARED_TAG, compared);
+        }
         let within = Duration::from_millis(broker.config().request_timeout_ms);
         let response = call_controller(&broker, &envelope, within).await.map_err(|error| {
             tracing::warn!(%error, api_key, "cannot forward a request to the active controller");

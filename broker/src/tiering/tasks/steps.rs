@@ -98,7 +98,8 @@ impl Steps {
                 // A replica that lacks tiered records is better than none.
                 Err(error @ (Error::NotFound { .. } | Error::Corrupt { .. })) => tracing::error!(
                     topic = %partition.topic(), partition = partition.index(), %error, from = target, until = head.end,
-                    "the replica skips tiered records that the leader has locally: disabling tiering would delete them"
+                    "the replica skips tiered records that the leader has locally: tiering cannot be disabled while they \
+                     are within the local limits"
                 ),
                 result => return result.map_err(|error| error.to_string()),
             }

@@ -4,7 +4,9 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::batch::{Batch, now_ms};
+use jackdaw_test_support::messages::AlterConfigsRequest;
+use jackdaw_test_support::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::{Cluster, requests, transactions};
 
@@ -18,6 +20,9 @@ const LEADER: i32 = 2;
 const FOLLOWER: i32 = 3;
 const OFFSET_OUT_OF_RANGE: i16 = 1;
 const TOPIC_ALREADY_EXISTS: i16 = 36;
+const INVALID_CONFIG: i16 = 40;
+const TOPIC_RESOURCE: i8 = 2;
+const DISABLED: &[(&str, &str)] = &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")];
 
 /// Node 1 is the only voter, and two brokers have the replicas of the topic.
 fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> Cluster {
@@ -150,11 +155,7 @@ fn disabling_tiering_raises_the_log_start_offset_of_every_replica_to_its_local_s
     fill(&mut client, TOPIC, 0, 0..40);
     let local_start = wait_local_start(&mut client, TOPIC, 0, 25);
     until("the follower's local retention", || (first_segment(cluster.data_dir(FOLLOWER)) >= 20).then_some(()));
-    requests::alter_topic(
-        &mut client,
-        TOPIC,
-        &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")],
-    );
+    requests::alter_topic(&mut client, TOPIC, DISABLED);
     for (node, local_start) in [(LEADER, local_start), (FOLLOWER, 20)] {
         wait_serving(&cluster, node);
         let mut client = cluster.client(node);
@@ -195,29 +196,116 @@ fn a_replica_that_was_added_before_tiering_is_disabled_leads_with_all_local_reco
     cluster.start_node(LEADER);
     cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
     let copied_from = first_segment(cluster.data_dir(LEADER));
-    let disabled = [("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")];
-    requests::alter_topic(&mut client, TOPIC, &disabled);
+    // The new replica has more records than the leader now.
+    requests::delete_records(&mut client, TOPIC, 0, local_start);
+    requests::alter_topic(&mut client, TOPIC, DISABLED);
     cluster.stop(FOLLOWER);
     assert_eq!(wait_serving(&cluster, LEADER), 80);
     assert_history(&mut cluster.client(LEADER), TOPIC, 0, local_start..80);
     assert!((1..local_start).contains(&copied_from), "{copied_from} is not the start of the object with {local_start}");
 }
 
-#[test]
-fn a_follower_skips_all_tiered_records_if_it_is_set_to() {
-    let bucket = Bucket::new();
-    let mut cluster = two_replicas(&bucket, &[]);
+/// The follower has skipped tiered records that the leader has locally. Returns the local start offsets of both.
+fn with_short_follower(bucket: &Bucket) -> (Cluster, i64, i64) {
+    let mut cluster = two_replicas(bucket, &[]);
     let mut client = cluster.client(LEADER);
     cluster.stop(FOLLOWER);
     fill(&mut client, TOPIC, 0, 0..15);
-    wait_local_start(&mut client, TOPIC, 0, 1);
+    let long_start = wait_local_start(&mut client, TOPIC, 0, 1);
     requests::alter_topic(&mut client, TOPIC, &[("local.retention.bytes", "-1")]);
     fill(&mut client, TOPIC, 0, 15..45);
     let tiered_end = wait_tiered(&mut client, TOPIC, 0, 30);
     cluster.configure(FOLLOWER, "follower.fetch.last.tiered.offset.enable", true);
     cluster.start_node(FOLLOWER);
     cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
-    assert!(first_segment(cluster.data_dir(FOLLOWER)) >= tiered_end);
+    let short_start = first_segment(cluster.data_dir(FOLLOWER));
+    assert!(short_start >= tiered_end);
+    (cluster, long_start, short_start)
+}
+
+/// Checks that a broker rejects both APIs for this reason. AlterConfigs disables tiering by leaving the setting out.
+#[track_caller]
+fn assert_disabling_rejected(cluster: &Cluster, node: i32, reason: &str) {
+    let mut request = requests::alter_request(TOPIC_RESOURCE, TOPIC, DISABLED[0].0, 0, Some("false"));
+    let mut consent = requests::alter_request(TOPIC_RESOURCE, TOPIC, DISABLED[1].0, 0, Some("true"));
+    request.resources[0].configs.append(&mut consent.resources[0].configs);
+    let (code, message) = requests::alter(&mut cluster.client(node), &request);
+    assert!(code == INVALID_CONFIG && message.contains(reason), "{code}: {message}");
+
+    let consent = AlterableConfig::default().with_name(DISABLED[1].0.into()).with_value(Some("true".into()));
+    let resource = AlterConfigsResource::default().with_resource_type(TOPIC_RESOURCE).with_resource_name(TOPIC.into());
+    let request = AlterConfigsRequest::default().with_resources(vec![resource.with_configs(vec![consent])]);
+    let response = cluster.client(node).call(0, &request).responses.remove(0);
+    assert_eq!((response.error_code, response.error_message.as_deref()), (code, Some(message.as_str())));
+}
+
+#[test]
+fn tiering_cannot_be_disabled_until_a_replica_that_skipped_local_records_is_removed() {
+    let bucket = Bucket::new();
+    let (mut cluster, long_start, short_start) = with_short_follower(&bucket);
+    let is_short = format!("broker {FOLLOWER} starts at offset {short_start}");
+    assert_disabling_rejected(&cluster, 1, &is_short);
+    cluster.stop(FOLLOWER);
+    assert_disabling_rejected(&cluster, LEADER, "broker 3 is not in the ISR");
+    cluster.start_node(FOLLOWER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    cluster.stop(LEADER);
+    wait_serving(&cluster, FOLLOWER);
+    assert_disabling_rejected(&cluster, 1, "broker 2 is not in the ISR");
+    cluster.start_node(LEADER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    assert_disabling_rejected(&cluster, FOLLOWER, &is_short);
+
+    cluster.jackdaw(&["topic", "reassign", TOPIC, "--replicas", "2", "--yes"]);
+    cluster.wait_isr(TOPIC, 0, &[LEADER]);
+    requests::alter_topic(&mut cluster.client(LEADER), TOPIC, DISABLED);
+    cluster.jackdaw(&["topic", "reassign", TOPIC, "--replicas", "2,3", "--yes"]);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    cluster.stop(LEADER);
+    assert_eq!(wait_serving(&cluster, FOLLOWER), 45);
+    assert_history(&mut cluster.client(FOLLOWER), TOPIC, 0, long_start..45);
+}
+
+#[test]
+fn tiering_can_be_disabled_once_the_skipped_records_are_past_the_local_limits_or_trimmed() {
+    let bucket = Bucket::new();
+    let (mut cluster, long_start, short_start) = with_short_follower(&bucket);
+    // Local retention does not get to the records.
+    cluster.stop(LEADER);
+    cluster.configure(LEADER, "log.retention.check.interval.ms", 3_600_000);
+    cluster.start_node(LEADER);
+    cluster.wait_isr(TOPIC, 0, &[LEADER, FOLLOWER]);
+    let mut client = cluster.client(FOLLOWER);
+    requests::produce(&mut client, TOPIC, 0, &record(45).timestamp(now_ms()));
+    requests::alter_topic(&mut client, TOPIC, &[DISABLED[1]]);
+    let dry_run =
+        requests::alter_request(TOPIC_RESOURCE, TOPIC, DISABLED[0].0, 0, Some("false")).with_validate_only(true);
+    let within_limits = ("1000000000000", "100000", INVALID_CONFIG);
+    for (ms, bytes, code) in [("3600000", "-1", 0), within_limits, ("-1", "1", 0), within_limits] {
+        requests::alter_topic(&mut client, TOPIC, &[("local.retention.ms", ms), ("local.retention.bytes", bytes)]);
+        until("the new limits to apply", || (requests::alter(&mut client, &dry_run).0 == code).then_some(()));
+    }
+    assert_eq!(first_segment(cluster.data_dir(LEADER)), long_start);
+
+    let start = wait_local_start(&mut client, TOPIC, 0, short_start);
+    fill(&mut client, TOPIC, 0, 46..60);
+    wait_tiered(&mut client, TOPIC, 0, start + 1);
+    requests::delete_records(&mut client, TOPIC, 0, start);
+    // A controller that cannot connect to the brokers relies on the one that forwards the request.
+    cluster.stop(1);
+    let listeners = format!("PLAINTEXT://{},INTERNAL://{}", cluster.address(1), cluster.internal_address(1));
+    cluster.configure(1, "listeners", format!("{listeners},CONTROLLER://{}", cluster.controller_address(1)));
+    cluster.configure(1, "advertised.listeners", listeners);
+    cluster.configure(
+        1,
+        "listener.security.protocol.map",
+        "PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
+    );
+    cluster.configure(1, "inter.broker.listener.name", "INTERNAL");
+    cluster.start_node(1);
+    assert_disabling_rejected(&cluster, 1, "broker 2 did not report");
+    requests::alter_topic(&mut client, TOPIC, DISABLED);
+    assert_history(&mut client, TOPIC, 0, 46..60);
 }
 
 #[test]

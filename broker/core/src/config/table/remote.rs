@@ -21,7 +21,8 @@ pub(super) const DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Whether a follower that is behind the leader's local log skips all tiered records instead of copying that log. It \
-         joins the ISR sooner, but disabling tiering then deletes the records that it skipped.",
+         joins the ISR sooner, but tiering cannot be disabled while it lacks records within the local limits that another \
+         replica has.",
     )
     .needs(TieredStorage),
     row(
