@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use jackdaw_protocol::records::{Batch, Codec};
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{Append, FileSystem, Log, LogConfig, LogDir, OpenMode, Origin, ReadError};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -123,6 +124,103 @@ fn truncation_below_the_checkpointed_recovery_point_works_on_a_full_disk() {
     let log = only_log(&open(temp.path(), &LogConfig::default()));
     assert!(log.quarantine().is_none());
     assert_eq!(values(&log).len(), 98);
+}
+
+/// A log of 100 committed and checkpointed batches of three records, in several segments, on a full disk.
+fn full_log(path: &Path) -> (Arc<Metered>, LogDir, Arc<Log>) {
+    let (disk, dir) = open_metered(path);
+    let log = create(&dir, &tiny());
+    for _ in 0..100 {
+        append(&log, &batch(&["a", "b", "c"])).unwrap();
+    }
+    log.set_high_watermark(300);
+    log.flush().unwrap();
+    dir.checkpoint().unwrap();
+    disk.is_full.store(true, Ordering::SeqCst);
+    (disk, dir, log)
+}
+
+fn assert_recovers(path: &Path, records: i64) {
+    let dir = open(path, &tiny());
+    let log = only_log(&dir);
+    assert!(log.quarantine().is_none());
+    assert_eq!((log.log_end_offset(), values(&log).len() as i64), (records, records), "[DATA_LOSS]");
+}
+
+#[test]
+fn on_a_full_disk_a_truncation_within_a_batch_ends_before_that_batch() {
+    let temp = fast_temp();
+    let (_, dir, log) = full_log(temp.path());
+    for end in (50..100).rev().map(|batch| 3 * batch) {
+        assert!(log.truncate_to(end + 2).unwrap_err().is_full_disk());
+        assert!(log.truncate_in_place(end + 2, false, Reason::Diverged).unwrap());
+        assert_eq!(log.log_end_offset(), end);
+    }
+    drop((log, dir)); // a crash
+    assert_recovers(temp.path(), 150);
+}
+
+#[test]
+fn on_a_full_disk_a_log_that_must_restart_frees_all_but_one_batch_without_an_incident() {
+    let temp = fast_temp();
+    let (_, dir, log) = full_log(temp.path());
+    assert!(log.restart_at(500, 500).unwrap_err().is_full_disk());
+    assert!(log.truncate_in_place(500, true, Reason::Diverged).unwrap());
+    assert!(!log.truncate_in_place(500, true, Reason::Diverged).unwrap());
+    assert!(dir.discarded().is_empty());
+    drop((log, dir)); // a crash
+    assert_recovers(temp.path(), 3);
+}
+
+#[test]
+fn on_a_full_disk_a_log_that_reaches_its_restart_offset_never_ends_below_it() {
+    let temp = fast_temp();
+    let (_, _dir, log) = full_log(temp.path());
+    log.truncate_in_place(300, true, Reason::Diverged).unwrap();
+    assert_eq!(log.log_end_offset(), 300, "[DATA_LOSS]");
+}
+
+#[test]
+fn on_a_full_disk_a_log_that_no_checkpoint_lists_is_truncated() {
+    let temp = fast_temp();
+    let (disk, dir) = open_metered(temp.path());
+    let log = create(&dir, &LogConfig::default());
+    fill(&log, 10, "a");
+    log.flush().unwrap();
+    disk.is_full.store(true, Ordering::SeqCst);
+    assert!(dir.checkpoint().unwrap_err().is_full_disk());
+    log.truncate_to(5).unwrap();
+    drop((log, dir)); // a crash
+    assert_recovers(temp.path(), 5);
+}
+
+#[test]
+fn on_a_full_disk_only_the_segment_that_a_reader_holds_waits_for_its_truncation() {
+    let temp = fast_temp();
+    let (_, _dir, log) = full_log(temp.path());
+    let held = log.read(0, 1 << 20, true, 300).unwrap().bytes;
+    let copy = held.to_vec();
+    assert!(log.truncate_to(6).unwrap_err().is_full_disk());
+    assert!(log.truncate_in_place(6, false, Reason::Diverged).unwrap());
+    assert!(log.segment_count() == 1 && log.log_end_offset() > 6 && held == copy);
+    drop(held);
+    log.truncate_to(6).unwrap();
+}
+
+#[test]
+fn on_a_full_disk_a_truncation_lowers_the_cleaned_offset_even_across_two_sectors() {
+    let temp = fast_temp();
+    let (_, dir, log) = full_log(temp.path());
+    let key = format!("{} {} ", log.topic(), log.partition());
+    drop((log, dir));
+    let head = format!("0\n3\n{} 0 0\n{} 0 0\n{key}", "x".repeat(249), "y".repeat(248 - key.len()));
+    assert_eq!(head.len(), 511);
+    let path = temp.path().join("cleaner-offset-checkpoint");
+    std::fs::write(&path, format!("{head}210\n")).unwrap();
+    let (disk, dir) = open_metered(temp.path());
+    disk.is_full.store(true, Ordering::SeqCst);
+    only_log(&dir).truncate_to(99).unwrap();
+    assert_eq!(std::fs::read_to_string(path).unwrap(), format!("{head}099\n"));
 }
 
 #[test]

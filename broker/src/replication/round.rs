@@ -97,7 +97,7 @@ pub(super) enum RoundResult {
     MovedToTieredStorage { local_start: Option<i64> },
     /// Nothing can be had at the moment.
     BackOff,
-    /// There is no room for what the leader has sent.
+    /// There is no disk space for what the leader has sent, or for a truncation.
     Full,
     /// It is not here any more, or not this leader's.
     Gone,
@@ -270,6 +270,9 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResu
         true => partition.restart_for(*epoch, offset, reason),
         false => partition.truncate_for(*epoch, offset, reason),
     };
+    let done = done.or_else(|error| {
+        if error.is_full_disk() && truncate_in_place(followed, truncation)? { Ok(true) } else { Err(error) }
+    });
     match done {
         Ok(true) => {
             followed.told.forget();
@@ -281,9 +284,19 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResu
             if is_news(followed, &error) {
                 tracing::error!(%topic, partition = index, %error, "truncating the replica's log failed");
             }
-            RoundResult::BackOff
+            if error.is_full_disk() { RoundResult::Full } else { RoundResult::BackOff }
         }
     }
+}
+
+/// Does the part of a truncation that needs no free space, and returns whether the log became shorter.
+fn truncate_in_place(followed: &Followed, truncation: Truncation) -> Result<bool, StorageError> {
+    let Followed { partition, epoch, .. } = followed;
+    let Truncation { offset, starts_over, reason, .. } = truncation;
+    let _role = partition.lock_role();
+    let is_shorter = partition.follows_in(*epoch) && partition.log().truncate_in_place(offset, starts_over, reason)?;
+    partition.wake_fetches();
+    Ok(is_shorter)
 }
 
 fn offset_tag(data: &PartitionData, tag: i32) -> Option<i64> {

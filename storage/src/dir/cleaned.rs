@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 
+use super::recovery_point::lower_in_place;
 use super::shared::Shared;
 use crate::checkpoint::{CLEANER_OFFSETS, Offsets, REMOVAL_OFFSETS, decode_offsets, encode_offsets};
 use crate::disk::Disk;
@@ -134,7 +135,12 @@ impl Shared {
         if before == Some(offset) {
             return Ok(());
         }
-        file.write(&self.disk, file.writing.lock()).inspect_err(|_| {
+        let written = file.write(&self.disk, file.writing.lock()).or_else(|error| {
+            let _writing = file.writing.lock();
+            let may_overwrite = error.is_full_disk() && before > Some(offset);
+            if may_overwrite && lower_in_place(&self.disk, file.name, log, offset)? { Ok(()) } else { Err(error) }
+        });
+        written.inspect_err(|_| {
             // The file still has the larger offset: the next truncation must lower it there.
             if let Some(before) = before.filter(|before| *before > offset) {
                 file.offsets.lock().insert(key_of(log), before);

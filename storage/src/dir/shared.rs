@@ -329,7 +329,7 @@ impl Directory for Shared {
                 Ok(()) => log.checkpointed.store(log.flushed_offset(), Ordering::Release),
                 Err(error) if error.is_full_disk() && !start_moved => {
                     let _checkpointing = self.checkpointing.lock();
-                    if !lower_in_place(&self.disk, log, offset)? {
+                    if !lower_in_place(&self.disk, RECOVERY_POINT, log, offset)? {
                         return Err(error);
                     }
                     log.checkpointed.store(offset, Ordering::Release);

@@ -2,7 +2,9 @@
 //!
 //! Truncation shortens the segment's file in place. It copies the part that stays only if a reader holds the bytes that go
 //! (`segment/readers.rs`), or if no batch ends at the new log end offset. The part that goes is kept first: see
-//! [`crate::discard`].
+//! [`crate::discard`]. If there is no space for a new file, a follower continues with `full_disk`.
+
+mod full_disk;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -10,12 +10,12 @@ use rustix::io::Errno;
 
 use super::*;
 
-/// A directory in which one operation on paths of one name fails while `fails` says so.
+/// A directory in which one operation on paths of one file stem fails while `fails` says so.
 fn open_failing(path: &Path, fails: &Arc<AtomicBool>, failure: (Operation, &'static str, Errno)) -> LogDir {
     let fails = Arc::clone(fails);
     let (operation, name, errno) = failure;
     let faults = move |asked: Operation, path: &Path| -> io::Result<()> {
-        let is_it = asked == operation && path.ends_with(name);
+        let is_it = asked == operation && path.file_stem().is_some_and(|stem| stem == name);
         if is_it && fails.load(Ordering::SeqCst) { Err(errno.into()) } else { Ok(()) }
     };
     open_with(path, &compacted(), |options| options.faults = Some(Arc::new(faults)))
@@ -25,7 +25,8 @@ fn open_failing(path: &Path, fails: &Arc<AtomicBool>, failure: (Operation, &'sta
 fn a_cut_that_found_no_room_for_the_cleaned_offset_lowers_it_at_the_next_try() {
     let temp = fast_temp();
     let is_full = Arc::new(AtomicBool::new(false));
-    let dir = open_failing(temp.path(), &is_full, (Operation::Write, "cleaner-offset-checkpoint.tmp", Errno::NOSPC));
+    // As on a copy-on-write file system, overwriting the file fails too.
+    let dir = open_failing(temp.path(), &is_full, (Operation::Write, "cleaner-offset-checkpoint", Errno::NOSPC));
     let log = create(&dir, &compacted());
     put(&log, "a", "1");
     seal(&log);
