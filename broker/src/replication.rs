@@ -2,7 +2,7 @@
 //!
 //! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `assigned`, `replicas`: the partitions of one
 //!   fetcher, and which of them have changed. `session`: pure, what goes into a request.
-//! - `isr`: asks the controller for changes of ISRs.
+//! - `isr`: asks the controller for changes of ISRs. `corruption`: finds the corrupt batches that stall followers.
 //! - `leader_offsets`: reads high watermarks and record times from the leaders, for the lag of groups.
 //!
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
@@ -52,6 +52,7 @@
 //!   (`docs/settings.md`) is checked.
 
 mod assigned;
+mod corruption;
 mod fetcher;
 mod fetchers;
 mod isr;
@@ -81,6 +82,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut tasks = JoinSet::new();
     tasks.spawn(spawn::boxed(fetchers::run(broker.clone())));
     tasks.spawn(spawn::boxed(isr::run(broker.clone())));
+    tasks.spawn(spawn::boxed(corruption::run(broker.clone())));
     tasks.spawn(spawn::boxed(steps::run(broker.clone())));
     tasks.spawn(spawn::boxed(watch_lags(broker.clone())));
     tasks.spawn(spawn::boxed(look_after_waits(broker.clone())));

@@ -35,6 +35,7 @@ mod truncate;
 mod types;
 mod undo;
 mod upload;
+mod verify;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};

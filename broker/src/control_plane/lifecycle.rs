@@ -16,7 +16,7 @@ use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::registration::Extras;
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::limits;
-use jackdaw_broker_core::metadata::election::least;
+use jackdaw_broker_core::metadata::election::{is_enough, least, rules};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record_versions;
 use jackdaw_broker_core::stall::MetadataWatch;
@@ -336,10 +336,25 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
     } else if let Some(address) = broker.config().quorum_address() {
         request = request.with_unknown_tagged_field(CONTROLLER_TAG, Bytes::from(address));
     }
-    if !offline.is_empty() {
-        request = request.with_unknown_tagged_field(OFFLINE_TAG, write_partitions(offline));
+    let (mut hung, mut full, mut offline) =
+        (stalls::hung_among(broker, offline), full_partitions(broker), offline.to_vec());
+    for (partition, blocks_commits) in broker.topics.view().corrupt_leaders() {
+        if offline.contains(&partition) || offline.len().max(full.len()) >= NAMED_AT_ONCE {
+            continue;
+        }
+        full.retain(|other| *other != partition);
+        if blocks_commits && has_successor_below_min_isr(broker, partition) {
+            // Like a log that hangs, it has every committed record, so it stays eligible.
+            offline.push(partition);
+            hung.push(partition);
+        } else {
+            // Like a leader with a full disk, it steps down only if writes can continue without it.
+            full.push(partition);
+        }
     }
-    let hung = stalls::hung_among(broker, offline);
+    if !offline.is_empty() {
+        request = request.with_unknown_tagged_field(OFFLINE_TAG, write_partitions(&offline));
+    }
     if !hung.is_empty() {
         request = request.with_unknown_tagged_field(HUNG_TAG, write_partitions(&hung));
     }
@@ -347,7 +362,6 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
     if !missed.is_empty() {
         request = request.with_unknown_tagged_field(MISSED_TAG, write_brokers(&missed));
     }
-    let full = full_partitions(broker);
     if !full.is_empty() {
         request = request.with_unknown_tagged_field(FULL_TAG, write_partitions(&full));
     }
@@ -419,6 +433,19 @@ fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
     let count = offline.len();
     let named = named(offline, NAMED_AT_ONCE, turn, |(stays, _)| stays);
     (named.into_iter().map(|(_, partition)| partition).collect(), count)
+}
+
+/// Whether another replica can be elected cleanly, but the ISR without this broker is below `min.insync.replicas`.
+fn has_successor_below_min_isr(broker: &Broker, (id, index): (Uuid, i32)) -> bool {
+    let image = broker.topics.image();
+    let Some(topic) = image.topic_by_id(id) else { return false };
+    let Some(partition) = topic.partitions.get(index as usize) else { return false };
+    let rules = rules(topic, &image.cluster_configs, least(&image, election_defaults(&broker.config())));
+    let others: Vec<i32> = partition.isr.iter().copied().filter(|replica| *replica != broker.node_id()).collect();
+    // If an eligible replica turned out to be offline, an unclean election would follow.
+    let successors = if others.is_empty() && !rules.unclean { partition.elr() } else { &others[..] };
+    !is_enough(others.len(), rules.min_insync_replicas, partition.replicas.len())
+        && successors.iter().any(|replica| image.is_active(*replica))
 }
 
 /// Partitions that it cannot append to, since their disk is full, while others count on it for them.

@@ -30,6 +30,12 @@ impl Partition {
 }
 
 impl View {
+    /// The partitions that this broker leads and whose followers may lack records.
+    pub(crate) fn unsettled_partitions(&self) -> Vec<Arc<Partition>> {
+        let watched = self.lag_watched.lock().clone();
+        watched.iter().filter_map(|partition| partition.upgrade()).filter(|partition| !partition.is_settled()).collect()
+    }
+
     /// Proposes ISR changes for the partitions that have changed since the last call, or that were not settled then. Returns
     /// how many it visited.
     pub(crate) fn check_lags(&self) -> usize {

@@ -55,6 +55,9 @@ type RoleTasks = HashMap<(Uuid, i32), (Arc<Partition>, RoleTask)>;
 /// Replicas that could not take something for want of space, by topic id and partition, with the leader epoch of then.
 type Full = HashMap<(Uuid, i32), (Arc<Partition>, i32)>;
 
+/// Leaders whose followers are stalled by a corrupt batch, by topic id and partition, with the leader epoch and its offset.
+type CorruptBatches = HashMap<(Uuid, i32), (Arc<Partition>, i32, i64)>;
+
 /// What partitions see of the cluster. One for each broker.
 pub struct View {
     node: i32,
@@ -90,6 +93,7 @@ pub struct View {
     unanswered_since: AtomicU64,
     full: Mutex<Full>,
     has_full: Notify,
+    corrupt_batches: Mutex<CorruptBatches>,
     /// The log of a follower starts elsewhere than before.
     pub(crate) log_starts: Notify,
 }
@@ -124,6 +128,7 @@ impl View {
             unanswered_since: AtomicU64::new(0),
             full: Mutex::default(),
             has_full: Notify::new(),
+            corrupt_batches: Mutex::default(),
             log_starts: Notify::new(),
         })
     }
@@ -214,6 +219,27 @@ impl View {
             is_blocked && partition.leader_epoch() == *epoch && counts(*id, *index)
         });
         full.keys().copied().collect()
+    }
+
+    /// Records that the leader of `epoch` cannot replicate its batch at `offset`, and returns whether that is new.
+    pub(crate) fn report_corrupt_batch(&self, partition: &Arc<Partition>, epoch: i32, offset: i64) -> bool {
+        let key = (partition.topic_id(), partition.index());
+        let before = self.corrupt_batches.lock().insert(key, (partition.clone(), epoch, offset));
+        self.has_full.notify_one();
+        before.is_none_or(|(_, before, _)| before != epoch)
+    }
+
+    /// The partitions that this broker still leads with such a batch, and whether it blocks their high watermark.
+    pub(crate) fn corrupt_leaders(&self) -> Vec<((Uuid, i32), bool)> {
+        let mut batches = self.corrupt_batches.lock();
+        batches.retain(|_, (partition, epoch, offset)| {
+            let log = partition.log();
+            partition.leads_in(*epoch) && !log.is_deleted() && *offset >= log.local_start_offset()
+        });
+        batches
+            .iter()
+            .map(|(key, (partition, _, offset))| (*key, *offset >= partition.log().high_watermark()))
+            .collect()
     }
 
     /// How long after it was asked for records by a follower a leader may take that for a sign that it leads still: much

@@ -332,22 +332,21 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     let copy = source_of(&data).map(|source| (offsets(&partition.log()), source));
     let records = data.records.unwrap_or_default();
     let bytes = records.len();
-    let batches: Result<Vec<Batch>, _> = Batch::split_all(records).collect();
-    let batches = match batches {
-        Ok(batches) if bytes == 0 || !batches.is_empty() => batches,
-        Ok(_) => {
-            if is_news(followed, &"incomplete batch") {
+    // The batches before a corrupt one are appended, so that they survive when the leader steps down.
+    let mut batches = Vec::new();
+    let split = Batch::split_all(records).try_for_each(|batch| batch.map(|batch| batches.push(batch)));
+    if bytes > 0 && batches.is_empty() {
+        match split {
+            Ok(()) if is_news(followed, &"incomplete batch") => {
                 tracing::error!(%topic, partition = index, bytes, "the leader sent an incomplete record batch");
             }
-            return RoundResult::BackOff;
-        }
-        Err(error) => {
-            if is_news(followed, &error) {
+            Err(error) if is_news(followed, &error) => {
                 tracing::error!(%topic, partition = index, %error, "the leader sent corrupt records");
             }
-            return RoundResult::BackOff;
+            _ => {}
         }
-    };
+        return RoundResult::BackOff;
+    }
     // A former leader may have truncated its file and appended to it while `sendfile` still had its pages queued. New batches
     // after old ones would hide the divergence for good, because only the last epoch is compared (KAFKA-18723).
     if let Some(later) = batches.iter().map(|batch| batch.header().leader_epoch()).find(|later| later > epoch) {

@@ -26,7 +26,7 @@ use crate::segment::scan::{as_storage, scan_headers};
 use crate::segment::snapshots::{load_producers, remove_snapshots_above, replay_producers};
 use crate::segment::{End, ExclusiveTail, Segment};
 use crate::swap::remove_leftovers;
-use crate::walk::{Walker, Want};
+use crate::walk::{WalkError, Walker, Want};
 
 /// Copied at once when a prefix is kept.
 const COPY_CHUNK: usize = 1 << 20;
@@ -473,7 +473,14 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, Stora
     let start = segment.walk_start(offset - 1)?;
     let mut walker = Walker::new(file, u64::from(start), u64::from(segment.end().size), segment.base());
     let mut below = Below { size: start, last_position: start, end: segment.base(), leader_epoch: -1, next: None };
-    while let Some(step) = walker.next(|_| Want::Header).map_err(|e| as_storage(segment, e))? {
+    loop {
+        let step = match walker.next(|_| Want::Header) {
+            Ok(Some(step)) => step,
+            Ok(None) => break,
+            // The first batch that goes may be corrupt.
+            Err(WalkError::Bad { .. }) if below.end == offset => break,
+            Err(error) => return Err(as_storage(segment, error)),
+        };
         if step.header.last_offset() >= offset {
             below.next = Some(step.header.base_offset());
             break;

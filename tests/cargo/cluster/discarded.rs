@@ -1,7 +1,10 @@
 //! Records that a replica discards: how an operator learns of them and brings them back, and when they are removed.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::process::Command;
 
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::commands::{self, Ended};
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
@@ -159,4 +162,50 @@ fn discarded_records_are_removed_by_their_limits() {
     }
     let log = cluster.said(2);
     assert!(log.lines().any(|line| line.contains("could not keep") && line.contains("last_offset=2")), "{log}");
+}
+
+/// Flips a bit of the leader's last batch, which its follower has not fetched, and expects the follower to take over.
+fn corrupt_uncommitted_batch(min_isr: &str, byte: u64) -> Vec<String> {
+    let slow_fencing = |options: ClusterOptions| {
+        options.set("broker.session.timeout.ms", 30_000).set("replica.lag.time.max.ms", 30_000)
+    };
+    let cluster = start(slow_fencing, &[("min.insync.replicas", min_isr)]);
+    let path = cluster.data_dir(2).join(format!("{TOPIC}-0/{:020}.log", 0));
+    let segment = File::options().read(true).write(true).open(path).unwrap();
+    cluster.pause(3);
+    let produce = |batch: Batch| {
+        let response = cluster.ask(2, 9, &requests::produce_request(TOPIC, 0, 1, batch.bytes())).unwrap();
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+    };
+    // A fetch that is already waiting can take only one of these.
+    (0..2).for_each(|_| produce(Batch::of(["x".repeat(600_000)])));
+    let (position, mut value) = (segment.metadata().unwrap().len() + byte, [0]);
+    produce(Batch::of(["corrupt"]));
+    segment.read_exact_at(&mut value, position).unwrap();
+    segment.write_all_at(&[value[0] ^ 0x40], position).unwrap();
+    cluster.resume(3);
+
+    cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
+    cluster.wait_isr(TOPIC, 0, &[2, 3]);
+    cluster.produce(TOPIC, 0, &numbered(3, 3));
+    let (large, others): (Vec<_>, Vec<_>) =
+        texts(&cluster.read_all(TOPIC, 0)).into_iter().partition(|text| text.starts_with('x'));
+    assert_eq!(others, expected(6), "[DATA_LOSS]");
+    wait_entries(&cluster, &["incident", "end_offset"], &json!([[false, 6]]));
+    large
+}
+
+#[test]
+fn a_leader_steps_down_for_a_corrupt_uncommitted_batch_and_the_batches_before_it_stay() {
+    assert_eq!(corrupt_uncommitted_batch("1", 68).len(), 2);
+}
+
+#[test]
+fn a_leader_with_a_corrupt_batch_length_steps_down_although_the_isr_needs_it() {
+    corrupt_uncommitted_batch("2", 8);
+}
+
+#[test]
+fn a_leader_steps_down_for_a_batch_with_a_corrupt_leader_epoch() {
+    corrupt_uncommitted_batch("2", 13);
 }

@@ -1,0 +1,65 @@
+//! Verifies the batches of one fetch as a follower does. Reads themselves compute no checksums.
+
+use super::Log;
+use crate::error::StorageError;
+use crate::segment::Segment;
+use crate::segment::scan::as_storage;
+use crate::walk::{Walker, Want};
+
+impl Log {
+    /// The offset of the first corrupt batch among those that a fetch of `max_bytes` at `from` gets in `leader_epoch`. Reports
+    /// the corruption as a read does. Blocks. Internal.
+    ///
+    /// # Errors
+    /// The segment cannot be read.
+    #[doc(hidden)]
+    pub fn find_corrupt_batch(
+        &self,
+        from: i64,
+        max_bytes: usize,
+        leader_epoch: i32,
+    ) -> Result<Option<i64>, StorageError> {
+        let segments = self.segments.load_full();
+        let segment = segments.iter().find(|segment| segment.end().offset > from && segment.end().size > 0);
+        let Some(segment) = segment.filter(|_| from >= self.local_start_offset()) else { return Ok(None) };
+        // The leader epoch may have risen since the caller read it.
+        let end = segment.end().size;
+        let max_epoch = leader_epoch.max(self.latest_epoch().unwrap_or(-1));
+        let mut intact_until = from.max(segment.base());
+        match verify(segment, end, max_bytes, max_epoch, &mut intact_until) {
+            // A truncation or compaction may have changed the file during the walk.
+            Err(_) if segment.is_gone() => Ok(None),
+            Err(error @ StorageError::Corrupt { .. }) => {
+                if let Some(shared) = self.shared.upgrade() {
+                    shared.note_damage(self, intact_until, &error);
+                }
+                Ok(Some(intact_until))
+            }
+            result => result.map(|()| None),
+        }
+    }
+}
+
+/// Advances `offset` over the intact batches below position `end`.
+fn verify(segment: &Segment, end: u32, max_bytes: usize, max_epoch: i32, offset: &mut i64) -> Result<(), StorageError> {
+    let (file, from) = (segment.open_read()?, *offset);
+    // The batch before has the epoch that the first one must not fall below.
+    let start = segment.walk_start((from - 1).max(segment.base()))?;
+    let mut walker = Walker::new(&file, start.into(), end.into(), segment.base());
+    let (mut bytes, mut previous_epoch) = (0, -1);
+    while bytes < max_bytes {
+        let step = walker.next(|header| if header.last_offset() < from { Want::Header } else { Want::Checked });
+        let Some(step) = step.map_err(|error| as_storage(segment, error))? else { break };
+        let epoch = step.header.leader_epoch();
+        if step.header.last_offset() >= from {
+            // The checksum does not cover this field.
+            if epoch > max_epoch || (0..previous_epoch).contains(&epoch) {
+                return Err(segment.corrupt(step.position, &format!("leader epoch {epoch} of a batch is out of order")));
+            }
+            bytes += step.bytes.len();
+            *offset = step.header.last_offset() + 1;
+        }
+        previous_epoch = epoch;
+    }
+    Ok(())
+}
