@@ -17,8 +17,8 @@ use super::trial::Trial;
 
 /// Two periods of the sweeper, and more than the `delete.retention.ms` of `compact`.
 const LONG_WAIT_MS: u64 = 2500;
-/// Ends every sequence. The election and the restart show records that only one replica or a cache still has.
-const FINAL_STEPS: &str = "heal reassign elect wait restart produce consume";
+/// Ends every sequence. The elections and the restart show records that only one replica or a cache still has.
+const FINAL_STEPS: &str = "heal elect-each reassign elect wait restart produce consume";
 
 /// Runs a sequence in a new directory, and returns a summary of what it checked.
 pub(super) fn run(program: &Path, directory: &Path, steps: &[Step]) -> Outcome<String> {
@@ -76,7 +76,7 @@ fn perform(trial: &mut Trial, step: &Step) -> Outcome {
     let site = trial.site(step);
     match step.action {
         A::Strict | A::Pair | A::Dedicated | A::Triple => return Ok(()),
-        A::UnlimitedRetention | A::ShortRetention | A::Authorizer => return Ok(()),
+        A::UnlimitedRetention | A::ShortRetention | A::Authorizer | A::SkipTiered => return Ok(()),
         A::Produce => return trial.produce(site, -1),
         A::ProduceUnsynced => return nodes::produce_unsynced(trial),
         A::Consume => return traffic::consume(trial, step),
@@ -90,6 +90,7 @@ fn perform(trial: &mut Trial, step: &Step) -> Outcome {
         A::Compact => topics::compact(trial, step)?,
         A::Reassign => topics::reassign(trial, step)?,
         A::Elect => drop(trial.perform(site, step, "topic elect --yes")?),
+        A::ElectEach => return topics::elect_each(trial, site),
         A::Mirror | A::Failback => mirrors::create(trial, step)?,
         A::CopyAcls => mirrors::copy_acls(trial, step)?,
         A::AwaitMirror => mirrors::catch_up(trial)?,
@@ -106,7 +107,7 @@ fn perform(trial: &mut Trial, step: &Step) -> Outcome {
         A::RecreateCluster => bucket::recreate_cluster(trial, step)?,
         A::WrongPrefix => bucket::wrong_prefix(trial, step)?,
         A::DenyList => bucket::deny_list(trial),
-        A::Backup => nodes::back_up(trial)?,
+        A::Backup => nodes::back_up(trial, step)?,
         A::StartBackup => nodes::start_backup(trial)?,
         A::Restart => nodes::restart(trial, site)?,
         A::StopNode => nodes::stop(trial, step),

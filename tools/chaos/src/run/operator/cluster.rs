@@ -9,7 +9,7 @@ use std::rc::Rc;
 use rustix::process::{Pid, Signal, kill_process};
 use socket2::{Domain, Socket, Type};
 
-use super::shell::{Outcome, PATIENCE, Process, Shell};
+use super::shell::{Outcome, PATIENCE, Process, Shell, sleep_ms};
 use crate::run::environment::links::Links;
 use crate::run::environment::proxy::{self, Pids};
 
@@ -99,6 +99,17 @@ impl Node {
         self.process = None;
     }
 
+    /// Runs `work` while the node's files do not change.
+    pub(super) fn while_paused(&mut self, work: impl FnOnce() -> io::Result<()>) -> Outcome {
+        let pid = self.process.as_mut().and_then(|process| process.is_running().then(|| Pid::from_child(&process.0)));
+        let signal = |signal| pid.map_or(Ok(()), |pid| kill_process(pid, signal)).map_err(io::Error::from);
+        signal(Signal::STOP)?;
+        // A thread stops only after its system call.
+        let result = sleep_ms(100).and_then(|()| Ok(work()?));
+        signal(Signal::CONT)?;
+        result
+    }
+
     pub(super) fn stop(&mut self) -> Outcome {
         let Some(mut process) = self.process.take() else { return Ok(()) };
         if process.is_running() {
@@ -115,6 +126,7 @@ pub(super) struct Settings {
     /// Brokers have it, but dedicated controllers do not.
     pub(super) retention_ms: Option<i64>,
     pub(super) has_authorizer: bool,
+    pub(super) skips_tiered: bool,
     /// Whether brokers reach a single controller through proxies.
     pub(super) can_isolate: bool,
     pub(super) cluster_id: Option<String>,
@@ -217,6 +229,9 @@ impl Cluster {
         if self.settings.has_authorizer {
             lines.push("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned());
             lines.push("allow.everyone.if.no.acl.found=true".to_owned());
+        }
+        if self.settings.skips_tiered {
+            lines.push("follower.fetch.last.tiered.offset.enable=true".to_owned());
         }
         lines.extend(node.wrong_setting.clone());
         let file = format!("{}.properties", node.name);

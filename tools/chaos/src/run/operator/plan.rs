@@ -32,18 +32,24 @@ const ANYWHERE: &str = "produce consume transact wait restart stop-node heal tri
     replace-node follow-advice produce-unsynced,consume+share,power-loss recreate-topic";
 const WITH_MIRRORS: &str = "pause produce+standby consume+standby restart+standby restart+standby produce,trim trim \
     expire+standby auto-create+standby,create-topic reset-group reset-group isolate,produce \
-    compact,transact+compacted,wait rewind,follow-advice produce-unsynced,consume+share,power-loss";
-const WITH_STORE: &str = "wrong-prefix deny-list recreate-cluster,tier-on,produce recreate-cluster,follow-advice,tier-on \
-    add-broker,reassign reassign replace-node wait backup,produce,start-backup recover produce,await-upload";
+    compact,transact+compacted,wait rewind,follow-advice produce-unsynced,consume+share,power-loss \
+    produce-unsynced,consume+share+standby,power-loss,produce,follow-advice produce+standby,trim+standby";
+const WITH_STORE: &str = "wrong-prefix deny-list recreate-cluster recreate-cluster,follow-advice \
+    add-broker,reassign reassign replace-node wait backup,produce,start-backup backup,start-backup recover \
+    produce,await-upload";
+const WITH_REPLICAS: &str = "add-broker,reassign add-broker,reassign replace-node reassign elect-each stop-node";
+/// What a recreated cluster needs before the checker can demand records from its bucket.
+const REFILL: &str = "tier-on produce await-upload";
 /// Clients that were not moved with the others.
 const FORGOTTEN_CLIENTS: &str = "produce+standby consume+standby";
 
-const PROCEDURES: [(&str, &str, u32); 8] = [
+const PROCEDURES: [(&str, &str, u32); 9] = [
     (MIGRATION, WITH_MIRRORS, 4),
     (FAILBACK, WITH_MIRRORS, 3),
     (DRILL, WITH_MIRRORS, 3),
     (RESTORE, WITH_STORE, 5),
     (TIERING, WITH_STORE, 3),
+    (TIERING, WITH_REPLICAS, 2),
     (GROWTH, ANYWHERE, 1),
     (RECOVERY, ANYWHERE, 1),
     (EXPORT, ANYWHERE, 1),
@@ -74,7 +80,8 @@ fn disturb(step: Step, events: &[&str], random: &mut StdRng) -> Vec<Step> {
     // Events matter most before a command that changes where the records are.
     let is_decisive = moves_clients || matches!(step.action, A::Failback | A::Restore | A::TierOn | A::TierOff);
     let count = if is_decisive { random.random_range(0..=3) } else { usize::from(random.random_bool(0.2)) };
-    let mut result: Vec<Step> = events.choose_multiple(random, count).flat_map(|event| steps(event)).collect();
+    let chosen: Vec<&str> = events.choose_multiple(random, count).copied().collect();
+    let mut result: Vec<Step> = chosen.into_iter().flat_map(|event| in_context(steps(event), random)).collect();
     if !random.random_bool(0.05) {
         result.push(step);
     }
@@ -82,6 +89,27 @@ fn disturb(step: Step, events: &[&str], random: &mut StdRng) -> Vec<Step> {
         result.extend(steps(FORGOTTEN_CLIENTS));
     }
     result
+}
+
+/// Adds to an event what independent draws would rarely put next to it: a fault of the store while a cluster starts, and a
+/// restart of the cluster that the event has changed.
+fn in_context(mut event: Vec<Step>, random: &mut StdRng) -> Vec<Step> {
+    use Action as A;
+    let has = |actions: &[Action]| event.iter().any(|step| actions.contains(&step.action));
+    let (recreates, starts_cluster) = (has(&[A::RecreateCluster]), has(&[A::RecreateCluster, A::StartBackup]));
+    // Deleted records take along state that only memory still has.
+    let restart_probability = if has(&[A::Trim, A::Expire, A::Compact]) { 0.5 } else { 0.05 };
+    let is_standby = event.last().is_some_and(|step| step.has(Modifier::Standby));
+    if starts_cluster && random.random_bool(0.3) {
+        event.insert(0, A::DenyList.into());
+    }
+    if recreates {
+        event.extend(steps(REFILL));
+    }
+    if random.random_bool(restart_probability) {
+        event.extend(steps(if is_standby { "restart+standby" } else { "restart" }));
+    }
+    event
 }
 
 /// Prefers a first cluster to which the steps apply.
@@ -97,6 +125,7 @@ fn setup(plan: &[Step], random: &mut StdRng) -> Vec<Step> {
         ("unlimited-retention", 0.5),
         ("short-retention", 0.4),
         ("authorizer", 0.25),
+        ("skip-tiered", 0.5),
     ];
     let chosen = choices.map(|(pool, probability)| random.random_bool(probability).then(|| one_of(pool, random)));
     chosen.into_iter().flatten().flat_map(steps).collect()
@@ -108,7 +137,7 @@ fn vary(mut step: Step, random: &mut StdRng) -> Step {
     let variants: &[(Modifier, f64)] = match step.action {
         A::Mirror | A::Failback => &[(M::Throttled, 0.3), (M::OneAddress, 0.3), (M::NoGroups, 0.25)],
         A::Restore => &[(M::DefaultSettings, 0.4), (M::MissingObject, 0.2), (M::Earlier, 0.15), (M::OldRunning, 0.2)],
-        A::RecreateCluster => &[(M::OldRunning, 0.4)],
+        A::RecreateCluster | A::Backup => &[(M::OldRunning, 0.5)],
         A::TierOn => &[(M::KeepTail, 0.6), (M::Busy, 0.2)],
         A::Trim => &[(M::KeepTail, 0.5), (M::Standby, 0.25)],
         A::Reassign => &[(M::First, 0.5), (M::OneReplica, 0.3), (M::Busy, 0.3)],

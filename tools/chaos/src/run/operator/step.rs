@@ -25,6 +25,8 @@ pub(super) enum Action {
     ShortRetention,
     /// Both clusters have an authorizer, and the first one an ACL. Does not apply with `Triple`.
     Authorizer,
+    /// All brokers have `follower.fetch.last.tiered.offset.enable=true`.
+    SkipTiered,
 
     // Clients.
     Produce,
@@ -48,6 +50,8 @@ pub(super) enum Action {
     Compact,
     Reassign,
     Elect,
+    /// Each follower of `orders` leads in turn, and its records are checked.
+    ElectEach,
 
     // Mirrors. These commands go to the standby, except for `DeleteMirror`.
     Mirror,
@@ -76,7 +80,7 @@ pub(super) enum Action {
     /// The store fails all listings.
     DenyList,
     Backup,
-    /// Starts the backup with the bucket of the running cluster.
+    /// Starts the backup with the bucket of the running cluster, and tries it out with a few records.
     StartBackup,
 
     // Nodes.
@@ -133,7 +137,7 @@ pub(super) enum Modifier {
     MissingObject,
     /// The oldest checkpoint is restored.
     Earlier,
-    /// The nodes of the replaced cluster keep running.
+    /// The nodes of the replaced cluster keep running. A `backup` is a snapshot of a running node.
     OldRunning,
 }
 

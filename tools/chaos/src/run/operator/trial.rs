@@ -79,6 +79,7 @@ impl Trial {
                 retention_ms,
                 // Several voters would have to be super users, and without authentication so would the clients.
                 has_authorizer: has(Action::Authorizer) && !has(Action::Triple),
+                skips_tiered: has(Action::SkipTiered),
                 can_isolate: has(Action::Isolate),
                 cluster_id: None,
             };

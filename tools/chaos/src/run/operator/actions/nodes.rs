@@ -1,15 +1,17 @@
 //! Starting, stopping, adding and replacing nodes, and the commands that work on their directories.
 
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 use std::{fs, io};
 
 use jackdaw_client::Client;
+use jackdaw_protocol::records::{BatchBuilder, Codec};
 
-use crate::run::operator::clients::{ORDERS, ORDERS_PARTITIONS, STATE};
+use crate::run::operator::clients::{ORDERS, ORDERS_PARTITIONS, STATE, Write};
 use crate::run::operator::cluster::{Cluster, MAX_NODES, Role};
 use crate::run::operator::ledger::Site;
 use crate::run::operator::shell::{BRIEFLY, Outcome, PATIENCE, sleep_ms, until};
-use crate::run::operator::step::{Action, Step};
+use crate::run::operator::step::{Action, Modifier, Step};
 use crate::run::operator::trial::{Checkpoints, Trial, within};
 
 pub(super) fn heal(trial: &mut Trial) -> Outcome {
@@ -217,15 +219,18 @@ pub(super) fn export_and_import(trial: &mut Trial, step: &Step) -> Outcome {
 }
 
 /// Copies the directory of a single node. The copy of a larger cluster would contact the nodes of the original.
-pub(super) fn back_up(trial: &mut Trial) -> Outcome {
+pub(super) fn back_up(trial: &mut Trial, step: &Step) -> Outcome {
     let (site, name) = (trial.active, format!("backup{}", trial.new_keys(1)));
     let cluster = &mut trial.clusters[site];
     if cluster.nodes.len() > 1 {
         return Ok(());
     }
-    cluster.stop()?;
+    if !step.has(Modifier::OldRunning) {
+        cluster.stop()?;
+    }
     let backup = Cluster::new(&trial.shell, name, &[Role::Combined], cluster.settings.clone())?;
-    copy_directory(&cluster.data(0), &backup.data(0))?;
+    let data = cluster.data(0);
+    cluster.nodes[0].while_paused(|| copy_directory(&data, &backup.data(0)))?;
     trial.backup = Some(backup);
     trial.start(site)
 }
@@ -233,7 +238,18 @@ pub(super) fn back_up(trial: &mut Trial) -> Outcome {
 pub(super) fn start_backup(trial: &mut Trial) -> Outcome {
     let Some(mut backup) = trial.backup.take() else { return Ok(()) };
     backup.start()?;
+    let bootstrap = backup.bootstrap();
     trial.strays.push(backup);
+    // An idle copy never uploads, and its metadata never overtakes the original's.
+    let started = Instant::now();
+    while started.elapsed() < BRIEFLY {
+        for partition in 0..ORDERS_PARTITIONS {
+            let write = Write { partition, ..Write::one(ORDERS) };
+            // The copy owes no record, and may reject all.
+            let _ = within(BRIEFLY, write.send(&bootstrap, BatchBuilder::new(Codec::None), trial.new_keys(1)));
+        }
+        sleep_ms(200)?;
+    }
     Ok(())
 }
 

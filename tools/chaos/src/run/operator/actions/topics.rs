@@ -2,7 +2,8 @@
 //! have been applied in part.
 
 use crate::run::operator::clients::{LATE, ORDERS, STATE, Write};
-use crate::run::operator::shell::{Outcome, items, sleep_ms};
+use crate::run::operator::ledger::Site;
+use crate::run::operator::shell::{BRIEFLY, Outcome, items, sleep_ms, until};
 use crate::run::operator::step::{Modifier, Step};
 use crate::run::operator::trial::{Checkpoints, HOUR_MS, Trial};
 
@@ -68,4 +69,29 @@ pub(super) fn reassign(trial: &mut Trial, step: &Step) -> Outcome {
     let replicas: Vec<String> =
         [leader].into_iter().chain(follower).map(|index| cluster.nodes[index].id.to_string()).collect();
     trial.perform(site, step, &format!("topic reassign {ORDERS} --replicas {} --yes", replicas.join(","))).map(drop)
+}
+
+/// Only reorders the replicas, because a new one would be a copy of the leader.
+pub(super) fn elect_each(trial: &Trial, site: Site) -> Outcome {
+    if !trial.is_intact(site) || trial.clusters[site].brokers().len() < 2 {
+        return Ok(());
+    }
+    let described = trial.describe_orders(site)?;
+    let partitions = items(&described["partitions"]);
+    for turn in 1..partitions.iter().map(|it| items(&it["replicas"]).len()).max().unwrap_or(0) {
+        for partition in partitions {
+            let replicas = items(&partition["replicas"]);
+            let leader = replicas.iter().position(|id| *id == partition["leader"]).unwrap_or(0);
+            let order = replicas.iter().cycle().skip(leader + turn).take(replicas.len());
+            let (order, index) =
+                (order.map(ToString::to_string).collect::<Vec<_>>().join(","), &partition["partition"]);
+            trial.run(site, &format!("topic reassign {ORDERS} --partition {index} --replicas {order} --yes"))?;
+        }
+        until(BRIEFLY, || {
+            trial.run(site, &format!("topic elect {ORDERS} --yes"))?;
+            Ok(items(&trial.describe_orders(site)?["partitions"]).iter().all(|it| it["leader"] == it["replicas"][0]))
+        })?;
+        trial.check(site)?;
+    }
+    Ok(())
 }
