@@ -3,6 +3,7 @@
 mod lookup;
 mod read;
 mod read_ahead;
+mod rebuild;
 mod upload;
 mod verify;
 

@@ -336,3 +336,17 @@ async fn nothing_is_published_into_the_directory_under_a_lost_mount() {
     assert!(commit(Some(first), 1).await.unwrap_err().to_string().contains("mounted"));
     assert!(crate::owner::confirm_mounted(remote.store(), 1).await.is_err());
 }
+
+#[tokio::test]
+async fn a_rebuild_accepts_a_repeated_upload_but_not_other_records_at_the_same_offsets() {
+    let mut log = Fixture::new();
+    log.append(5, 10).await;
+    log.append(5, 10).await;
+    for (len, expected) in [(10, Some(2)), (11, None)] {
+        let data = batches(0..5, len);
+        let (id, new) = (ObjectId::new(0, 2, 1), new_segment(0, 5, &data));
+        log.writer.upload(PARTITION, id, new, Cursor::new(data)).await.unwrap();
+        let rebuilt = log.writer.rebuild_segments(log.view(0), 10).await.unwrap();
+        assert_eq!(rebuilt.as_ref().map(Vec::len), expected);
+    }
+}

@@ -79,6 +79,30 @@ fn an_earlier_manifest_replaces_a_missing_one_and_a_late_object_fills_its_gap() 
 }
 
 #[test]
+fn a_restore_rebuilds_a_lost_manifest_from_the_objects() {
+    let bucket = Bucket::new();
+    let [.., end] = four_objects(&bucket);
+    objects(&bucket, "manifest").into_iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
+    let (new, _dir) = restored(&bucket, options(&bucket), "orders");
+    assert_history(&mut new.client(), "orders", 0, 0..end);
+}
+
+#[test]
+fn the_next_upload_rebuilds_a_lost_manifest_from_the_objects() {
+    let bucket = Bucket::new();
+    let mut broker = options(&bucket).start();
+    tiered_topic(&mut broker.client(), "orders", 30);
+    assert!(broker.stop().success());
+    objects(&bucket, "manifest").into_iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
+    broker.start_again();
+    let client = &mut broker.client();
+    wait_served(client, "orders");
+    fill(client, "orders", 0, 30..60);
+    wait_tiered(client, "orders", 0, 45);
+    assert_history(client, "orders", 0, 0..60);
+}
+
+#[test]
 fn the_retention_of_the_brokers_is_restored_and_not_that_of_a_dedicated_controller() {
     let bucket = Bucket::new();
     let nodes = bucket.cluster(1).and_brokers(1).set("remote.log.checkpoint.interval.ms", 20);

@@ -37,6 +37,8 @@ pub(super) struct Objects {
     kept: Vec<SegmentRef>,
     /// Why the head's manifest cannot be read, until an earlier one replaces it.
     unlisted: Option<Error>,
+    /// Whether the list comes from the trailers of the objects.
+    is_rebuilt: bool,
     pub(super) losses: Vec<Loss>,
 }
 
@@ -51,14 +53,21 @@ pub(super) async fn incomplete(remote: &Remote, checkpoint: &Checkpoint) -> Resu
     let checks = heads.map(|(topic_id, partition, head)| async move {
         let topic = image.topic_by_id(topic_id).map(|topic| topic.name.to_string()).unwrap_or_default();
         let id = PartitionId { topic_id, partition };
-        let mut objects =
-            Objects { id, topic, head: head.clone(), kept: Vec::new(), unlisted: None, losses: Vec::new() };
+        let mut objects = Objects {
+            id,
+            topic,
+            head: head.clone(),
+            kept: Vec::new(),
+            unlisted: None,
+            is_rebuilt: false,
+            losses: Vec::new(),
+        };
         objects.check(remote, head).await.map(|()| objects)
     });
     let (mut checks, mut found) = (stream::iter(checks).buffered(CONCURRENT_PARTITIONS), Vec::new());
     while let Some(objects) = checks.next().await {
         let objects = objects.map_err(|error| failed(format!("cannot check the tiered records: {error}")))?;
-        if objects.unlisted.is_some() || !objects.losses.is_empty() {
+        if objects.unlisted.is_some() || objects.is_rebuilt || !objects.losses.is_empty() {
             found.push(objects);
         }
     }
@@ -105,7 +114,13 @@ impl Objects {
     async fn check(&mut self, remote: &Remote, listing: &Head) -> Result<(), Error> {
         let (id, listing) = (self.id, Head { log_start: self.head.log_start, ..listing.clone() });
         let unknown = || Error::Invalid("a manifest id is not of this release's format: upgrade Jackdaw".to_owned());
-        let mut segments = match remote.segments(view(id.topic_id, id.partition, &listing).ok_or_else(unknown)?).await {
+        let view = view(id.topic_id, id.partition, &listing).ok_or_else(unknown)?;
+        let mut segments = remote.segments(view).await;
+        if segments.as_ref().is_err_and(is_lost) && self.unlisted.is_none() {
+            segments = remote.rebuild_segments(view, listing.end).await.transpose().unwrap_or(segments);
+            self.is_rebuilt = segments.is_ok();
+        }
+        let mut segments = match segments {
             Err(error) if is_lost(&error) => {
                 self.unlisted.get_or_insert(error);
                 return Ok(());

@@ -12,16 +12,16 @@ use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload
 use jackdaw_broker_core::metadata::tiered::{Head, Owner};
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_storage::{ReadError, StorageError};
-use jackdaw_tiered::{EndState, NewSegment, ObjectId, PartitionId, SegmentRef};
+use jackdaw_tiered::{EndState, Error, NewSegment, ObjectId, PartitionId, SegmentRef};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
-use crate::tiering::Tiering;
 use crate::tiering::heads::NotCommitted;
 use crate::tiering::tasks::bucket::claim;
+use crate::tiering::{Tiering, view};
 
 /// A step takes no further segment at either limit, so that partitions take turns and a failure wastes little.
 const STEP_OBJECTS: usize = 32;
@@ -73,7 +73,7 @@ enum Failure {
     #[error("cannot read the local log: {0}")]
     Log(#[from] ReadError),
     #[error(transparent)]
-    Store(#[from] jackdaw_tiered::Error),
+    Store(#[from] Error),
     #[error(transparent)]
     Commit(#[from] NotCommitted),
 }
@@ -237,10 +237,8 @@ impl PartitionUploader {
             verify(&base.partition, from).await?;
         }
         let uploaded = self.upload_segment(base, from, is_oldest).await;
-        let is_suspect = matches!(
-            uploaded,
-            Err(Failure::Store(jackdaw_tiered::Error::Invalid(_)) | Failure::Log(ReadError::Storage(_)))
-        );
+        let is_suspect =
+            matches!(uploaded, Err(Failure::Store(Error::Invalid(_)) | Failure::Log(ReadError::Storage(_))));
         // The segments before it are committed first.
         if is_suspect && is_oldest {
             verify(&base.partition, from).await?;
@@ -286,7 +284,7 @@ impl PartitionUploader {
     ) -> Result<ObjectId, Failure> {
         let mut published = self.publish(base, added).await;
         drop(slot);
-        let mut failures = 0;
+        let mut failures = 0_u32;
         while let Err(failure) = &published
             && self.is_current(base)
         {
@@ -294,8 +292,29 @@ impl PartitionUploader {
             self.back_off(&mut failures).await;
             self.check_not_missing(added).await?;
             published = self.publish(base, added).await;
+            // A rebuild reads from every object, so it is repeated ever more rarely.
+            if matches!(published, Err(Failure::Store(Error::NotFound { .. } | Error::Corrupt { .. })))
+                && failures.is_power_of_two()
+            {
+                published = self.publish_rebuilt(base, added).await.transpose().unwrap_or(published);
+            }
         }
         published
+    }
+
+    /// Writes a manifest without the head's, which is lost. `None` if the objects do not determine its list.
+    async fn publish_rebuilt(&self, base: &Base, added: &[SegmentRef]) -> Result<Option<ObjectId>, Failure> {
+        let (remote, id) = (&self.shared.tiering.remote, base.new_id());
+        let Some(lost) = view(self.id.topic_id, self.id.partition, &base.head) else { return Ok(None) };
+        let Some(mut segments) = remote.rebuild_segments(lost, base.head.end).await? else { return Ok(None) };
+        segments.extend_from_slice(added);
+        remote.publish_listing(self.id, id, &segments).await?;
+        jackdaw_tiered::owner::confirm_mounted(remote.store(), base.owner.number).await?;
+        tracing::warn!(
+            topic = %base.partition.topic(), partition = self.id.partition, manifest = %lost.manifest,
+            "rebuilt a missing or corrupt manifest from the segment objects"
+        );
+        Ok(Some(id))
     }
 
     /// Fails if an uploaded segment is missing, as when a directory that is mounted again hides it.
@@ -303,7 +322,7 @@ impl PartitionUploader {
         for segment in added {
             match self.shared.tiering.remote.verify(self.id, segment, false).await {
                 Ok(()) => {}
-                Err(error @ jackdaw_tiered::Error::NotFound { .. }) => return Err(error.into()),
+                Err(error @ Error::NotFound { .. }) => return Err(error.into()),
                 // The store is failing, so each further request would wait for its timeout.
                 Err(_) => break,
             }

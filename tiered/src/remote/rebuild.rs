@@ -1,0 +1,73 @@
+//! Rebuilds the list of a lost manifest or page from the trailers of the segment objects.
+//!
+//! The directory also has uploads that were never committed. Those of a deposed leader repeat committed records, but those of
+//! a replaced cluster may not. So a rebuild fails if two objects fit one place and differ in their records.
+
+use std::collections::HashMap;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::{Remote, View};
+use crate::error::{Error, Result};
+use crate::layout::names::{Kind, ObjectId, parse_key};
+use crate::layout::segment::{SegmentRef, TRAILER_LEN};
+use crate::store::Listed;
+
+const CONCURRENT_TRAILERS: usize = 8;
+
+/// Whether `earlier` can have been committed with `later`, or before it.
+fn may_precede(earlier: ObjectId, later: ObjectId) -> bool {
+    let writer = |id: ObjectId| (id.owner, id.leader_epoch);
+    if earlier.generation == later.generation {
+        return writer(earlier) == writer(later);
+    }
+    earlier.generation < later.generation && writer(earlier) <= writer(later)
+}
+
+impl Remote {
+    /// What [`Remote::segments`] would return for a view that ends at `end_offset`, without its manifest. `None` if an object
+    /// is missing too, or the objects are ambiguous. It costs a request for each object. Internal.
+    #[doc(hidden)]
+    pub async fn rebuild_segments(&self, view: View, end_offset: i64) -> Result<Option<Vec<SegmentRef>>> {
+        let listed = stream::iter(self.store.list(&view.partition.dir()).await?);
+        let mut trailers = listed.map(|object| self.trailer(object)).buffered(CONCURRENT_TRAILERS);
+        let mut by_end: HashMap<i64, Vec<SegmentRef>> = HashMap::new();
+        while let Some(trailer) = trailers.try_next().await? {
+            if let Some(segment) = trailer {
+                by_end.entry(segment.end_offset).or_default().push(segment);
+            }
+        }
+        let (mut segments, mut end, mut later) = (Vec::new(), end_offset, view.manifest);
+        while end > view.start_offset {
+            let mut fitting = by_end.remove(&end).unwrap_or_default();
+            fitting.retain(|segment| may_precede(segment.id, later));
+            // An upload is repeated until it is committed.
+            fitting.sort_by_key(|segment| (segment.id.owner, segment.id.generation, segment.id.leader_epoch));
+            let Some(segment) = fitting.pop() else { return Ok(None) };
+            for other in fitting {
+                if self.index(view.partition, other).await? != self.index(view.partition, segment).await? {
+                    return Ok(None);
+                }
+            }
+            (end, later) = (segment.base_offset, segment.id);
+            segments.push(segment);
+        }
+        segments.reverse();
+        Ok(Some(segments))
+    }
+
+    /// `None` unless the object is a segment with an intact trailer.
+    async fn trailer(&self, object: Listed) -> Result<Option<SegmentRef>> {
+        let Listed { key, size, .. } = object;
+        let (Some((_, Kind::Segment, id)), Some(start)) = (parse_key(&key), size.checked_sub(TRAILER_LEN as u64))
+        else {
+            return Ok(None);
+        };
+        let sealed = self.store.get_range(&key, size, start..size).await;
+        match sealed.and_then(|sealed| SegmentRef::from_trailer(&key, sealed)) {
+            Ok(segment) => Ok((segment.id == id && segment.object_len() == size).then_some(segment)),
+            Err(Error::NotFound { .. } | Error::Corrupt { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
