@@ -7,6 +7,7 @@
 //! - `cache`: the blocks of records and the decoded metadata in memory; shared downloads.
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
 //! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
+//! - `stamps`, `probe`: the renewals of a claim, and the check of a cluster before it gets the bucket.
 //! - [`mock`]: an S3 server in memory with scripted faults, for tests and chaos runs.
 //!
 //! # Objects
@@ -41,7 +42,11 @@ mod error;
 mod layout;
 pub mod mock;
 pub mod owner;
+#[doc(hidden)]
+pub mod probe;
 mod remote;
+#[doc(hidden)]
+pub mod stamps;
 mod store;
 #[doc(hidden)]
 pub mod store_settings;

@@ -45,6 +45,8 @@ pub mod record_versions;
 #[doc(hidden)]
 pub mod rewinds;
 pub mod snapshot;
+#[doc(hidden)]
+pub mod stamps;
 pub mod tiered;
 
 pub use not_changed::{NotChanged, NotChangedCause};

@@ -13,8 +13,8 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::{
-    AlterMirrorRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateTopicsRequest, DescribeClusterRequest,
-    DescribeMirrorsRequest, EnvelopeRequest, Request,
+    AdvanceTieredHeadsRequest, AlterMirrorRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest,
+    CreateTopicsRequest, DescribeClusterRequest, DescribeMirrorsRequest, EnvelopeRequest, Request,
 };
 use parking_lot::Mutex;
 
@@ -80,6 +80,8 @@ enum Calls {
     Heartbeats,
     /// Changes of mirrors, which may wait for a source cluster.
     Mirrors,
+    /// Commits of uploads, which wait for the object store.
+    Tiering,
     /// Requests of clients for the controller, which may wait for logs there. ISR changes must not wait behind them.
     Forwarded,
     /// High watermarks for the metrics, on the runtime of the metrics listener.
@@ -176,6 +178,7 @@ impl Channel {
             BrokerHeartbeatRequest::KEY | BrokerRegistrationRequest::KEY => Calls::Heartbeats,
             EnvelopeRequest::KEY | CreateTopicsRequest::KEY | DescribeMirrorsRequest::KEY => Calls::Forwarded,
             AlterMirrorRequest::KEY => Calls::Mirrors,
+            AdvanceTieredHeadsRequest::KEY => Calls::Tiering,
             _ => Calls::Short,
         };
         self.to_controller(host, port, calls)

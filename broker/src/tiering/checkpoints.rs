@@ -1,11 +1,24 @@
 //! The state of the claim, of the checkpoints and of the sweeper, for metrics and `doctor`.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::time::Duration;
 
 use jackdaw_broker_core::config::saved::SavedSettings;
+use jackdaw_broker_core::metadata::stamps::Stamp;
 use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_tiered::PartitionId;
 use parking_lot::Mutex;
+
+/// An attempt to renew the claim to the bucket.
+#[derive(Debug)]
+pub(crate) struct Renewal {
+    pub(crate) owner: Owner,
+    /// By the monotonic clock.
+    pub(crate) began: Duration,
+    pub(crate) result: Result<Stamp, String>,
+}
 
 /// What the tasks in `tasks/bucket` report.
 #[derive(Debug, Default)]
@@ -17,6 +30,14 @@ pub(crate) struct CheckpointStatus {
     pub(crate) swept_objects: AtomicU64,
     /// The settings that this broker has uploaded. It is locked while the claim is being confirmed.
     pub(crate) saved_settings: tokio::sync::Mutex<Option<SavedSettings>>,
+    /// When the tasks started, by the monotonic clock.
+    pub(crate) started_at: OnceLock<Duration>,
+    /// Whether the wait before this node's first renewal is over.
+    pub(crate) has_waited: AtomicBool,
+    /// This node's last renewal. It is locked during the next.
+    pub(crate) renewal: tokio::sync::Mutex<Option<Renewal>>,
+    /// In a fenced cluster: the monotonic time of the next check, and the partitions whose objects the last found missing.
+    pub(crate) missing_records: tokio::sync::Mutex<(Duration, Vec<PartitionId>)>,
     /// The owner whose claim this node has found in its store. It is never a fenced one.
     confirmed: Mutex<Option<Owner>>,
     /// The error of each job whose last attempt failed.

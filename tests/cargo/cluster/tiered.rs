@@ -1,5 +1,6 @@
 //! Tiered storage: the older records of a topic are stored in a bucket.
 
+mod copies;
 mod format;
 mod ownership;
 mod reads;

@@ -1,14 +1,39 @@
-//! Verification of a segment object in the store.
+//! Verification of objects in the store.
 
-use super::Remote;
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::{Remote, View};
 use crate::error::{Error, Result};
 use crate::layout::names::{Kind, PartitionId};
 use crate::layout::segment::{EndState, Index, SegmentRef};
 
 /// The number of blocks that one request downloads.
 const BLOCKS_PER_REQUEST: usize = 8;
+const CONCURRENT_PARTITIONS: usize = 16;
 
 impl Remote {
+    /// The partitions whose manifest or oldest object is missing, which are the first that another owner deletes. Internal.
+    #[doc(hidden)]
+    pub async fn swept(&self, views: Vec<View>) -> Result<Vec<PartitionId>> {
+        let check = |view: View| async move {
+            match self.verify_oldest(view).await {
+                Err(Error::NotFound { .. }) => Ok(Some(view.partition)),
+                result => result.map(|()| None),
+            }
+        };
+        let checked: Vec<_> = stream::iter(views).map(check).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
+        Ok(checked.into_iter().flatten().collect())
+    }
+
+    async fn verify_oldest(&self, view: View) -> Result<()> {
+        // The cache may have a manifest that the store has lost.
+        self.store.get(&view.partition.key(Kind::Manifest, view.manifest)).await?;
+        match self.segments_page(view).await?.first() {
+            Some(oldest) => self.verify(view.partition, oldest, false).await,
+            None => Ok(()),
+        }
+    }
+
     /// Checks the size and the footer of a segment object against its entry in the manifest, and with `records` also the
     /// checksum of every block. It does not use the cache.
     pub async fn verify(&self, partition: PartitionId, segment: &SegmentRef, records: bool) -> Result<()> {

@@ -1,13 +1,15 @@
 //! `jackdaw cluster abandon-bucket`: creates the next owner number for a fenced cluster, which then accepts it.
+//!
+//! That fences the previous owner, so the command first checks that the cluster runs and can use the bucket.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use jackdaw_client::human;
+use jackdaw_client::{human, pattern};
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_tiered::checkpoint::CheckpointId;
-use jackdaw_tiered::{Store, owner};
+use jackdaw_tiered::{Remote, Store, owner, probe};
 use serde::Serialize;
 use serde_json::json;
 use uuid::Uuid;
@@ -17,6 +19,7 @@ use super::restore::{load_config, open_store};
 
 /// A fenced controller checks the bucket each second.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(30);
+const CACHE_BYTES: usize = 16 << 20;
 const POLL: Duration = Duration::from_millis(200);
 
 /// Abandon the data in the bucket of tiered storage, and give the bucket to a fenced cluster
@@ -66,16 +69,21 @@ pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<
         show(&topics)?;
     }
     let (result, line) = if args.confirmation.dry_run {
+        if !is_repeated {
+            check_new_owner(&store, args.new_owner).await?;
+        }
         ("would abandon", "nothing was changed (--dry-run)")
     } else {
         if !is_repeated {
             args.confirmation.require("Abandon this data? This cannot be undone")?;
+            check_new_owner(&store, args.new_owner).await?;
             number = owner::take_over(&store, number, args.new_owner).await.map_err(failed)?;
         }
         tokio::time::timeout(ACCEPT_TIMEOUT, first_checkpoint(&store, number)).await.map_err(|_| {
             failed(format!(
-                "the previous owner is fenced, but no cluster with the token {} has accepted the bucket: check the token, \
-                 and the log of the active controller. To undo this, delete {cluster_id}/owners/{number:010}",
+                "the bucket has passed to the cluster with the token {}, which has not uploaded a checkpoint yet: check the log \
+                 of its active controller, and repeat this command. To undo this, stop that cluster and delete \
+                 {cluster_id}/owners/{number:010}",
                 args.new_owner
             ))
         })??;
@@ -87,6 +95,25 @@ pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<
         );
     }
     output::line(line)
+}
+
+/// Fails unless a fenced cluster with this token can write the bucket, and the bucket has the objects that it lists.
+async fn check_new_owner(store: &Store, token: Uuid) -> Result<(), CliError> {
+    let metadata = probe::request(store, token, ACCEPT_TIMEOUT).await.map_err(failed)?.ok_or_else(|| {
+        failed(format!(
+            "no fenced cluster with the token {token} has responded, so nothing was changed: check that it runs and can write \
+             this bucket, and take the token from `jackdaw doctor`"
+        ))
+    })?;
+    let topics = source::swept_topics(&Remote::new(store.clone(), CACHE_BYTES), &metadata).await?;
+    if topics.is_empty() {
+        return Ok(());
+    }
+    Err(failed(format!(
+        "the bucket no longer has objects that the fenced cluster lists for {}, so nothing was changed: use `jackdaw cluster \
+         restore` instead, or first delete those topics in the fenced cluster or disable their tiering",
+        pattern::some(&topics.iter().map(String::as_str).collect::<Vec<_>>())
+    )))
 }
 
 async fn tiered_topics(store: &Store) -> Result<Vec<Topic>, CliError> {

@@ -1,5 +1,6 @@
 //! Keeps the bucket of tiered storage ready for a restore. The active controller uploads checkpoints of the metadata
 //! and checks that the cluster still owns the bucket (`ownership`), and every node confirms that in its own store (`claim`).
+//! `renewal` decides between copies of one cluster, and `advice` explains a fence.
 //! `offsets` uploads the offsets of each group coordinator, and `sweeper` deletes garbage unless there is a `hold`.
 //!
 //! `jackdaw cluster restore` creates the next *owner* number in the store (`tiered/src/owner.rs`), turns the newest
@@ -8,7 +9,7 @@
 //!
 //! # Invariants
 //!
-//! - Only the sweeper deletes objects (`tiered/src/sweep.rs`). An object is garbage if no head refers to it and no
+//! - Only the sweeper deletes data (`tiered/src/sweep.rs`). An object is garbage if no head refers to it and no
 //!   commit can any more: its generation is used, its leader epoch or owner is over, or its topic is deleted. That
 //!   stays true, however late a deposed controller acts.
 //! - A topic counts as deleted only if it was listed in the store before a majority confirmed the metadata that lacks
@@ -20,23 +21,26 @@
 //!   quorum. No head changes while the metadata says so.
 //! - A node writes only to a store in which it has read the current token. Each store gets another token.
 //! - A cluster whose metadata does not descend from the newest checkpoint is a started backup, and gives up its token.
+//!   This covers controllers of earlier releases, which write no stamps.
 //! - A broker uploads only after a checkpoint has its registration. A backup lacks every later registration, so it is
 //!   recognized even if no checkpoint lists those uploads.
 //! - A broker's settings are in the bucket before its first record, so a restore knows the inherited retention.
 //! - A checkpoint contains no password, key or token (`broker/core/src/metadata/checkpoint.rs`).
 
+mod advice;
 pub(crate) mod claim;
 mod hold;
 mod offsets;
 mod ownership;
+pub(crate) mod renewal;
 mod sweeper;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use jackdaw_broker_core::metadata::checkpoint;
 use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::{checkpoint, stamps};
 use jackdaw_tiered::checkpoint::CheckpointId;
 
 use self::ownership::Ownership;
@@ -56,6 +60,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
     tokio::join!(
         checkpoints(&broker, &tiering),
         claim::run(&broker, &tiering),
+        renewal::run(&broker, &tiering),
         offsets::run(&broker, &tiering),
         sweeper::run(&broker, &tiering)
     );
@@ -71,9 +76,10 @@ pub(crate) fn may_delete(broker: &Broker, tiering: &Tiering) -> bool {
 }
 
 async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
-    let (mut ownership, mut uploaded) = (Ownership::new(broker, &tiering.remote), None);
+    let (mut ownership, mut uploaded) = (Ownership::new(broker, tiering), None);
     loop {
         let epoch = newest_broker_epoch(&broker.topics.image());
+        let was_fenced = broker.topics.image().tiered.owner.fenced;
         // The first record of a cluster has to be that of its first broker.
         let is_active = broker.cluster.is_active_controller() && !broker.topics.image().brokers.is_empty();
         let result =
@@ -90,7 +96,9 @@ async fn checkpoints(broker: &Arc<Broker>, tiering: &Tiering) {
         tiering.checkpoints.record("upload a checkpoint", result);
         if is_active {
             // The uploads of a broker that registers wait for the next checkpoint.
-            broker.topics.call_while(|image| newest_broker_epoch(image) == epoch, tokio::time::sleep(pause)).await;
+            let is_unchanged =
+                |image: &Image| newest_broker_epoch(image) == epoch && image.tiered.owner.fenced == was_fenced;
+            broker.topics.call_while(is_unchanged, tokio::time::sleep(pause)).await;
         } else {
             tokio::time::sleep(pause).await;
         }
@@ -112,8 +120,9 @@ async fn upload_checkpoint(
     let owner = ownership.check(uploaded.map(|(id, _)| id)).await?;
     hold::start(broker).await?;
     let (now_ms, catalog) = (broker.clock.now_ms(), broker.topics.quorum().catalog());
-    let id = CheckpointId { owner: owner.number, version: catalog.image().version };
+    let id = CheckpointId { owner: owner.number, version: stamps::content_version(catalog.image()) };
     if uploaded.is_none_or(|(last, at)| last != id || at + REFRESH <= broker.clock.monotonic()) {
+        renewal::renew(broker, tiering, owner).await?;
         let encoded = spawn::blocking(move || checkpoint::encode(catalog.image())).await;
         id.put(store, &encoded.map_err(|error| error.to_string())?).await.map_err(|error| error.to_string())?;
         *uploaded = Some((id, broker.clock.monotonic()));

@@ -24,7 +24,7 @@ fn upload_error(client: &mut Client) -> String {
     })
 }
 
-fn copy_dir(from: &Path, to: &Path) {
+pub(super) fn copy_dir(from: &Path, to: &Path) {
     commands::run(Command::new("cp").arg("-R").arg(from.join(".")).arg(to), "").expect(0);
 }
 

@@ -1,8 +1,9 @@
 //! Reads the checkpoints, group offsets and broker settings of a cluster from its bucket.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use futures_util::future::try_join_all;
+use jackdaw_broker::tiering::view;
 use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::Image;
@@ -10,7 +11,7 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::{checkpoint, snapshot};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
-use jackdaw_tiered::{Error, Store, owner};
+use jackdaw_tiered::{Error, Remote, Store, owner};
 
 /// How often a read starts over because the sweeper of a running cluster has deleted a listed object.
 pub(super) const ATTEMPTS: usize = 5;
@@ -95,6 +96,14 @@ pub(crate) async fn checkpoint(store: &Store, wanted: Option<CheckpointId>) -> R
 /// The metadata in a checkpoint.
 pub(super) async fn image(store: &Store, id: CheckpointId) -> Result<Image, Error> {
     snapshot::decode(&id.get(store).await?).map_err(|error| Error::Invalid(error.to_string()))
+}
+
+/// The topics for which the encoded `metadata` lists objects that are deleted.
+pub(crate) async fn swept_topics(remote: &Remote, metadata: &[u8]) -> Result<BTreeSet<String>, CliError> {
+    let image = snapshot::decode(metadata).map_err(failed)?;
+    let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head)).collect();
+    let swept = remote.swept(views).await.map_err(failed)?;
+    Ok(swept.iter().filter_map(|id| image.topic_by_id(id.topic_id)).map(|topic| topic.name.to_string()).collect())
 }
 
 /// The settings of the checkpoint's brokers, as far as they are intact. Brokers of earlier releases saved none.

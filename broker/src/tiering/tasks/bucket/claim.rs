@@ -7,9 +7,9 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_broker_core::metadata::{lineage, snapshot};
 use jackdaw_tiered::checkpoint::{CheckpointId, SettingsId};
-use jackdaw_tiered::owner::{self, Fenced};
-use jackdaw_tiered::{Error, Store};
+use jackdaw_tiered::{Error, Store, owner};
 
+use super::{advice, renewal};
 use crate::broker::Broker;
 use crate::spawn;
 use crate::tiering::Tiering;
@@ -52,7 +52,7 @@ pub(crate) async fn confirm(broker: &Broker, tiering: &Tiering) -> Result<(), St
     let mut saved = status.saved_settings.lock().await;
     let owner = broker.topics.image().tiered.owner;
     if !status.is_confirmed(owner) {
-        check(broker, tiering.remote.store(), owner).await?;
+        check(broker, tiering, owner).await?;
         *saved = None;
         save_settings(broker, tiering, owner, &mut saved).await?;
         status.set_confirmed(owner);
@@ -60,14 +60,15 @@ pub(crate) async fn confirm(broker: &Broker, tiering: &Tiering) -> Result<(), St
     Ok(())
 }
 
-async fn check(broker: &Broker, store: &Store, owner: Owner) -> Result<(), String> {
+async fn check(broker: &Broker, tiering: &Tiering, owner: Owner) -> Result<(), String> {
+    let store = tiering.remote.store();
     if owner.token.is_nil() {
         return Err(
             "the active controller has not claimed it: set remote.log.storage.url on every controller".to_owned()
         );
     }
     match owner::check(store, owner.number, owner.token).await.map_err(|error| error.to_string())? {
-        Err(reason) if owner.fenced => return Err(explain(broker, store, owner, reason)),
+        Err(reason) if owner.fenced => return Err(advice::explain(broker, tiering, owner, reason).await),
         Err(_) => {
             return Err(format!(
                 "{} lacks this cluster's claim: give all nodes the same remote.log.storage.url, and check that the active \
@@ -95,7 +96,9 @@ async fn check(broker: &Broker, store: &Store, owner: Owner) -> Result<(), Strin
 
 /// Waits for a checkpoint from after this broker's registration. A broker epoch is the metadata version of that registration.
 async fn await_registration_checkpoint(broker: &Broker, store: &Store, owner: Owner) -> Result<(), String> {
-    for pause_ms in CHECKPOINT_PAUSES_MS {
+    // The controller may have started at the same time.
+    let extra_seconds = renewal::startup_wait(&broker.topics.image()).as_secs() as usize;
+    for pause_ms in CHECKPOINT_PAUSES_MS.into_iter().chain(std::iter::repeat_n(1000, extra_seconds)) {
         if broker.topics.image().tiered.owner != owner {
             return Err("the owner has changed during the check".to_owned());
         }
@@ -147,17 +150,4 @@ pub(super) async fn newest_checkpoint(
         return decoded.map(Some).map_err(|error| format!("checkpoint {id}: {error}"));
     }
     Ok(None)
-}
-
-/// Why the cluster is fenced, with the command that gives it the bucket.
-pub(super) fn explain(broker: &Broker, store: &Store, owner: Owner, reason: Fenced) -> String {
-    if matches!(reason, Fenced::Missing(_)) {
-        return reason.to_string();
-    }
-    format!(
-        "{reason}, or abandon its data with `jackdaw cluster abandon-bucket --url {} --cluster-id {} --new-owner {}`",
-        store.url(),
-        broker.cluster_id(),
-        owner.token
-    )
 }

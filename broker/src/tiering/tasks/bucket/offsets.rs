@@ -8,7 +8,7 @@ use jackdaw_broker_core::metadata::checkpoint;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_tiered::checkpoint::OffsetsId;
 
-use super::checkpoint_interval;
+use super::{checkpoint_interval, renewal};
 use crate::broker::Broker;
 use crate::spawn;
 use crate::tiering::Tiering;
@@ -29,7 +29,7 @@ async fn upload(broker: &Arc<Broker>, tiering: &Tiering, uploaded: &mut HashMap<
     let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| tiering.checkpoints.is_confirmed(owner)) else {
         return Ok(());
     };
-    let topic_id = topic.id;
+    let (topic_id, store, mut is_checked) = (topic.id, tiering.remote.store(), false);
     for (partition, state) in (0..).zip(&topic.partitions) {
         if state.leader != broker.node_id() {
             continue;
@@ -44,7 +44,13 @@ async fn upload(broker: &Arc<Broker>, tiering: &Tiering, uploaded: &mut HashMap<
             Some((id, checkpoint::encode_offsets(&records)))
         };
         if let Some((id, offsets)) = spawn::blocking(copy).await.map_err(|error| error.to_string())? {
-            id.put(tiering.remote.store(), &offsets).await.map_err(|error| error.to_string())?;
+            // A restore would take the offsets of a copy of the cluster for the owner's.
+            if !std::mem::replace(&mut is_checked, true)
+                && renewal::is_behind(broker, store, owner).await.map_err(|error| error.to_string())?
+            {
+                return Ok(());
+            }
+            id.put(store, &offsets).await.map_err(|error| error.to_string())?;
             uploaded.insert(partition, id);
         }
     }

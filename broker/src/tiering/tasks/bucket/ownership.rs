@@ -3,21 +3,19 @@
 
 use std::sync::Arc;
 
-use jackdaw_broker_core::metadata::lineage;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_broker_core::metadata::{checkpoint, lineage};
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::owner::{self, Fenced, is_of_same_cluster};
-use jackdaw_tiered::{Error, Remote, View};
+use jackdaw_tiered::{Error, probe};
 use uuid::Uuid;
 
-use super::claim;
+use super::{advice, claim, renewal};
 use crate::broker::Broker;
 use crate::spawn;
-use crate::tiering::view;
+use crate::tiering::Tiering;
 
-/// The number of partitions whose records must be in a store before the cluster claims it again.
-const SAMPLED_PARTITIONS: usize = 100;
 /// A token, a claim, the next owner number and its acceptance take one step each.
 const MAX_STEPS: usize = 8;
 
@@ -32,20 +30,20 @@ enum Step {
 /// What one node knows between its checks.
 pub(super) struct Ownership<'a> {
     broker: &'a Arc<Broker>,
-    remote: &'a Remote,
+    tiering: &'a Tiering,
     /// The token that this node has drawn for its store, and has not stored there yet.
     unused_token: Option<Uuid>,
 }
 
 impl<'a> Ownership<'a> {
-    pub(super) fn new(broker: &'a Arc<Broker>, remote: &'a Remote) -> Ownership<'a> {
-        Ownership { broker, remote, unused_token: None }
+    pub(super) fn new(broker: &'a Arc<Broker>, tiering: &'a Tiering) -> Ownership<'a> {
+        Ownership { broker, tiering, unused_token: None }
     }
 
     /// Commits whether the cluster is fenced, and returns the owner if it is not. `uploaded` is this node's last checkpoint.
     pub(super) async fn check(&mut self, uploaded: Option<CheckpointId>) -> Result<Owner, String> {
         let mut owner = self.broker.topics.quorum().catalog().image().tiered.owner;
-        let (store, was_fenced) = (self.remote.store(), owner.fenced);
+        let was_fenced = owner.fenced;
         for _ in 0..MAX_STEPS {
             let step = match self.compare_claim(owner).await.map_err(|error| error.to_string())? {
                 Step::Owned => self.compare_history(owner, uploaded).await?,
@@ -53,12 +51,20 @@ impl<'a> Ownership<'a> {
             };
             match step {
                 Step::Become(next) => owner = self.commit(owner, next).await?,
-                Step::Owned => return self.commit(owner, Owner { fenced: false, ..owner }).await,
+                Step::Owned => {
+                    if owner.fenced {
+                        renewal::renew(self.broker, self.tiering, owner).await?;
+                    }
+                    return self.commit(owner, Owner { fenced: false, ..owner }).await;
+                }
                 Step::Fenced(reason) => {
                     self.commit(owner, Owner { fenced: true, ..owner }).await?;
-                    let reason = claim::explain(self.broker, store, owner, reason);
+                    let reason = advice::explain(self.broker, self.tiering, owner, reason).await;
                     if !was_fenced {
-                        tracing::error!(url = store.url(), %reason, "this cluster is fenced: it stops uploading and deleting objects");
+                        advice::log_fenced(self.tiering, &reason);
+                    }
+                    if let Err(error) = self.respond_to_probe(owner).await {
+                        return Err(format!("{reason}. Cannot respond to abandon-bucket: {error}"));
                     }
                     return Err(reason);
                 }
@@ -68,7 +74,7 @@ impl<'a> Ownership<'a> {
     }
 
     async fn compare_claim(&mut self, owner: Owner) -> Result<Step, Error> {
-        let store = self.remote.store();
+        let store = self.tiering.remote.store();
         if owner.token.is_nil() {
             return Ok(Step::Become(Owner { token: *self.unused_token.insert(Uuid::new_v4()), ..owner }));
         }
@@ -84,7 +90,7 @@ impl<'a> Ownership<'a> {
             },
         };
         // A directory that is not mounted, or a wrong URL, also looks like a new bucket.
-        if !self.has_oldest_records().await? {
+        if !advice::missing_records(self.broker, &self.tiering.remote).await?.is_empty() {
             return Ok(Step::Fenced(Fenced::Missing(owner.number)));
         }
         if let Some(offered) = offered {
@@ -102,7 +108,7 @@ impl<'a> Ownership<'a> {
     /// Checks that this cluster has written the newest checkpoint of its owner number.
     async fn compare_history(&self, owner: Owner, uploaded: Option<CheckpointId>) -> Result<Step, String> {
         let quorum = self.broker.topics.quorum();
-        let Some(newest) = claim::newest_checkpoint(self.remote.store(), owner, uploaded).await? else {
+        let Some(newest) = claim::newest_checkpoint(self.tiering.remote.store(), owner, uploaded).await? else {
             return Ok(Step::Owned);
         };
         let is_own = is_of_same_cluster(newest.tiered.owner.token, owner.token);
@@ -122,7 +128,9 @@ impl<'a> Ownership<'a> {
             return Ok(Step::Owned);
         }
         if uploaded.is_some_and(|id| id.owner == owner.number) {
-            // Both copies have written, so either may have records that the other would sweep. This fences the other.
+            // An outdated copy ends here. Otherwise the other copy runs a release without stamps, and both have written, so
+            // either may have records that the other would sweep. The successor fences the other.
+            renewal::renew(self.broker, self.tiering, owner).await?;
             self.create_successor(owner, Uuid::new_v4()).await?;
         }
         // Another token keeps the cluster fenced, whatever its metadata becomes.
@@ -130,21 +138,20 @@ impl<'a> Ownership<'a> {
     }
 
     async fn create_successor(&self, owner: Owner, token: Uuid) -> Result<(), String> {
-        let claimed = owner::claim(self.remote.store(), owner.number.saturating_add(1), token).await;
+        let claimed = owner::claim(self.tiering.remote.store(), owner.number.saturating_add(1), token).await;
         claimed.map(drop).map_err(|error| error.to_string())
     }
 
-    async fn has_oldest_records(&self) -> Result<bool, Error> {
-        let image = self.broker.topics.image();
-        let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head));
-        let views: Vec<View> = views.take(SAMPLED_PARTITIONS).collect();
-        for view in views {
-            match verify_oldest(self.remote, view).await {
-                Err(Error::NotFound { .. }) => return Ok(false),
-                result => result?,
-            }
-        }
-        Ok(true)
+    /// Sends the metadata to `abandon-bucket`, which checks it before it fences the bucket's owner.
+    async fn respond_to_probe(&self, owner: Owner) -> Result<(), String> {
+        let store = self.tiering.remote.store();
+        let Some(id) = probe::pending(store, owner.token).await.map_err(|error| error.to_string())? else {
+            return Ok(());
+        };
+        let catalog = self.broker.topics.quorum().catalog();
+        let encoded =
+            spawn::blocking(move || checkpoint::encode(catalog.image())).await.map_err(|error| error.to_string())?;
+        probe::respond(store, owner.token, id, &encoded).await.map_err(|error| error.to_string())
     }
 
     /// Replaces the owner `before`, and fails if that is no longer the current one.
@@ -162,12 +169,5 @@ impl<'a> Ownership<'a> {
         let is_committed =
             spawn::blocking(commit).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         if is_committed { Ok(owner) } else { Err("another controller has changed the owner".to_owned()) }
-    }
-}
-
-async fn verify_oldest(remote: &Remote, view: View) -> Result<(), Error> {
-    match remote.segments_page(view).await?.first() {
-        Some(oldest) => remote.verify(view.partition, oldest, false).await,
-        None => Ok(()),
     }
 }

@@ -1,22 +1,24 @@
 //! The sweeper, on the active controller. It scans the bucket once per grace period, and deletes what two scans in a row
-//! have found to be garbage. No other code deletes objects.
+//! have found to be garbage. No other code deletes data.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::stamps;
 use jackdaw_tiered::PartitionId;
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::sweep::{Committed, Inventory, Scan, Swept};
 
-use super::{POLL, checkpoint_interval, may_delete};
+use super::{POLL, checkpoint_interval, may_delete, renewal};
 use crate::broker::Broker;
 use crate::tiering::{Tiering, view};
 
 const JOB: &str = "delete unused objects";
 
-pub(super) async fn run(broker: &Broker, tiering: &Tiering) {
+pub(super) async fn run(broker: &Arc<Broker>, tiering: &Tiering) {
     // The last scan, and the monotonic time from which its garbage may be deleted.
     let mut marked: Option<(Scan, Duration)> = None;
     let mut marked_by = broker.topics.image().tiered.owner;
@@ -62,10 +64,12 @@ enum SweepError {
          consider `jackdaw cluster restore`"
     )]
     RolledBack(CheckpointId),
+    #[error("cannot renew the claim to the bucket: {0}")]
+    Renewal(String),
 }
 
 /// Scans, and deletes what `previous` has marked too. `None` if the round has to be repeated.
-async fn round(broker: &Broker, tiering: &Tiering, previous: Option<&Scan>) -> Result<Option<Scan>, SweepError> {
+async fn round(broker: &Arc<Broker>, tiering: &Tiering, previous: Option<&Scan>) -> Result<Option<Scan>, SweepError> {
     let store = tiering.remote.store();
     let newest = CheckpointId::list(store).await?.pop();
     let inventory = Inventory::take(store).await?;
@@ -75,8 +79,8 @@ async fn round(broker: &Broker, tiering: &Tiering, previous: Option<&Scan>) -> R
     }
     let image = broker.topics.quorum().catalog().image().clone();
     let owner = image.tiered.owner;
-    let as_of = CheckpointId { owner: owner.number, version: image.version };
-    if let Some((newest, _)) = newest.filter(|(id, _)| id.owner == as_of.owner && *id > as_of) {
+    let as_of = CheckpointId { owner: owner.number, version: stamps::content_version(&image) };
+    if let Some((newest, _)) = newest.filter(|(id, _)| id.owner == as_of.owner && id.version > image.version) {
         return Err(SweepError::RolledBack(newest));
     }
     let offsets_topic = image.topic(CONSUMER_OFFSETS).map(|topic| topic.id);
@@ -88,6 +92,7 @@ async fn round(broker: &Broker, tiering: &Tiering, previous: Option<&Scan>) -> R
         );
     }
     let Some(previous) = previous else { return Ok(Some(scan)) };
+    renewal::renew(broker, tiering, owner).await.map_err(SweepError::Renewal)?;
     match previous.sweep(store, owner.token, &mut scan).await? {
         Swept::Deleted(objects) => {
             if objects > 0 {

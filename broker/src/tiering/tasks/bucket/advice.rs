@@ -1,0 +1,60 @@
+//! What a fenced cluster reports. It advises `abandon-bucket` only if the bucket still has the objects that it lists.
+
+use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_tiered::owner::Fenced;
+use jackdaw_tiered::{Error, PartitionId, Remote};
+
+use super::checkpoint_interval;
+use crate::broker::Broker;
+use crate::tiering::{Tiering, view};
+
+/// The number of partitions whose records must be in a store before the cluster claims it again.
+const SAMPLED_PARTITIONS: usize = 100;
+
+/// The partitions in a sample whose manifest or oldest object the store lacks.
+pub(super) async fn missing_records(broker: &Broker, remote: &Remote) -> Result<Vec<PartitionId>, Error> {
+    let image = broker.topics.image();
+    let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head));
+    let views = views.take(SAMPLED_PARTITIONS).collect();
+    remote.swept(views).await
+}
+
+/// Why the cluster is fenced, and how it can get the bucket.
+pub(super) async fn explain(broker: &Broker, tiering: &Tiering, owner: Owner, reason: Fenced) -> String {
+    if matches!(reason, Fenced::Missing(_)) {
+        return reason.to_string();
+    }
+    if let Some(topic) = outdated_topic(broker, tiering).await {
+        return format!(
+            "{reason}. This cluster cannot take over the bucket, which no longer has objects that it lists for topic {topic}, \
+             unless you delete that topic or disable its tiering"
+        );
+    }
+    format!(
+        "{reason}, or abandon its data with `jackdaw cluster abandon-bucket --url {} --cluster-id {} --new-owner {}`",
+        tiering.remote.store().url(),
+        broker.cluster_id(),
+        owner.token
+    )
+}
+
+pub(super) fn log_fenced(tiering: &Tiering, reason: &str) {
+    let url = tiering.remote.store().url();
+    tracing::error!(url, %reason, "this cluster is fenced: it stops uploading and deleting objects");
+}
+
+/// A tiered topic whose objects are missing. The store is checked once per checkpoint interval.
+async fn outdated_topic(broker: &Broker, tiering: &Tiering) -> Option<String> {
+    let (mut missing, now) = (tiering.checkpoints.missing_records.lock().await, broker.clock.monotonic());
+    let (due, partitions) = &mut *missing;
+    // After a failure, the last result stays. The command checks for itself.
+    if *due <= now
+        && let Ok(found) = missing_records(broker, &tiering.remote).await
+    {
+        (*due, *partitions) = (now + checkpoint_interval(broker), found);
+    }
+    let image = broker.topics.image();
+    let is_tiered =
+        |id: &&PartitionId| image.tiered.head(id.topic_id, id.partition).is_some_and(|head| !head.is_empty());
+    image.topic_by_id(partitions.iter().find(is_tiered)?.topic_id).map(|topic| topic.name.to_string())
+}

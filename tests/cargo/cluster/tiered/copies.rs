@@ -1,0 +1,138 @@
+//! Of two copies of one cluster, only one uses the bucket.
+
+use std::process::Command;
+
+use jackdaw_protocol::messages::DescribeTieringRequest;
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::{Broker, DATA_LOSS, commands, requests};
+use jackdaw_tiered::mock::{Fault, MockS3, Op};
+use rustix::process::Signal;
+use tempfile::TempDir;
+
+use super::ownership::copy_dir;
+use super::restore::{end_offset, options, wait_restorable, wait_served};
+use super::support::{Bucket, assert_history, fill, tiered_topic, until, wait_local_start, with_store};
+
+/// Copies the directory of a running broker at one instant, as a snapshot of its disk does.
+fn snapshot(broker: &Broker) -> TempDir {
+    let copy = TempDir::new().unwrap();
+    broker.signal(Signal::STOP);
+    copy_dir(broker.data_dir(), copy.path());
+    broker.signal(Signal::CONT);
+    copy
+}
+
+fn is_fenced(broker: &Broker) -> bool {
+    broker.client().call(0, &DescribeTieringRequest::default()).is_fenced
+}
+
+fn assert_only_the_copy_is_fenced(live: &Broker, copy: &Broker) {
+    until("one of them to be fenced", || (is_fenced(copy) || is_fenced(live)).then_some(()));
+    assert!(!is_fenced(live), "{DATA_LOSS} the copy has fenced the original");
+    tiered_topic(&mut live.client(), "afterwards", 30);
+}
+
+fn wait_advice(broker: &Broker, text: &str) -> String {
+    until(text, || {
+        let error = broker.client().call(0, &DescribeTieringRequest::default()).checkpoint_error?;
+        error.contains(text).then(|| error.to_string())
+    })
+}
+
+#[test]
+fn a_snapshot_of_an_idle_broker_loses_to_the_running_original() {
+    let bucket = Bucket::new();
+    // The copy waits for twice this interval, which leaves the original time on a busy machine.
+    let live = options(&bucket).set("remote.log.manager.task.interval.ms", 1500).start();
+    requests::create_topic(&mut live.client(), "orders", 1);
+    wait_restorable(&bucket, "the topic", |it| end_offset(it, "orders").is_some());
+    let disk = snapshot(&live);
+    assert_only_the_copy_is_fenced(&live, &options(&bucket).data_dir(disk.path()).start());
+}
+
+#[test]
+fn a_snapshot_is_fenced_by_uploads_that_no_checkpoint_lists() {
+    let bucket = Bucket::new();
+    let mut live = bucket.broker().start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    let disk = snapshot(&live);
+    tiered_topic(&mut live.client(), "later", 30);
+    live.kill();
+    let copy = options(&bucket).set("remote.log.sweep.grace.ms", 10).data_dir(disk.path()).start();
+    copy.wait_for("its verdict", || is_fenced(&copy) || copy.said().contains("deleted unused objects"));
+    assert!(is_fenced(&copy), "{DATA_LOSS} the copy has swept the bucket");
+    live.start_again();
+    assert_only_the_copy_is_fenced(&live, &copy);
+    assert_history(&mut live.client(), "later", 0, 0..30);
+}
+
+#[test]
+fn a_backup_that_was_restarted_without_the_bucket_is_fenced() {
+    let (bucket, elsewhere, backup) = (Bucket::new(), Bucket::new(), TempDir::new().unwrap());
+    let mut live = options(&bucket).start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    assert!(live.stop().success());
+    copy_dir(live.data_dir(), backup.path());
+    live.start_again();
+    tiered_topic(&mut live.client(), "later", 30);
+
+    let mut copy = options(&elsewhere).data_dir(backup.path()).start();
+    for index in 0..40 {
+        requests::create_topic(&mut copy.client(), &format!("drill-{index}"), 1);
+    }
+    assert!(copy.stop().success());
+    copy.start_again_with(options(&elsewhere));
+    assert!(copy.stop().success());
+    copy.start_again_with(options(&bucket));
+    wait_advice(&copy, "abandon-bucket");
+    assert_only_the_copy_is_fenced(&live, &copy);
+}
+
+#[test]
+fn a_crash_during_a_renewal_does_not_fence_the_owner() {
+    let s3 = MockS3::start().unwrap();
+    let mut broker = with_store(Bucket::new().broker(), &s3).start();
+    tiered_topic(&mut broker.client(), "orders", 30);
+    for (fault, end) in [(Fault::Down, 60), (Fault::LoseResponse, 90)] {
+        let before = s3.faults_applied();
+        s3.inject(Op::Put, "stamps/", fault);
+        broker.wait_for("a renewal", || s3.faults_applied() > before);
+        broker.kill();
+        s3.heal();
+        broker.start_again();
+        wait_served(&mut broker.client(), "orders");
+        fill(&mut broker.client(), "orders", 0, end - 30..end);
+        wait_local_start(&mut broker.client(), "orders", 0, end - 15);
+    }
+    assert_history(&mut broker.client(), "orders", 0, 0..90);
+}
+
+#[test]
+fn an_outdated_backup_gets_the_bucket_only_without_the_topics_whose_objects_are_deleted() {
+    let (bucket, backup) = (Bucket::new(), TempDir::new().unwrap());
+    let mut live = options(&bucket).set("remote.log.sweep.grace.ms", 20).start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    assert!(live.stop().success());
+    copy_dir(live.data_dir(), backup.path());
+    let mut segments = bucket.objects();
+    segments.retain(|path| path.extension().is_some_and(|it| it == "segment"));
+    live.start_again();
+    tiered_topic(&mut live.client(), "later", 30);
+    let copy = options(&bucket).data_dir(backup.path()).start();
+    let advice = wait_advice(&copy, "--new-owner");
+    let line = advice.split('`').find(|part| part.starts_with("jackdaw cluster abandon-bucket ")).unwrap();
+    let abandon = || commands::run(Command::new(binary()).args(line.split(' ').skip(1)).arg("--yes"), "");
+    requests::delete_topic(&mut live.client(), "orders");
+    live.wait_for("the sweeper", || !segments.iter().any(|path| path.exists()));
+
+    let error = abandon().expect(1).err;
+    assert!(!bucket.cluster_dir().join("owners/0000000001").exists(), "a command that failed has fenced the owner");
+    assert!(error.contains("orders"), "{error}");
+    assert!(!wait_advice(&copy, "cannot take over").contains("--new-owner"));
+
+    requests::delete_topic(&mut copy.client(), "orders");
+    wait_advice(&copy, line);
+    abandon().expect(0);
+    tiered_topic(&mut copy.client(), "afterwards", 30);
+    live.wait_for_log("this cluster is fenced");
+}
