@@ -3,6 +3,7 @@
 //! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
 //! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
+//! `losses` (the epochs after which partitions may have lost records),
 //! `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
 //! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
@@ -33,6 +34,8 @@ pub mod growth;
 pub mod image;
 #[doc(hidden)]
 pub mod lineage;
+#[doc(hidden)]
+pub mod losses;
 pub mod machine;
 pub mod mirrors;
 pub mod names;

@@ -1,5 +1,5 @@
 //! AlterShareGroupOffsets, 0: sets the start offsets of a share group without members, and discards the delivery state of those
-//! partitions. A missing group is created.
+//! partitions. A missing group is created. Unlike in Kafka, a positive start offset needs the partition's leader.
 
 use jackdaw_broker_core::metadata::image::TopicImage;
 use jackdaw_broker_core::share::state::UNINITIALIZED_OFFSET;
@@ -16,6 +16,9 @@ use super::shared::response_budget::Room;
 use super::shared::share_offsets::{check_group, readable_topic};
 use super::{Context, Handler, Reply};
 use crate::share::state::jobs::{self, StartOffsets};
+
+const NO_LEADER: &str =
+    "the partition's leader did not respond, so the start offset is unchanged: retry when it is online";
 
 impl Handler for AlterShareGroupOffsetsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterShareGroupOffsetsResponse> {
@@ -48,7 +51,14 @@ impl Handler for AlterShareGroupOffsetsRequest {
             };
             for topic in &mut topics {
                 for partition in &mut topic.partitions {
-                    if let Some(error) = report.failures.get(&(topic.topic_id, partition.partition_index)) {
+                    let id = (topic.topic_id, partition.partition_index);
+                    if report.leaderless.contains(&id) {
+                        fail(
+                            partition,
+                            &Failure::with(ResponseError::LeaderNotAvailable, NO_LEADER.to_owned()),
+                            &mut messages,
+                        );
+                    } else if let Some(error) = report.failures.get(&id) {
                         fail(partition, &errors::share_state(error), &mut messages);
                     }
                 }

@@ -5,6 +5,7 @@ mod dead_letters;
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use jackdaw_broker_core::config::group::ShareOffsetReset;
@@ -28,12 +29,14 @@ struct Task {
     broker: Arc<Broker>,
     led: Arc<LedPartition>,
     partition: Arc<Partition>,
+    /// For a mirror topic, the source's latest leader epoch in the stored history; -1 if unknown.
+    source_epoch: AtomicI32,
 }
 
 /// Starts the task of a new share partition.
 pub(crate) fn start(broker: Arc<Broker>, led: Arc<LedPartition>, partition: Arc<Partition>) {
     spawn::task(async move {
-        let task = Task { broker, led, partition };
+        let task = Task { broker, led, partition, source_epoch: AtomicI32::new(-1) };
         let error = tokio::select! {
             biased;
             result = task.run() => result.err(),
@@ -112,7 +115,22 @@ impl Task {
         }
     }
 
+    /// A mirror's log gets new epochs under one leader. The history must have each before the state covers its records.
+    async fn store_source_epoch(&self) -> Result<(), StateError> {
+        let leader_epoch = self.led.leader_epoch;
+        let latest = self.partition.epoch_end_offset(leader_epoch - 1).map_or(-1, |(epoch, _)| epoch);
+        if latest != self.source_epoch.load(Ordering::Relaxed) {
+            let history = share::state::truncation::history(&self.partition, leader_epoch)?;
+            share::state::read(&self.broker, &self.led.key, leader_epoch, Some(history)).await?;
+            self.source_epoch.store(latest, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
     async fn write(&self, state_epoch: i32, update: Update) -> Result<(), StateError> {
+        if self.partition.mirror().is_read_only() {
+            Box::pin(self.store_source_epoch()).await?;
+        }
         let Update { start_offset, delivery_complete_count, batches } = update;
         let leader_epoch = self.led.leader_epoch;
         let write = StateWrite { state_epoch, leader_epoch, start_offset, delivery_complete_count, batches };

@@ -159,3 +159,19 @@ fn share_state_with_an_outdated_leader_epoch_is_not_rewound_after_an_import() {
     let broker = options(ours.path()).start();
     assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(5, 5, 1)]);
 }
+
+#[test]
+fn share_state_beyond_the_imported_log_does_not_cover_new_records() {
+    let mut source = Options::new().set("share.coordinator.state.topic.num.partitions", 1).start();
+    requests::create_topic(&mut source.client(), TOPIC, 1);
+    requests::produce(&mut source.client(), TOPIC, 0, &Batch::of(["job"; 3]));
+    source.wait_for("share state", || share_consumer::try_initialize(&mut source.client(), WORKERS, TOPIC, 1, 5));
+    assert!(source.stop().success());
+    std::fs::remove_dir_all(source.data_dir().join("quorum")).unwrap();
+
+    let ours = tempfile::tempdir().unwrap();
+    import(source.data_dir(), ours.path(), &[]);
+    let broker = options(ours.path()).start();
+    requests::produce(&mut broker.client(), TOPIC, 0, &Batch::of(["job"; 3]));
+    assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(3, 5, 1)], "{DATA_LOSS}");
+}

@@ -8,6 +8,7 @@ use jackdaw_test_support::{Broker, Cluster, ClusterOptions, DATA_LOSS, Options, 
 
 use crate::{another, numbered, texts};
 
+const LEADER_NOT_AVAILABLE: i16 = 5;
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const UNCLEAN_ELECTION: i8 = 1;
 
@@ -66,9 +67,14 @@ pub(crate) fn lose_unsynced_records(broker: &mut Broker, consume: impl FnOnce(&B
     broker.client().call(9, &requests::produce_request("jobs", 0, 1, synced.clone()));
     consume(broker);
     broker.kill();
-    let segment = broker.data_dir().join("jobs-0/00000000000000000000.log");
-    std::fs::File::options().write(true).open(segment).unwrap().set_len(synced.len() as u64).unwrap();
+    truncate(broker, synced.len());
     broker.start_again();
+}
+
+/// Leaves `bytes` of `jobs` on a stopped broker.
+pub(crate) fn truncate(broker: &Broker, bytes: usize) {
+    let segment = broker.data_dir().join("jobs-0/00000000000000000000.log");
+    std::fs::File::options().write(true).open(segment).unwrap().set_len(bytes as u64).unwrap();
 }
 
 #[test]
@@ -109,20 +115,72 @@ fn hide_histories(broker: &Broker) {
 }
 
 #[test]
-fn state_of_an_earlier_release_beyond_the_log_is_rewound_to_the_end_of_its_epoch() {
+fn state_of_an_earlier_release_is_rewound_to_the_first_lost_offset() {
     let mut broker = Options::new().set("share.coordinator.state.topic.num.partitions", 1).start();
     requests::create_topic(&mut broker.client(), "jobs", 1);
-    broker.wait_for("share state", || share_consumer::try_initialize(&mut broker.client(), "g", "jobs", 1, 0));
+    for (group, offset) in [("early", 0), ("late", 0), ("reset", 6)] {
+        broker
+            .wait_for("share state", || share_consumer::try_initialize(&mut broker.client(), group, "jobs", 1, offset));
+    }
     lose_unsynced_records(&mut broker, |broker| {
-        let mut consumer = ShareConsumer::new(broker.client(), "g", "jobs");
-        assert_eq!(consumer.fetch(500), [(0, 5, 1)]);
-        assert_eq!(consumer.acknowledge(0, 5, &[ACCEPT]), 0);
+        for group in ["early", "late"] {
+            let mut consumer = ShareConsumer::new(broker.client(), group, "jobs");
+            assert_eq!(consumer.fetch(500), [(0, 5, 1)]);
+            assert_eq!(consumer.acknowledge(0, 5, &[ACCEPT]), 0);
+        }
     });
     assert!(broker.stop().success());
     hide_histories(&broker);
     broker.start_again();
+    let fetch = |group: &str| ShareConsumer::new(broker.client(), group, "jobs").fetch(500);
     assert_eq!(requests::produce(&mut broker.client(), "jobs", 0, &numbered(6, 2)), 3);
-    assert_eq!(ShareConsumer::new(broker.client(), "g", "jobs").fetch(500), [(3, 4, 1)], "{DATA_LOSS}");
+    assert_eq!(fetch("early"), [(3, 4, 1)], "{DATA_LOSS}");
+    // Now the log is longer than before the loss.
+    requests::produce(&mut broker.client(), "jobs", 0, &numbered(8, 3));
+    assert_eq!(["late", "reset"].map(fetch), [[(3, 7, 1)]; 2], "{DATA_LOSS}");
+}
+
+#[test]
+fn state_of_an_earlier_release_is_kept_through_restarts_that_lose_nothing() {
+    let mut broker = Options::new().set("share.coordinator.state.topic.num.partitions", 1).start();
+    requests::create_topic(&mut broker.client(), "jobs", 1);
+    for _ in 0..2 {
+        requests::produce(&mut broker.client(), "jobs", 0, &numbered(0, 3));
+        assert!(broker.stop().success());
+        broker.start_again();
+    }
+    let groups = ["loaded", "reset", "loaded-2", "reset-2"];
+    let fetch = |broker: &Broker, group: &str| ShareConsumer::new(broker.client(), group, "jobs").fetch(500)[0].0;
+    for group in groups {
+        broker.wait_for("share state", || share_consumer::try_initialize(&mut broker.client(), group, "jobs", 1, 5));
+        if group.starts_with("loaded") {
+            assert_eq!(fetch(&broker, group), 5);
+        }
+    }
+    assert!(broker.stop().success());
+    hide_histories(&broker);
+    for pair in groups.chunks(2) {
+        broker.start_again();
+        pair.iter().for_each(|group| assert_eq!(fetch(&broker, group), 5, "{group}"));
+        broker.kill();
+    }
+}
+
+#[test]
+fn a_reset_is_rejected_while_the_leader_is_unreachable() {
+    let (mut cluster, [coordinator, leader, follower]) = with_separate_coordinator(&[]);
+    let find = FindCoordinatorRequest::default().with_key(requests::text("g"));
+    cluster.wait_for("the group coordinators", |cluster| cluster.ask_any(3, &find).filter(|it| it.error_code == 0));
+    let reset = |cluster: &Cluster, group: &str, offset: i64| {
+        let response = cluster.ask(coordinator, 0, &share_group::alter_offsets(group, "jobs", &[offset]))?;
+        Some(response.responses.first()?.partitions[0].error_code)
+    };
+    let group = cluster.wait_for("a reset", |cluster| {
+        ["r0", "r1", "r2"].into_iter().find(|group| reset(cluster, group, 1) == Some(0))
+    });
+    cluster.kill(follower);
+    cluster.kill(leader);
+    assert_eq!(reset(&cluster, group, 2), Some(LEADER_NOT_AVAILABLE));
 }
 
 #[test]
@@ -153,6 +211,7 @@ fn records_that_return_with_a_second_unclean_election_are_delivered() {
     // This state has no epochs of the log until a leader loads it.
     assert!(share_consumer::try_initialize(&mut cluster.client(coordinator), "loaded", "jobs", 1, 5));
     assert_eq!(wait_for_records(&cluster, &mut ShareConsumer::new(cluster.client(b), "loaded", "jobs")), [(5, 5, 1)]);
+    assert!(share_consumer::try_initialize(&mut cluster.client(coordinator), "unloaded", "jobs", 1, 5));
     cluster.kill(b);
     cluster.start_node(a);
     elect_unclean(&cluster, coordinator, a);
@@ -160,6 +219,8 @@ fn records_that_return_with_a_second_unclean_election_are_delivered() {
         let mut consumer = ShareConsumer::new(cluster.client(a), group, "jobs");
         assert_eq!(wait_for_records(&cluster, &mut consumer), [(3, 7, 1)], "{DATA_LOSS} {group}");
     }
+    let mut consumer = ShareConsumer::new(cluster.client(a), "unloaded", "jobs");
+    assert_eq!(wait_for_records(&cluster, &mut consumer), [(0, 7, 1)], "{DATA_LOSS}");
 }
 
 #[test]

@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::catalog::{ApplyError, Catalog};
 use super::election::{Election, Goal, is_enough, rules, settle};
 use super::image::{BrokerImage, Configs, Image, PartitionImage, TopicImage};
+use super::losses;
 use super::record::{ElectionDefaults, Registration};
 
 /// What happened to a broker.
@@ -51,6 +52,9 @@ impl Catalog {
         let now = BrokerImage { registration, fenced: true, in_controlled_shutdown: false, cordoned };
         Arc::make_mut(&mut self.image_mut().brokers).insert(broker, now);
         self.follow(broker, Event::Registered { unclean, everything, is_empty, cached }, defaults);
+        if unclean || everything {
+            losses::record_crash(self.image_mut(), broker);
+        }
     }
 
     pub(super) fn fence(&mut self, broker: i32, epoch: i64, defaults: ElectionDefaults) -> Result<(), ApplyError> {
@@ -124,6 +128,7 @@ impl Catalog {
         let topics: Vec<Arc<TopicImage>> = self.image().topics().cloned().collect();
         for topic in topics {
             if let Some(after) = follow_topic(self.image(), &topic, broker, event, defaults) {
+                losses::record_elections(self.image_mut(), topic.id, (0..).zip(&after.partitions));
                 self.image_mut().put(after);
             }
         }

@@ -259,7 +259,9 @@ impl Catalog {
             }
             Record::PartitionChanged { id, partition, state } => {
                 let index = self.partition_index(*id, *partition)?;
-                self.edit(*id, |topic| topic.partitions[index] = state.clone().into())?;
+                let after: PartitionImage = state.clone().into();
+                super::losses::record_elections(&mut self.image, *id, [(*partition, &after)]);
+                self.edit(*id, |topic| topic.partitions[index] = after)?;
             }
             Record::BrokerStarted { broker } => self.start_epochs_led_by(*broker),
             Record::BrokerRegistered { broker, registration, unclean, defaults } => {
@@ -313,6 +315,7 @@ impl Catalog {
             self.colliding.remove(&(Arc::<str>::from(key), topic.name.clone()));
         }
         self.image.rewinds.remove(&id);
+        self.image.losses.remove(&id);
         self.image.mirrors.remove_topic(id, &topic.name);
         self.image.tiered.remove_topic(id);
         Ok(())

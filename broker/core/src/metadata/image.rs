@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use super::access::Access;
 use super::footprint::{self, Footprint};
+use super::losses::AllLosses;
 use super::mirrors::Mirrors;
 use super::persistent_map::PersistentMap;
 use super::record::{PartitionState, Registration};
@@ -56,6 +57,8 @@ pub struct Image {
     pub mirrors: Mirrors,
     /// Where mirrors have truncated partitions.
     pub(super) rewinds: Rewinds,
+    /// When partitions may have lost records.
+    pub(super) losses: AllLosses,
     /// What partitions have in the object store.
     pub tiered: Tiered,
     /// The first producer id that no broker has.

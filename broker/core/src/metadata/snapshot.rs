@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::access::Access;
 use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, RarePartition, TopicImage};
+use super::losses::AllLosses;
 use super::mirrors::Mirrors;
 use super::record::{Registration, uuid_text};
 use super::record_versions;
@@ -43,6 +44,8 @@ struct Stored<Topics> {
     mirrors: Mirrors,
     #[serde(default, skip_serializing_if = "Rewinds::is_empty")]
     rewinds: Rewinds,
+    #[serde(default, skip_serializing_if = "AllLosses::is_empty")]
+    losses: AllLosses,
     #[serde(default, skip_serializing_if = "Tiered::is_empty")]
     tiered: Tiered,
 }
@@ -120,6 +123,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         access,
         mirrors,
         rewinds,
+        losses,
         tiered,
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
@@ -138,6 +142,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         access: access.clone(),
         mirrors: mirrors.clone(),
         rewinds: rewinds.clone(),
+        losses: losses.clone(),
         tiered: tiered.clone(),
     };
     serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
@@ -174,6 +179,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         access: stored.access,
         mirrors: stored.mirrors,
         rewinds: stored.rewinds,
+        losses: stored.losses,
         tiered: stored.tiered,
         ..Image::default()
     };

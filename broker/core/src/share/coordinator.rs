@@ -259,7 +259,15 @@ impl Shard {
         step: &mut Step<'_>,
     ) -> Result<State, StateError> {
         let state = self.entry_for_leader(key, leader_epoch)?.current.state.clone();
-        let history = history.filter(|history| self.history(key) != Some(history));
+        let stored = self.history(key);
+        // A reset clears the leader epoch of the state, and a former leader must not bind the new offset to its own log.
+        let bound_epoch = stored.map(|stored| stored.leader_epoch).min(leader_epoch_of(key, &step.config.image));
+        if history.as_ref().is_some_and(|history| Some(history.leader_epoch) < bound_epoch) {
+            return Err(StateError::FencedLeaderEpoch);
+        }
+        // State of an earlier release has only the epoch of its last leader, which the next one replaces.
+        let implied = (stored.is_none() && state.leader_epoch != UNSET).then_some(state.leader_epoch);
+        let history = history.or(implied.map(EpochHistory::ending_in)).filter(|history| stored != Some(history));
         if leader_epoch > state.leader_epoch || history.is_some() {
             let State { state_epoch, start_offset, delivery_complete_count, .. } = state;
             let batches = Vec::new();

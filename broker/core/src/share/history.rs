@@ -36,6 +36,14 @@ impl EpochHistory {
         EpochHistory { leader_epoch, earlier }
     }
 
+    /// This history for a mirror's log, where the latest epoch is the source's and gets more records.
+    pub fn of_mirror(mut self) -> EpochHistory {
+        if let Some((_, end)) = self.earlier.first_mut() {
+            *end = i64::MAX;
+        }
+        self
+    }
+
     /// The lowest epoch in the history.
     pub fn oldest_epoch(&self) -> i32 {
         self.earlier.last().map_or(self.leader_epoch, |(epoch, _)| *epoch)
@@ -48,9 +56,12 @@ impl EpochHistory {
     }
 
     /// The offset below which a later leader's log has the records of this history. `None` if the leader is not a later one.
-    pub fn common_end(&self, epoch_end: &dyn Fn(i32) -> Option<(i32, i64)>) -> Option<i64> {
+    /// `unclean_epoch` is the leader epoch that the partition's last unclean election began.
+    pub fn common_end(&self, unclean_epoch: Option<i32>, epoch_end: &dyn Fn(i32) -> Option<(i32, i64)>) -> Option<i64> {
         let (found, end) = epoch_end(self.leader_epoch)?;
-        if found == self.leader_epoch || self.earlier.is_empty() {
+        // Only an unclean election can bring back records that the leader of this history never had.
+        let is_same_lineage = unclean_epoch.is_none_or(|epoch| epoch <= self.leader_epoch);
+        if found == self.leader_epoch || (self.earlier.is_empty() && is_same_lineage) {
             return Some(end);
         }
         let common = self.earlier.iter().find_map(|&(epoch, stored_end)| {

@@ -16,17 +16,30 @@ use crate::replication::leader_offsets::{ByPartition, led_here};
 
 const VERSION: i16 = 4;
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// A leader may be missing for a moment, after the creation of a topic or in a failover.
+const RETRY_FOR: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// The histories of `partitions`. Those of mirror topics, and those whose leader does not respond, may be missing.
-pub(super) async fn read(broker: &Broker, partitions: Vec<(Uuid, i32)>) -> ByPartition<EpochHistory> {
+/// The histories of `partitions`. Those whose leader does not respond are missing.
+pub(super) async fn read(broker: &Broker, mut partitions: Vec<(Uuid, i32)>) -> ByPartition<EpochHistory> {
+    let (mut found, deadline) = (ByPartition::new(), broker.clock.monotonic() + RETRY_FOR);
+    loop {
+        found.extend(attempt(broker, &partitions).await);
+        partitions.retain(|key| !found.contains_key(key));
+        if partitions.is_empty() || broker.clock.monotonic() >= deadline {
+            return found;
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+}
+
+async fn attempt(broker: &Broker, partitions: &[(Uuid, i32)]) -> ByPartition<EpochHistory> {
     let image = broker.topics.image();
     let (mut found, mut by_leader) = (ByPartition::new(), BTreeMap::<i32, ByPartition<EpochHistory>>::new());
-    for key @ (id, index) in partitions {
+    for key @ (id, index) in partitions.iter().copied() {
         if let Some(local) = led_here(broker, key) {
             found.extend(truncation::history(&local, local.leader_epoch()).ok().map(|history| (key, history)));
-        } else if image.mirrors.read_only(id).is_none()
-            && let Some(state) = image.topic_by_id(id).and_then(|topic| topic.partitions.get(index as usize))
-        {
+        } else if let Some(state) = image.topic_by_id(id).and_then(|topic| topic.partitions.get(index as usize)) {
             by_leader.entry(state.leader).or_default().insert(key, EpochHistory::ending_in(state.leader_epoch));
         }
     }

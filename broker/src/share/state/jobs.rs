@@ -27,6 +27,9 @@ static LOG: LogThrottle = LogThrottle::new();
 /// Start offsets by topic id and partition.
 pub(crate) type StartOffsets = BTreeMap<(Uuid, i32), i64>;
 
+/// The new start offsets, each with the history of the log that it refers to.
+type Resets = BTreeMap<(Uuid, i32), (i64, Option<EpochHistory>)>;
+
 /// The results of a job's calls.
 #[derive(Default)]
 pub(crate) struct Report {
@@ -34,6 +37,8 @@ pub(crate) struct Report {
     pub(crate) deletions: BTreeMap<Uuid, Result<(), StateError>>,
     /// The partitions that it failed to initialize.
     pub(crate) failures: BTreeMap<(Uuid, i32), StateError>,
+    /// The partitions that it did not alter, because their leaders did not respond.
+    pub(crate) leaderless: BTreeSet<(Uuid, i32)>,
 }
 
 impl Report {
@@ -44,7 +49,7 @@ impl Report {
 
 /// Runs the job for which a heartbeat has reserved the group. The group retries it after a failure.
 pub(crate) async fn initialize(broker: Arc<Broker>, group: GroupId, token: Token) {
-    let error = match run(&broker, &group, token, Job::Initialize, &StartOffsets::new()).await {
+    let error = match run(&broker, &group, token, Job::Initialize, &Resets::new()).await {
         Ok(report) => report.first_error().map(StateError::to_string),
         Err(GroupError::NotCoordinator | GroupError::LoadInProgress) => None,
         Err(error) => Some(error.to_string()),
@@ -57,11 +62,24 @@ pub(crate) async fn initialize(broker: Arc<Broker>, group: GroupId, token: Token
 
 /// AlterShareGroupOffsets.
 pub(crate) async fn alter(broker: Arc<Broker>, group: GroupId, offsets: StartOffsets) -> Result<Report, GroupError> {
-    let mut partitions = Assignment::new();
-    for (topic, partition) in offsets.keys() {
-        partitions.entry(*topic).or_default().insert(*partition);
+    // Only a positive start offset finishes records.
+    let positive: Vec<_> = offsets.iter().filter(|(_, offset)| **offset > 0).map(|(id, _)| *id).collect();
+    let mut histories = histories::read(&broker, positive).await;
+    let (mut partitions, mut resets, mut leaderless) = (Assignment::new(), Resets::new(), BTreeSet::new());
+    for (id @ (topic, partition), offset) in offsets {
+        let history = histories.remove(&id);
+        if offset > 0 && history.is_none() {
+            leaderless.insert(id);
+        } else {
+            partitions.entry(topic).or_default().insert(partition);
+            resets.insert(id, (offset, history));
+        }
     }
-    run_detached(broker, group, Job::Alter(partitions), offsets).await
+    if resets.is_empty() {
+        return Ok(Report { leaderless, ..Report::default() });
+    }
+    let report = run_detached(broker, group, Job::Alter(partitions), resets).await?;
+    Ok(Report { leaderless, ..report })
 }
 
 /// DeleteShareGroupOffsets. A topic without state is missing from the report.
@@ -70,12 +88,12 @@ pub(crate) async fn delete_topics(
     group: GroupId,
     topics: BTreeSet<Uuid>,
 ) -> Result<Report, GroupError> {
-    run_detached(broker, group, Job::DeleteTopics(topics), StartOffsets::new()).await
+    run_detached(broker, group, Job::DeleteTopics(topics), Resets::new()).await
 }
 
 /// DeleteGroups: deletes the state, and then the group.
 pub(crate) async fn delete_group(broker: Arc<Broker>, group: GroupId) -> Result<(), GroupError> {
-    let report = run_detached(broker.clone(), group.clone(), Job::DeleteAll, StartOffsets::new()).await?;
+    let report = run_detached(broker.clone(), group.clone(), Job::DeleteAll, Resets::new()).await?;
     match report.first_error() {
         Some(error) => Err(GroupError::NotAvailable(error.to_string())),
         None => broker.groups.delete_group(&group).wait().await,
@@ -83,13 +101,8 @@ pub(crate) async fn delete_group(broker: Arc<Broker>, group: GroupId) -> Result<
 }
 
 /// Runs a job on its own task, so that a closed connection does not leave the group reserved.
-async fn run_detached(
-    broker: Arc<Broker>,
-    group: GroupId,
-    job: Job,
-    offsets: StartOffsets,
-) -> Result<Report, GroupError> {
-    let task = spawn::task(async move { run(&broker, &group, broker.groups.token(), job, &offsets).await });
+async fn run_detached(broker: Arc<Broker>, group: GroupId, job: Job, resets: Resets) -> Result<Report, GroupError> {
+    let task = spawn::task(async move { run(&broker, &group, broker.groups.token(), job, &resets).await });
     task.await.unwrap_or(Err(GroupError::NotCoordinator))
 }
 
@@ -98,9 +111,8 @@ async fn run(
     group: &GroupId,
     token: Token,
     job: Job,
-    offsets: &StartOffsets,
+    resets: &Resets,
 ) -> Result<Report, GroupError> {
-    let histories = &histories::read(broker, offsets.keys().copied().collect()).await;
     // Read before the job begins. A job that was superseded meanwhile would otherwise outbid its successor's state epoch.
     let epochs = &stored_epochs(broker, group, &job).await;
     let plan = match begin(broker, group, token, &job).await {
@@ -117,15 +129,15 @@ async fn run(
     let (deletions, state_epoch) = (&report.deletions, plan.state_epoch);
     let results = call_each(keys(group, &plan.initialize), |key| {
         let id = (key.topic_id, key.partition);
-        let altered = offsets.get(&id).copied().zip(epochs.get(&id).cloned());
+        let altered = resets.get(&id).cloned().zip(epochs.get(&id).cloned());
         async move {
             deletions.get(&key.topic_id).cloned().unwrap_or(Ok(()))?;
-            let Some((start_offset, stored_epoch)) = altered else {
+            let Some(((start_offset, history), stored_epoch)) = altered else {
                 return initialize_partition(broker, &key, state_epoch).await;
             };
             // Imported state can have a higher epoch than its group. A concurrent rewind takes the next epoch, and must lose.
             let state_epoch = state_epoch.max(stored_epoch?.saturating_add(2));
-            alter_partition(broker, &key, state_epoch, start_offset, histories.get(&id).cloned()).await
+            alter_partition(broker, &key, state_epoch, start_offset, history).await
         }
     });
     for (key, result) in results.await {

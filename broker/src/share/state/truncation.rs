@@ -1,12 +1,13 @@
 //! Rewinds a share partition whose log has lost records: in an unclean leader election, a power loss or a mirror's rewind.
 //!
 //! New records reuse the lost offsets, and would count as finished. The state is stored with the leader epochs of its log,
-//! and what it covers beyond their divergence from this log is lost. A mirror's records have the epochs of the source, so
-//! its rewinds are taken from the metadata.
+//! and what it covers beyond their divergence from this log is lost. The metadata adds a mirror's rewinds, and the
+//! possible losses for state that lacks those epochs. Records are delivered again where these leave a doubt.
 
 use std::sync::Arc;
 
-use jackdaw_broker_core::metadata::rewinds;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::{losses, rewinds};
 use jackdaw_broker_core::share::coordinator::{Command, State};
 use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{DeliveryState, ShareKey, StateBatch, StateError, StateWrite};
@@ -25,12 +26,9 @@ fn concurrent_reset() -> StateError {
 
 /// The history that the leader of `partition` stores with the state.
 pub(crate) fn history(partition: &Partition, leader_epoch: i32) -> Result<EpochHistory, StateError> {
-    let history = if partition.mirror().is_read_only() {
-        EpochHistory::ending_in(leader_epoch)
-    } else {
-        let log_start = partition.log().log_start_offset();
-        EpochHistory::of_log(leader_epoch, log_start, &|epoch| partition.epoch_end_offset(epoch))
-    };
+    let log_start = partition.log().log_start_offset();
+    let history = EpochHistory::of_log(leader_epoch, log_start, &|epoch| partition.epoch_end_offset(epoch));
+    let history = if partition.mirror().is_read_only() { history.of_mirror() } else { history };
     // A follower may already have replaced the records that it delivered as the leader.
     partition.check_leader(leader_epoch).map_err(|_| StateError::FencedLeaderEpoch)?;
     Ok(history)
@@ -41,13 +39,12 @@ fn is_below(state: &State, end: i64) -> bool {
     state.start_offset <= end && state.batches.iter().all(|batch| batch.last_offset < end)
 }
 
-/// The stored state, the leader epoch of its history, and the offset up to which its log agrees with `partition`.
-async fn compare(
+/// The stored state and its history. That of an earlier release's reset has [`NO_LEADER_EPOCH`].
+async fn read_stored(
     broker: &Arc<Broker>,
     key: &ShareKey,
-    partition: &Partition,
     leader_epoch: i32,
-) -> Result<(State, i32, Option<i64>), StateError> {
+) -> Result<(State, EpochHistory), StateError> {
     let read = |leader_epoch| call_with_history(broker, key, Command::Read { leader_epoch }.into());
     let mut stored = read(NO_LEADER_EPOCH).await?;
     if stored.history.as_ref().is_some_and(|history| history.leader_epoch < leader_epoch) {
@@ -55,21 +52,38 @@ async fn compare(
         stored = read(leader_epoch).await?;
     }
     if let Some(history) = stored.history {
-        let end = history.common_end(&|epoch| partition.epoch_end_offset(epoch));
-        return Ok((stored.value, history.leader_epoch, end));
+        return Ok((stored.value, history));
     }
-    // The state of an earlier release has only the last leader epoch that read it.
+    // A coordinator of an earlier release has only the last leader epoch that read the state.
     let summary = call(broker, key, Command::Summary).await?;
     if summary.state_epoch != stored.value.state_epoch {
         return Err(concurrent_reset());
     }
+    Ok((stored.value, EpochHistory::ending_in(summary.leader_epoch)))
+}
+
+/// The offset below which `partition` has the records that `state` refers to. `None` if its log cannot be compared.
+fn intact_end(
+    image: &Image,
+    key: &ShareKey,
+    partition: &Partition,
+    state: &State,
+    history: &EpochHistory,
+) -> Option<i64> {
+    let losses = losses::of(image, key.topic_id, key.partition);
+    let unclean_epoch = losses.and_then(|losses| losses.unclean_epoch);
+    let common_end =
+        |history: &EpochHistory| history.common_end(unclean_epoch, &|epoch| partition.epoch_end_offset(epoch));
     let log_end = partition.log().log_end_offset();
-    let end = match summary.leader_epoch {
-        // Kafka stores epoch 0 when it resets the offsets, so imported state of that epoch may be of any later one.
-        0 if is_below(&stored.value, log_end) => Some(log_end),
-        epoch => partition.epoch_end_offset(epoch).map(|(_, end)| end),
+    let end = match (history.leader_epoch, losses) {
+        // A reset of an unknown epoch may precede every loss.
+        (NO_LEADER_EPOCH, Some(losses)) => common_end(&EpochHistory::ending_in(losses.intact_through))?,
+        (NO_LEADER_EPOCH, None) if is_below(state, log_end) => log_end,
+        (NO_LEADER_EPOCH, None) => common_end(&EpochHistory::ending_in(0))?,
+        _ => common_end(history)?,
     };
-    Ok((stored.value, summary.leader_epoch, end))
+    let rewound_to = rewinds::truncated_since_epoch(image, key.topic_id, key.partition, history.leader_epoch);
+    Some(end.min(rewound_to.unwrap_or(end)).max(partition.log().log_start_offset()))
 }
 
 /// Discards the state of offsets that `partition` has lost. A leader calls it before it reads or writes the state.
@@ -79,15 +93,16 @@ pub(crate) async fn discard_lost_offsets(
     partition: &Partition,
     leader_epoch: i32,
 ) -> Result<(), StateError> {
-    let (stored, last_epoch, end) = compare(broker, key, partition, leader_epoch).await?;
-    let Some(end) = end.filter(|_| last_epoch < leader_epoch) else { return Ok(()) };
+    let (stored, stored_history) = read_stored(broker, key, leader_epoch).await?;
+    if stored_history.leader_epoch >= leader_epoch {
+        return Ok(());
+    }
     let image = broker.topics.image();
     let published = image.topic_by_id(key.topic_id).and_then(|topic| topic.partitions.get(key.partition as usize));
     if published.is_some_and(|published| published.leader_epoch < leader_epoch) {
         return Err(StateError::NotAvailable("the metadata of the leader epoch is not published yet".into()));
     }
-    let rewound_to = rewinds::truncated_since_epoch(&image, key.topic_id, key.partition, last_epoch);
-    let end = end.min(rewound_to.unwrap_or(end)).max(partition.log().log_start_offset());
+    let Some(end) = intact_end(&image, key, partition, &stored, &stored_history) else { return Ok(()) };
     // If this broker has become a follower, its log proves nothing.
     if is_below(&stored, end) || partition.check_leader(leader_epoch).is_err() {
         return Ok(());
@@ -95,7 +110,7 @@ pub(crate) async fn discard_lost_offsets(
     let (group, topic, index) = (&key.group, partition.topic(), key.partition);
     tracing::warn!(
         ?group, %topic, partition = index, start_offset = stored.start_offset, first_lost_offset = end,
-        "rewinding a share partition: its state covers offsets that the log has lost"
+        "rewinding a share partition: its state covers offsets that the log may have lost"
     );
     // Only a new state epoch can lower the start offset. If the write below fails, finished records are delivered again.
     let (state_epoch, start_offset) = (stored.state_epoch.saturating_add(1), stored.start_offset.min(end));

@@ -247,3 +247,16 @@ fn a_read_stores_a_new_history_once() {
     }
     assert_eq!((it.replayed().history(&key(0)), it.log.len()), (Some(&history), records + 1));
 }
+
+#[test]
+fn a_former_leader_cannot_replace_the_history_of_a_reset() {
+    let mut it = Coordinator::new();
+    let mut catalog = Catalog::restored(Image::clone(&it.config.image));
+    catalog.apply(&MetadataRecord::LeaderEpochsRaised { id: TOPIC, epochs: vec![4] }).unwrap();
+    it.config.image = Arc::new(Image::clone(catalog.image()));
+    it.initialize(0, 1, 7).unwrap();
+    for (leader_epoch, error) in [(3, Some(StateError::FencedLeaderEpoch)), (4, None)] {
+        let (read, history) = (Command::Read { leader_epoch }, Some(EpochHistory::ending_in(leader_epoch)));
+        assert_eq!(it.step(|shard, step| shard.execute_with_history(&key(0), read, history, step)).err(), error);
+    }
+}
