@@ -211,14 +211,13 @@ impl Groups {
         let gone: Vec<_> = registry.image.topics_removed_since(&before).map(|topic| topic.name.clone()).collect();
         let (resized, list_changed) = registry.image.topics_resized_since(&before);
         let is_rewound = !rewinds::all(&registry.image).eq(rewinds::all(&before));
-        let rewinding = is_rewound.then(|| before.mirrors.clone());
         *before = registry.image.clone();
         self.shards.outside.image.store(registry.image.clone());
         self.shards.outside.full.budget.set_limit(self.shards.with_config(|config| config.memory.group_bytes));
         self.shards.follow(registry, node);
         drop(before);
-        if let Some(before) = rewinding {
-            self.shards.housekeep_all(move |_, shard, step| shard.lower_rewound_offsets(Some(&before), step));
+        if is_rewound {
+            self.shards.housekeep_all(|_, shard, step| shard.lower_rewound_offsets(step));
         }
         if !resized.is_empty() {
             let list_version = list_changed.then_some(registry.image.version);

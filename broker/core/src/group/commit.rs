@@ -84,7 +84,7 @@ fn offset_record(
     if size > step.config.max_record_bytes {
         return Err(GroupError::RecordTooLarge { size, limit: step.config.max_record_bytes });
     }
-    // This commit is later than the request for the rewind, so a coordinator that loads it would not lower it.
+    // The records above it may be gone already, and stored offsets are lowered only when the rewind ends.
     let (offset, leader_epoch) =
         match rewinds::truncating_at(&step.config.environment.image, commit.topic_id, commit.partition) {
             Some(end) if end < commit.offset => (end, -1),

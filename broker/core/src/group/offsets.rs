@@ -86,6 +86,12 @@ impl Offsets {
         committed.is_some_and(|committed| committed.sequence & COPY != 0)
     }
 
+    /// The position of an offset among all records applied to the shard; 0 if it is missing.
+    pub(super) fn sequence(&self, topic: &str, partition: i32) -> u64 {
+        let committed = self.topics.get(topic).and_then(|partitions| partitions.get(&partition));
+        committed.map_or(0, |committed| committed.sequence & !COPY)
+    }
+
     /// Forgets an offset.
     pub fn remove(&mut self, topic: &str, partition: i32) {
         if let Some(partitions) = self.topics.get_mut(topic) {
@@ -297,10 +303,10 @@ impl OpenTransactions {
         producers.filter_map(|producer_id| self.by_producer.get(producer_id))
     }
 
-    /// Lowers each offset for which `lowered` returns another, given its topic and partition.
-    pub(super) fn lower(&mut self, lowered: impl Fn(&str, i32, &OffsetValue) -> Option<i64>) {
+    /// Lowers each offset for which `lowered` returns another, given its topic, partition and sequence.
+    pub(super) fn lower(&mut self, lowered: impl Fn(&str, i32, u64, &OffsetValue) -> Option<i64>) {
         for ((_, topic, partition), held) in self.by_producer.values_mut().flatten() {
-            if let Some(offset) = lowered(topic, *partition, &held.value) {
+            if let Some(offset) = lowered(topic, *partition, held.sequence, &held.value) {
                 (held.value.offset, held.value.leader_epoch) = (offset, -1);
             }
         }

@@ -38,6 +38,17 @@ const FIRST_FLEXIBLE_VALUE_VERSION: i16 = 4;
 const TOPIC_ID_TAG: u32 = 0;
 /// An empty field on an offset that a mirror has copied. Kafka and earlier releases skip it.
 const COPY_TAG: u32 = 0x4a44;
+/// [`Marks::rewind_epoch`] as an int32, and the expiry time as an int64 or -1, because the version with that has no tags.
+const REWIND_TAG: u32 = 0x4a45;
+
+/// What mirrors store with an offset.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Marks {
+    /// A mirror has copied it from its source.
+    pub(super) is_copy: bool,
+    /// The leader epoch of the last rewind of its partition that the coordinator had applied.
+    pub(super) rewind_epoch: Option<i32>,
+}
 
 /// One change of a group's persistent state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -323,11 +334,11 @@ impl MemberValue {
 
 impl OffsetValue {
     fn encode(&self) -> Vec<u8> {
-        self.encode_marked(false)
+        self.encode_marked(Marks::default())
     }
 
-    pub(super) fn encode_marked(&self, is_copy: bool) -> Vec<u8> {
-        if let Some(expires) = self.expire_timestamp_ms {
+    pub(super) fn encode_marked(&self, marks: Marks) -> Vec<u8> {
+        if let (Some(expires), None) = (self.expire_timestamp_ms, marks.rewind_epoch) {
             let mut out = Writer::new(false);
             out.i16(OFFSET_VALUE_VERSION_WITH_EXPIRY);
             out.i64(self.offset);
@@ -343,7 +354,16 @@ impl OffsetValue {
         out.string(&self.metadata);
         out.i64(self.commit_timestamp_ms);
         let tags: [(u32, &[u8]); 2] = [(TOPIC_ID_TAG, self.topic_id.as_bytes()), (COPY_TAG, &[])];
-        out.tags(&tags[usize::from(self.topic_id.is_nil())..1 + usize::from(is_copy)]);
+        let tags = &tags[usize::from(self.topic_id.is_nil())..1 + usize::from(marks.is_copy)];
+        match marks.rewind_epoch {
+            None => out.tags(tags),
+            Some(epoch) => {
+                let mut field = Writer::new(false);
+                field.i32(epoch);
+                field.i64(self.expire_timestamp_ms.unwrap_or(-1));
+                out.tags(&[tags, &[(REWIND_TAG, field.finish().as_slice())]].concat());
+            }
+        }
         out.finish()
     }
 
@@ -351,13 +371,16 @@ impl OffsetValue {
         OffsetValue::decode_marked(value).map(|(value, _)| value)
     }
 
-    /// Whether a stored value is marked as a mirror's copy.
-    pub(super) fn is_marked(value: &[u8]) -> bool {
-        // The mark is the last field and has length 0, so most values need no decoding.
-        value.ends_with(&[0]) && OffsetValue::decode_marked(value).is_ok_and(|(_, is_copy)| is_copy)
+    /// The marks in `stored`, from which this value was decoded.
+    pub(super) fn marks(&self, stored: &[u8]) -> Marks {
+        // Marks follow the topic id, so most values need no second decoding.
+        if stored.ends_with(self.topic_id.as_bytes()) {
+            return Marks::default();
+        }
+        OffsetValue::decode_marked(stored).map(|(_, marks)| marks).unwrap_or_default()
     }
 
-    fn decode_marked(value: &[u8]) -> Result<(OffsetValue, bool), RecordError> {
+    fn decode_marked(value: &[u8]) -> Result<(OffsetValue, Marks), RecordError> {
         let mut input = Reader::new(value);
         let version = input.i16("offset value version")?;
         if !(0..=4).contains(&version) {
@@ -368,19 +391,21 @@ impl OffsetValue {
         let leader_epoch = if version >= 3 { input.i32("leader epoch")? } else { -1 };
         let metadata = input.string("metadata")?;
         let commit_timestamp_ms = input.i64("commit timestamp")?;
-        let expires = if version == 1 { input.i64("expire timestamp")? } else { -1 };
-        let (mut topic_id, mut is_copy) = (Uuid::nil(), false);
+        let mut expires = if version == 1 { input.i64("expire timestamp")? } else { -1 };
+        let (mut topic_id, mut marks) = (Uuid::nil(), Marks::default());
         input.tags(|tag, bytes| {
-            is_copy |= tag == COPY_TAG;
+            marks.is_copy |= tag == COPY_TAG;
+            if tag == REWIND_TAG {
+                let mut field = Reader::new(bytes);
+                marks.rewind_epoch = field.i32("rewind epoch").ok();
+                expires = field.i64("expire timestamp").unwrap_or(-1);
+            }
             if let (TOPIC_ID_TAG, Ok(id)) = (tag, Uuid::from_slice(bytes)) {
                 topic_id = id;
             }
         })?;
         let expire_timestamp_ms = (expires >= 0).then_some(expires);
-        Ok((
-            OffsetValue { offset, leader_epoch, metadata, commit_timestamp_ms, expire_timestamp_ms, topic_id },
-            is_copy,
-        ))
+        Ok((OffsetValue { offset, leader_epoch, metadata, commit_timestamp_ms, expire_timestamp_ms, topic_id }, marks))
     }
 }
 

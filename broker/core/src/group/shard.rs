@@ -6,6 +6,7 @@ mod deleted_topics;
 mod kinds;
 mod membership;
 mod mirrored;
+mod rewound;
 mod subscribers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +27,7 @@ use crate::{AsTopicPartition, TopicPartition};
 pub use deleted_topics::Successors;
 use membership::Membership;
 pub use mirrored::{CopyHistory, MirroredOffset, NotCopied};
+use rewound::AppliedRewinds;
 use subscribers::Subscribers;
 
 /// The groups of one partition, in memory.
@@ -56,6 +58,7 @@ pub struct Shard {
     superseded: BTreeSet<(GroupId, GroupType, Part)>,
     /// Whether any offset was marked as a mirror's copy since the load began.
     has_copies: bool,
+    rewinds: AppliedRewinds,
 }
 
 #[derive(Debug)]
@@ -596,7 +599,7 @@ impl Shard {
             group.charge(id, &mut self.account);
         }
         self.resume_modern(step);
-        self.lower_rewound_offsets(None, step);
+        self.lower_rewound_offsets(step);
     }
 
     /// The last step has stored the group, by a record that ends at this offset.

@@ -111,7 +111,9 @@ impl Machine for Shard {
                 groups.iter().for_each(|group| self.was_read(group, header.last_offset() + 1));
             }
             Entry::Record(offset, record) => match Record::decode(record.key.unwrap_or_default(), record.value) {
-                Ok(Some(known)) if is_transactional => self.apply_transactional(producer_id, known),
+                Ok(Some(known)) if is_transactional => {
+                    self.replay_stored_transactional(producer_id, known, record.value)
+                }
                 Ok(Some(known)) => {
                     let group = known.group().clone();
                     if let Err(error) = self.replay_stored(known, record.value) {

@@ -116,8 +116,8 @@ impl Groups {
         }
         let now_ms = self.shards.wall_ms();
         let max_bytes = batches::max_bytes(&cell.partition);
-        let packed =
-            batches::pack(records.iter().map(|it| (it.key(), it.value())), now_ms, &producer.batches(), max_bytes);
+        let stored = records.iter().map(|it| (it.key(), inner.machine.stored_transactional_value(it)));
+        let packed = batches::pack(stored, now_ms, &producer.batches(), max_bytes);
         let batches = packed.map_err(|error| GroupError::InvalidRequest(error.to_string()))?;
         let mut records = records.into_iter();
         let mut end = inner.machine.depends_on(&group);

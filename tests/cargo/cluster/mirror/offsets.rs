@@ -15,8 +15,9 @@ use jackdaw_protocol::messages::{
     FetchRequest, FindCoordinatorRequest, GroupId, InitProducerIdRequest, ListGroupsRequest, OffsetCommitRequest,
     OffsetFetchRequest, OffsetForLeaderEpochRequest, ResponseError, TransactionalId, TxnOffsetCommitRequest,
 };
+use jackdaw_protocol::records::Header;
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, Client, Cluster, DATA_LOSS, transactions};
+use jackdaw_test_support::{Broker, Client, Cluster, DATA_LOSS, batch, transactions};
 
 use super::proxy::Proxy;
 use super::support::{Destination, create_request, options, request};
@@ -335,4 +336,47 @@ fn a_group_whose_only_offset_is_in_an_open_transaction_is_listed_and_described_a
     let listed = broker.client().call(4, &ListGroupsRequest::default()).groups.remove(0);
     let described = broker.client().call(5, &DescribeGroupsRequest::default().with_groups(vec![listed.group_id]));
     assert_eq!([listed.group_state.as_str(), described.groups[0].group_state.as_str()], ["Empty"; 2]);
+}
+
+/// Restarts a broker whose stored offsets all have the commit time of a clock that is wrong by `error_ms`.
+fn restart_with_commit_times(broker: &mut Broker, error_ms: i64) {
+    broker.stop();
+    let entries = std::fs::read_dir(broker.data_dir()).unwrap().flatten();
+    let mut changed = 0;
+    for entry in entries.filter(|it| it.file_name().to_string_lossy().starts_with("__consumer_offsets-")) {
+        let path = entry.path().join("00000000000000000000.log");
+        let Ok(mut bytes) = std::fs::read(&path) else { continue };
+        let mut start = 0;
+        while let Ok(size) = Header::parse(&bytes[start..]).map(|header| header.size_in_bytes()) {
+            let stored = &mut bytes[start..start + size];
+            // The commit time follows the metadata.
+            if let Some(at) = stored.windows(4).position(|it| it == b"note") {
+                stored[at + 4..at + 12].copy_from_slice(&(batch::now_ms() + error_ms).to_be_bytes());
+                batch::seal(stored);
+                changed += 1;
+            }
+            start += size;
+        }
+        std::fs::write(path, bytes).unwrap();
+    }
+    assert!(changed > 0);
+    broker.start_again();
+}
+
+#[test]
+fn commit_times_do_not_decide_which_offsets_predate_a_rewind() {
+    let (mut primary, standby) = diverged();
+    let before = commit_in_transaction(&primary, "before", 15);
+    primary.alter(&create_request(standby.address(), "t").with_failback(true));
+    primary.alter(&request("rewind"));
+    primary.wait_end("t", 0, 20);
+    for end in [before, commit_in_transaction(&primary, "after", 17)] {
+        assert_eq!(primary.client().call(3, &end).error_code, 0);
+    }
+    commit(primary.address(), "last", 18, -1);
+    for error_ms in [3_600_000, -3_600_000] {
+        restart_with_commit_times(&mut primary, error_ms);
+        let offsets = ["before", "after", "last"].map(|group| primary.until(group, || committed(&primary, group)).0);
+        assert_eq!(offsets, [10, 17, 18], "{DATA_LOSS} with a clock error of {error_ms} ms");
+    }
 }

@@ -225,3 +225,19 @@ fn no_truncated_or_inflated_value_is_read_or_reserves_memory() {
     let claims = [&[0, 0, 0, 1, b'c'][..], &[0; 4], &[0xff; 4], &i32::MAX.to_be_bytes()].concat();
     assert_eq!(GroupValue::decode(&claims), Err(RecordError::Truncated { field: "members" }));
 }
+
+#[test]
+fn an_offset_keeps_its_own_expiry_time_with_the_mark_of_a_rewind() {
+    let value = OffsetValue {
+        offset: 5,
+        leader_epoch: -1,
+        metadata: "".into(),
+        commit_timestamp_ms: 1,
+        expire_timestamp_ms: Some(9),
+        topic_id: Uuid::from_u128(7),
+    };
+    let marks = Marks { is_copy: true, rewind_epoch: Some(3) };
+    let stored = value.encode_marked(marks);
+    assert_eq!(value.marks(&stored), marks);
+    assert_eq!(OffsetValue::decode(&stored), Ok(value));
+}

@@ -12,10 +12,8 @@ use uuid::Uuid;
 use super::Shard;
 use crate::group::classic::Committer;
 use crate::group::commit::{Commit, CommitOffset, offset_records};
-use crate::group::records::{OffsetValue, Record, RecordError};
+use crate::group::records::{Marks, OffsetValue, Record, RecordError};
 use crate::group::{GroupError, GroupId, Step};
-use crate::metadata::mirrors::{MirrorState, Mirrors};
-use crate::metadata::rewinds;
 
 /// An offset of the source, for a partition of a mirror topic.
 #[derive(Clone, Debug)]
@@ -143,57 +141,36 @@ impl Shard {
         copies
     }
 
-    /// Lowers the offsets that predate a rewind to where it truncated. They keep their commit time, so this can be repeated,
-    /// and the source's offsets still replace them in a failback.
-    ///
-    /// A rewind that was running in `before`, the previous metadata, has only just ended, so every offset predates it.
-    #[doc(hidden)]
-    pub fn lower_rewound_offsets(&mut self, before: Option<&Mirrors>, step: &mut Step) {
-        let image = step.config.environment.image.clone();
-        if rewinds::all(&image).next().is_none() {
-            return;
-        }
-        let truncated_at = |topic: &str, partition: i32, value: &OffsetValue| {
-            let id = image.topic(topic)?.id;
-            let running = before.and_then(|it| it.topic(id)).filter(|it| it.state == MirrorState::Rewinding);
-            let committed_ms = value.commit_timestamp_ms.min(running.map_or(i64::MAX, |it| it.since_ms));
-            let later = rewinds::of(&image, id, partition).iter().filter(|it| it.at_ms >= committed_ms);
-            later.map(|rewind| rewind.offset).min().filter(|offset| *offset < value.offset)
-        };
-        // Only its producer can write in a transaction, so the next load lowers these again.
-        self.transactions.lower(truncated_at);
-        let mut lowered = Vec::new();
-        for (group, present) in &self.groups {
-            for (topic, partition, value) in present.offsets.iter() {
-                if let Some(offset) = truncated_at(topic, partition, value) {
-                    // The new record also overrides what an open transaction has written before it.
-                    let offset = offset.min(self.transactions.lowest(group, topic, partition).unwrap_or(offset));
-                    let value = Some(OffsetValue { offset, leader_epoch: -1, ..value.clone() });
-                    let record = Record::Offset { group: group.clone(), topic: topic.clone(), partition, value };
-                    lowered.push((record, present.offsets.is_copy(topic, partition)));
-                }
-            }
-        }
-        for (record, is_copy) in lowered {
-            self.write_marked(record, is_copy, step);
-        }
-    }
-
-    /// [`Record::value`] for a record of the latest step, with the mark of a copy.
+    /// [`Record::value`] for a record of the latest step, with its marks.
     #[doc(hidden)]
     pub fn stored_value(&self, record: &Record) -> Option<Vec<u8>> {
+        self.marked_value(record, self.has_copies)
+    }
+
+    /// [`Shard::stored_value`] for a record of a transaction, which is never a copy.
+    #[doc(hidden)]
+    pub fn stored_transactional_value(&self, record: &Record) -> Option<Vec<u8>> {
+        self.marked_value(record, false)
+    }
+
+    fn marked_value(&self, record: &Record, may_be_copy: bool) -> Option<Vec<u8>> {
         match record {
-            Record::Offset { group, topic, partition, value: Some(value) } if self.has_copies => Some(
-                value.encode_marked(self.groups.get(group).is_some_and(|it| it.offsets.is_copy(topic, *partition))),
-            ),
+            Record::Offset { group, topic, partition, value: Some(value) }
+                if may_be_copy || !self.rewinds.is_empty() =>
+            {
+                let is_copy =
+                    may_be_copy && self.groups.get(group).is_some_and(|it| it.offsets.is_copy(topic, *partition));
+                let rewind_epoch = self.rewinds.latest((value.topic_id, *partition));
+                Some(value.encode_marked(Marks { is_copy, rewind_epoch }))
+            }
             _ => record.value(),
         }
     }
 
-    /// [`Shard::replay`] for a record that was decoded from `stored`, which may have the mark of a copy.
+    /// [`Shard::replay`] for a record that was decoded from `stored`, which may have marks.
     #[doc(hidden)]
     pub fn replay_stored(&mut self, record: Record, stored: Option<&[u8]>) -> Result<(), RecordError> {
-        if !matches!(record, Record::Offset { .. }) || !stored.is_some_and(OffsetValue::is_marked) {
+        if !self.load_marks(&record, stored).is_copy {
             return self.replay(record);
         }
         self.replay(record.clone())?;
@@ -201,7 +178,24 @@ impl Shard {
         Ok(())
     }
 
-    fn write_marked(&mut self, record: Record, is_copy: bool, step: &mut Step) {
+    /// [`Shard::replay_stored`] for a record of a transaction.
+    #[doc(hidden)]
+    pub fn replay_stored_transactional(&mut self, producer_id: i64, record: Record, stored: Option<&[u8]>) {
+        self.load_marks(&record, stored);
+        self.apply_transactional(producer_id, record);
+    }
+
+    /// Returns the marks of the next record to apply, and notes its rewind.
+    fn load_marks(&mut self, record: &Record, stored: Option<&[u8]>) -> Marks {
+        let Record::Offset { partition, value: Some(value), .. } = record else { return Marks::default() };
+        let marks = value.marks(stored.unwrap_or_default());
+        if let Some(epoch) = marks.rewind_epoch {
+            self.rewinds.add((value.topic_id, *partition), epoch, self.sequence);
+        }
+        marks
+    }
+
+    pub(super) fn write_marked(&mut self, record: Record, is_copy: bool, step: &mut Step) {
         self.write(record.clone(), step);
         if is_copy {
             self.mark_as_copy(&record);
