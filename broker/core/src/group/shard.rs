@@ -375,9 +375,13 @@ impl Shard {
         partitions: &[impl AsTopicPartition],
         step: &mut Step,
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
-        let present = self.groups.get(group).ok_or(GroupError::GroupIdNotFound)?;
-        present.membership.check_offset_delete(group)?;
-        let in_use = |topic: &str| present.membership.is_subscribed_to(topic);
+        let present = self.groups.get(group);
+        match present {
+            Some(present) => present.membership.check_offset_delete(group)?,
+            None if self.transactions.hold_any(group) => {}
+            None => return Err(GroupError::GroupIdNotFound),
+        }
+        let in_use = |topic: &str| present.is_some_and(|it| it.membership.is_subscribed_to(topic));
         let verdicts: Vec<_> = partitions
             .iter()
             .map(|it| if in_use(it.topic()) { Err(GroupError::GroupSubscribedToTopic) } else { Ok(()) })

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use jackdaw_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use jackdaw_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use jackdaw_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
@@ -13,7 +14,8 @@ use jackdaw_protocol::messages::txn_offset_commit_request::{
 use jackdaw_protocol::messages::{
     AddOffsetsToTxnRequest, AlterMirrorResponse, DeleteGroupsRequest, DescribeGroupsRequest, EndTxnRequest,
     FetchRequest, FindCoordinatorRequest, GroupId, InitProducerIdRequest, ListGroupsRequest, OffsetCommitRequest,
-    OffsetFetchRequest, OffsetForLeaderEpochRequest, ResponseError, TransactionalId, TxnOffsetCommitRequest,
+    OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest, ResponseError, TransactionalId,
+    TxnOffsetCommitRequest,
 };
 use jackdaw_protocol::records::Header;
 use jackdaw_test_support::requests::{self, text};
@@ -379,4 +381,16 @@ fn commit_times_do_not_decide_which_offsets_predate_a_rewind() {
         let offsets = ["before", "after", "last"].map(|group| primary.until(group, || committed(&primary, group)).0);
         assert_eq!(offsets, [10, 17, 18], "{DATA_LOSS} with a clock error of {error_ms} ms");
     }
+}
+
+#[test]
+fn the_only_offset_of_a_group_can_be_deleted_while_its_transaction_is_open() {
+    let broker = source();
+    commit_in_transaction(&broker, "app", 3);
+    let topic = OffsetDeleteRequestTopic::default()
+        .with_name(requests::topic("t"))
+        .with_partitions(vec![OffsetDeleteRequestPartition::default()]);
+    let delete = OffsetDeleteRequest::default().with_group_id(GroupId(text("app"))).with_topics(vec![topic]);
+    assert_eq!(broker.client().call(0, &delete).error_code, 0);
+    assert!(broker.client().call(4, &ListGroupsRequest::default()).groups.is_empty());
 }
