@@ -13,4 +13,5 @@ mod replicas;
 mod scripted;
 mod share_groups;
 mod stop;
+mod streams;
 mod support;

@@ -150,6 +150,13 @@ impl Mirrors {
         self.topics.iter().filter(move |(_, topic)| topic.mirror == mirror).map(|(id, topic)| (*id, topic))
     }
 
+    /// Why a topic of this name is not created automatically: it would keep the source's from being copied.
+    #[doc(hidden)]
+    pub fn reservation(&self, topic: &str) -> Option<String> {
+        let (mirror, _) = self.by_name.iter().find(|(_, it)| !it.state.is_final() && it.matches_topic(topic))?;
+        Some(format!("it matches mirror {mirror}: create it at the source, or here with `jackdaw topic create`"))
+    }
+
     pub(super) fn set(&mut self, name: &str, mirror: Option<Mirror>) {
         let all = Arc::make_mut(&mut self.by_name);
         match mirror {

@@ -158,12 +158,8 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
     let (broker, mut quota) = (ctx.broker, MutationQuota::strict(ctx));
     let image = broker.topics.image();
     topics.retain(|name| {
-        // A local topic of that name would keep the source's from being copied.
-        let mut running = image.mirrors.by_name.iter().filter(|(_, mirror)| !mirror.state.is_final());
-        let Some((mirror, _)) = running.find(|(_, mirror)| mirror.matches_topic(name)) else { return true };
+        let Some(reason) = image.mirrors.reservation(name) else { return true };
         if names::check(name).is_ok() {
-            let reason =
-                format!("it matches mirror {mirror}: create it at the source, or here with `jackdaw topic create`");
             auto_create::tell_not_made(broker, name, &reason);
         }
         false

@@ -27,6 +27,10 @@ pub(super) fn create(missing: &[InternalTopic], ctx: &Context<'_>) -> String {
         .partition(|topic| ctx.is_allowed_here_or_everywhere(Operation::Create, &topic.name));
     let (mut due, mut failed) = (BTreeMap::new(), Vec::new());
     for topic in allowed {
+        if let Some(reason) = ctx.broker.topics.image().mirrors.reservation(&topic.name) {
+            failed.push(format!("{} ({reason})", topic.name));
+            continue;
+        }
         let failure = auto_create::last_failure(ctx.broker, &topic.name);
         if failure.as_ref().is_none_or(|(age, _)| *age >= RETRY_AFTER) {
             due.insert(&*topic.name, topic);
