@@ -2,9 +2,9 @@
 
 use jackdaw_broker_core::controller::mirrors::{self, MirrorError, Plan, Report, Surroundings};
 use jackdaw_broker_core::metadata::catalog::Catalog;
-use jackdaw_broker_core::metadata::growth;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
+use jackdaw_broker_core::metadata::{growth, record_versions};
 
 use super::Topics;
 use super::commands::check_with;
@@ -37,6 +37,10 @@ impl Topics {
                         .iter()
                         .take(1)
                         .try_for_each(|it| growth::check(catalog.image(), it, &config.memory))?;
+                    for records in &plan.commands {
+                        let voters = || self.store.quorum.voters_read();
+                        record_versions::check(catalog.image(), records, self.store.node_id, voters)?;
+                    }
                 }
                 Ok(plan) => {
                     writer.catalog = catalog;

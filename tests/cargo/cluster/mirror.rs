@@ -15,3 +15,4 @@ mod share_groups;
 mod stop;
 mod streams;
 mod support;
+mod upgrade;

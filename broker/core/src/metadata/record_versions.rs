@@ -66,10 +66,7 @@ pub fn check(
     voters: impl FnOnce() -> BTreeMap<i32, Option<u16>>,
 ) -> Result<(), Unread> {
     if records.iter().any(|record| begins_rewind(image, record)) {
-        // Every node can read the record, so a voter that is down does not hold up a failback.
-        let mut nodes = with_brokers(image, voters()).into_iter();
-        let earlier = nodes.find(|(node, reads)| *node != own && reads.is_some_and(|reads| reads < KEEPS_REWINDS));
-        return earlier.map_or(Ok(()), |(node, _)| Err(Unread { node }));
+        return check_rewind(image, own, voters());
     }
     let needed = records.iter().map(generation).max().unwrap_or_default();
     if needed == 0 || needed <= of(image) {
@@ -82,6 +79,15 @@ pub fn check(
         Some((node, _)) => Err(Unread { node }),
         None => Ok(()),
     }
+}
+
+/// Whether all nodes keep the truncations of a rewind. Every node can read its record, so a voter that is down does not
+/// hold up a failback.
+#[doc(hidden)]
+pub fn check_rewind(image: &Image, own: i32, voters: BTreeMap<i32, Option<u16>>) -> Result<(), Unread> {
+    let mut nodes = with_brokers(image, voters).into_iter();
+    let earlier = nodes.find(|(node, reads)| *node != own && reads.is_some_and(|reads| reads < KEEPS_REWINDS));
+    earlier.map_or(Ok(()), |(node, _)| Err(Unread { node }))
 }
 
 /// Adds the generations of the registered brokers to those of `nodes`.

@@ -51,12 +51,7 @@ impl Promote {
         let promotion = Promotion::new(ctx.broker.topics.image(), &request.name, &selected);
         let checked = request.clone().with_is_checked(true);
         let checked = checked.with_checked_partitions(promotion.partitions().try_into().unwrap_or(i32::MAX));
-        let wrap = |validate_only| {
-            let mut body = BytesMut::new();
-            let encoded = checked.clone().with_validate_only(validate_only).encode(&mut body, ctx.api_version);
-            encoded.map_err(|error| Failure::with(ResponseError::InvalidRequest, error.to_string()))?;
-            Ok::<_, Failure>(envelope::<AlterMirrorRequest>(ctx, &body.freeze()))
-        };
+        let wrap = |validate_only| as_client(&checked.clone().with_validate_only(validate_only), ctx);
         let (validation, change) = (wrap(true)?, (!request.validate_only).then(|| wrap(false)).transpose()?);
         Ok(Promote { broker: ctx.broker.clone(), promotion, version: ctx.api_version, validation, change })
     }
@@ -88,7 +83,15 @@ impl Promote {
     }
 }
 
-async fn forward(
+/// The request as the client's, for the controller.
+pub(super) fn as_client(request: &AlterMirrorRequest, ctx: &Context<'_>) -> Result<EnvelopeRequest, Failure> {
+    let mut body = BytesMut::new();
+    let encoded = request.encode(&mut body, ctx.api_version);
+    encoded.map_err(|error| Failure::with(ResponseError::InvalidRequest, error.to_string()))?;
+    Ok(envelope::<AlterMirrorRequest>(ctx, &body.freeze()))
+}
+
+pub(super) async fn forward(
     broker: &Arc<Broker>,
     request: &EnvelopeRequest,
     version: i16,
