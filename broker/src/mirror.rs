@@ -36,7 +36,8 @@
 //! - A rewind truncates no lower than the stored `diverged_at`, which the operator has seen. Otherwise the topic fails again.
 //! - A log that a failback has adopted changes only by a rewind until it has matched the source's by leader epoch.
 //! - Routes are refreshed every five seconds, and their leader epochs never fall within one leadership.
-//! - A gap is appended only within `delete.retention.ms` of the time when the log was last caught up or empty.
+//! - A gap is appended only within `delete.retention.ms` of the time when the log was last caught up or empty. Unless
+//!   the leader has watched that setting since then, it first compares the logs (`broker/core/src/mirroring/gaps.rs`).
 //! - A rewind does not truncate records that the leader has compacted, which may have replaced older values: it copies
 //!   the topic again.
 //! - An empty log has no leader epoch, so a follower with one rejoins the ISR of a mirrored topic only from the

@@ -7,10 +7,12 @@
 //! - `fetcher`: one connection and its fetch session.
 //! - `request`: one Fetch request, and what its response means for each partition.
 //! - `append`: applies that to the log.
+//! - `audit`: checks that a gap hides no tombstone or marker.
 //! - `compare`: finds where the two logs diverge.
-//! - `outcome`: how a partition continues after either.
+//! - `outcome`: how a partition continues after any of these.
 
 mod append;
+mod audit;
 mod compare;
 mod fetcher;
 mod outcome;
@@ -36,6 +38,7 @@ use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
 use crate::spawn;
 use append::Work;
+use audit::Auditor;
 use fetcher::{Fetcher, Finished};
 use outcome::{Next, Outcome};
 use request::{Reply, Response};
@@ -78,6 +81,7 @@ enum Done {
     Metadata(BTreeSet<Key>, Result<SourceMetadata, SourceError>),
     Fetch(Place, Result<Response, SourceError>),
     Job(Place, Finished),
+    Audit(Arc<Led>, Next),
 }
 
 /// What a partition does when its pause ends.
@@ -92,6 +96,8 @@ enum Resume {
     ReportRewind,
     /// Compares again unless the controller has stored the result.
     ConfirmComparison,
+    /// Pauses again, until the end of its audit replaces the pause.
+    AwaitAudit,
 }
 
 /// One partition.
@@ -114,6 +120,8 @@ pub(super) struct Copier {
     source: Result<Arc<Source>, SourceError>,
     reports: Arc<Reports>,
     budget: Arc<Semaphore>,
+    /// One permit, which bounds the memory of audits.
+    audits: Arc<Semaphore>,
     /// Bytes per second; 0 for no limit.
     rate: u64,
     throttle: Throttle,
@@ -146,6 +154,7 @@ impl Copier {
             source: Source::of(name, mirror).map(Arc::new),
             reports,
             budget,
+            audits: Arc::new(Semaphore::new(1)),
             rate: mirror.throttle,
             throttle: Throttle::default(),
             entries: BTreeMap::new(),
@@ -176,6 +185,7 @@ impl Copier {
                     Ok(Done::Metadata(keys, result)) => self.route_all(keys, &result),
                     Ok(Done::Fetch(place, result)) => self.receive(&place, result),
                     Ok(Done::Job(place, finished)) => self.finish(&place, finished),
+                    Ok(Done::Audit(led, next)) => self.finish_audit(&led, next),
                     // After a panic, the next change of the metadata starts a new copier.
                     Err(_) => return,
                 },
@@ -284,9 +294,9 @@ impl Copier {
     fn request_metadata(&mut self) {
         let keys = std::mem::take(&mut self.unrouted);
         let entries = keys.iter().filter_map(|key| self.entries.get(key));
-        let starting = entries.clone().filter(|entry| entry.route.is_none()).map(|entry| &entry.led);
-        let compacted: Vec<Arc<Led>> =
-            starting.filter(|led| led.partition.with_config(|it| it.compact)).cloned().collect();
+        let is_compacted =
+            |led: &&Arc<Led>| led.partition.with_config(|it| it.compact) || led.watch.lock().has_met_gap();
+        let compacted: Vec<Arc<Led>> = entries.clone().map(|entry| &entry.led).filter(is_compacted).cloned().collect();
         let mut names: Vec<Arc<str>> = entries.map(|entry| entry.led.partition.topic().clone()).collect();
         names.dedup();
         let (broker, source) = (self.broker.clone(), self.source.clone());
@@ -373,6 +383,7 @@ impl Copier {
                     self.resume(key, Resume::Route);
                 }
             }
+            Resume::AwaitAudit => self.pause(key, REVIEW_EVERY, resume),
             Resume::ReportRewind => self.pause(key, FIRST_PAUSE, resume),
             Resume::AwaitReplicas if !partition.is_acknowledged(partition.log().log_end_offset(), led.epoch) => {
                 self.back_off(key, resume, "waiting for the local disk and the in-sync replicas");
@@ -457,6 +468,28 @@ impl Copier {
         }
     }
 
+    fn start_audit(&mut self, led: &Arc<Led>, source_start: i64) {
+        let route = self.entries.get(&led.key()).and_then(|entry| entry.route.clone());
+        let (Some((place, source_epoch)), Ok(source)) = (route, &self.source) else { return };
+        let connection = source.connect(&place.0, place.1);
+        let (auditor, audits) =
+            (Auditor { led: led.clone(), connection, source_epoch, rate: self.rate }, self.audits.clone());
+        self.tasks.spawn(spawn::boxed(async move {
+            let _permit = audits.acquire().await;
+            let next = auditor.run(source_start).await.err().unwrap_or(Next::Moved { lost: 0 });
+            Done::Audit(auditor.led, next)
+        }));
+        let status = "comparing the log with the source's, to check for missing tombstones";
+        led.partition.mirror().track(|tracker| tracker.set_error(Some(status.into())));
+        self.pause(led.key(), REVIEW_EVERY, Resume::AwaitAudit);
+    }
+
+    fn finish_audit(&mut self, led: &Arc<Led>, next: Next) {
+        if self.entries.get(&led.key()).is_some_and(|entry| Arc::ptr_eq(&entry.led, led)) {
+            self.proceed(led, next);
+        }
+    }
+
     fn report_comparison(&mut self, led: &Arc<Led>, result: Event) {
         led.partition.mirror().track(|tracker| tracker.set_error(None));
         self.reports.send(led, result);
@@ -487,6 +520,7 @@ impl Copier {
                 self.pause(key, Duration::ZERO, Resume::Fetch);
             }
             Next::Rewound => self.pause(key, Duration::ZERO, Resume::ReportRewind),
+            Next::Audit { source_start } => self.start_audit(led, source_start),
             Next::Stalled => self.pause(key, Duration::ZERO, Resume::AwaitReplicas),
             Next::Retry(reason) => self.back_off(key, Resume::Route, &reason),
             Next::Corrupt(reason) => {
@@ -510,16 +544,19 @@ impl Copier {
     }
 }
 
-/// Sets [`Led::source_retention_ms`]. After a pause or an outage, the first fetch precedes the controller's copy of the settings.
+/// Updates [`Led::watch`]. After a pause or an outage, the first fetch precedes the controller's copy of the settings.
 async fn read_delete_retention(broker: &Broker, source: &Source, partitions: &[Arc<Led>]) -> Result<(), SourceError> {
     let mut names: Vec<Arc<str>> = partitions.iter().map(|led| led.partition.topic().clone()).collect();
     names.dedup();
     let settings = read_settings(broker, source, &names).await?;
     for led in partitions {
-        // A topic that is missing or denied cannot be fetched either, and must not delay the others.
-        if let Some(Ok(configs)) = settings.get(led.partition.topic()) {
-            *led.source_retention_ms.lock() = configs.get("delete.retention.ms").and_then(|value| value.parse().ok());
-        }
+        let retention_ms = match settings.get(led.partition.topic()) {
+            Some(Ok(configs)) => configs.get("delete.retention.ms").and_then(|value| value.parse().ok()),
+            // A topic that is missing or denied cannot be fetched either, and must not delay the others.
+            Some(Err(_)) => continue,
+            None => None,
+        };
+        led.watch.lock().read(retention_ms, broker.clock.now_ms());
     }
     Ok(())
 }

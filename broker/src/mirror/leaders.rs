@@ -120,7 +120,7 @@ impl Leaders {
                 stored: state.partition(partition.index()),
                 diverged_at: Mutex::new(None),
                 matched_ms: OnceLock::new(),
-                source_retention_ms: Mutex::new(None),
+                watch: Mutex::default(),
             })
         });
         let led: Vec<Led> = led.collect();

@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use jackdaw_broker_core::metadata::mirrors::MirrorPartition;
 use jackdaw_broker_core::mirroring::batches::Position;
+use jackdaw_broker_core::mirroring::gaps::Watch;
 use jackdaw_broker_core::mirroring::progress::Tracker;
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -41,8 +42,8 @@ pub(super) struct Led {
     pub(super) diverged_at: Mutex<Option<i64>>,
     /// Set when an adopted log first matches the source's: a time at which it lacked nothing.
     pub(super) matched_ms: OnceLock<i64>,
-    /// The source's `delete.retention.ms` when the partition last began to fetch, if it is compacted.
-    pub(super) source_retention_ms: Mutex<Option<i64>>,
+    /// The source's `delete.retention.ms`, if the partition is compacted.
+    pub(super) watch: Mutex<Watch>,
 }
 
 impl Led {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::mirrors::Cause;
 use jackdaw_broker_core::mirroring::batches::{self, Bounds, Checked, Rejected};
+use jackdaw_broker_core::mirroring::gaps::Verdict;
 use jackdaw_broker_core::mirroring::progress::Copied;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::AppendError;
@@ -73,9 +74,20 @@ fn apply(
     let Some((checked, bounds)) = fetched else { return restart(led, log_start) };
     let progress = Copied { high_watermark: bounds.high_watermark, ..Copied::default() };
     let progress = &mut copied.insert((progress, log_start)).0;
-    let next =
-        if led.task == Task::Rewind { Ok(Next::Rewound) } else { append(led, checked, &bounds, progress, now_ms) };
+    let next = if led.task == Task::Rewind {
+        Ok(Next::Rewound)
+    } else if checked.has_gap
+        && !bounds.is_empty
+        && let Some(next) = check_gap(led, &checked.batches, log_start, now_ms)
+    {
+        Ok(next)
+    } else {
+        append(led, checked, &bounds, progress, now_ms)
+    };
     progress.end_offset = led.partition.log().log_end_offset();
+    if bounds.is_empty || progress.end_offset >= bounds.high_watermark {
+        led.watch.lock().needs_nothing();
+    }
     next
 }
 
@@ -95,12 +107,6 @@ fn restart(led: &Led, offset: i64) -> Result<Next, MirrorError> {
 
 fn append(led: &Led, checked: Checked, bounds: &Bounds, copied: &mut Copied, now_ms: i64) -> Result<Next, MirrorError> {
     let (partition, end, is_empty) = (&led.partition, bounds.end, bounds.is_empty);
-    if checked.has_gap
-        && !is_empty
-        && let Some(failure) = check_tombstones(led, now_ms)
-    {
-        return Ok(failure);
-    }
     copied.is_first = is_empty && !checked.batches.is_empty();
     match append_in_steps(led, end.offset, &checked.batches, copied, now_ms) {
         // No log can span this gap, but an empty one can start after it.
@@ -145,29 +151,29 @@ fn append_in_steps(
 
 /// The source has compacted records that this log lacks. That is harmless unless a tombstone or a marker was among them.
 /// The gap shows compaction whatever the local `cleanup.policy` is.
-fn check_tombstones(led: &Led, now_ms: i64) -> Option<Next> {
-    let (partition, index) = (&led.partition, led.partition.index());
-    let (retention_ms, has_settings) = partition.with_config(|config| {
-        (config.delete_retention_ms, config.compact || config.overrides.contains_key("delete.retention.ms"))
-    });
+fn check_gap(led: &Led, batches: &[Batch], source_start: i64, now_ms: i64) -> Option<Next> {
+    let (index, end) = (led.partition.index(), led.partition.log().log_end_offset());
     // Until a leader has reported when the first copy began, the creation of the topic is the earliest possible time.
     let stored_ms = led.stored.caught_up_ms.or(led.matched_ms.get().copied()).unwrap_or(led.since_ms);
-    let at_source_ms = led.source_retention_ms.lock().unwrap_or(i64::MAX);
-    let is_late =
-        led.track(|tracker, local_ms| tracker.may_miss_tombstones(Some(stored_ms), local_ms.min(at_source_ms), now_ms));
-    let reason = if has_settings && is_late {
-        format!(
+    let at_source_ms = led.watch.lock().retention_ms().unwrap_or(i64::MAX);
+    let (retention_ms, is_late) = led.track(|tracker, local_ms| {
+        let retention_ms = local_ms.min(at_source_ms);
+        (retention_ms, tracker.may_miss_tombstones(Some(stored_ms), retention_ms, now_ms))
+    });
+    let verdict = led.watch.lock().check(end, batches, now_ms);
+    let reason = match verdict {
+        Verdict::ReadSetting => return Some(Next::Retry("waiting for the source's delete.retention.ms".to_owned())),
+        Verdict::Denied => format!(
+            "the source has compacted partition {index} with an unknown delete.retention.ms, so tombstones and transaction \
+             markers may be missing; grant DESCRIBE_CONFIGS on the topic at the source, then run `jackdaw mirror rewind`"
+        ),
+        _ if is_late => format!(
             "partition {index} lagged for longer than delete.retention.ms ({retention_ms}, or a lower value during the lag), \
              and the source has compacted it, so tombstones and transaction markers may be missing; `jackdaw mirror rewind` \
              copies the topic again; if that takes longer than this setting, raise it at the source first"
-        )
-    } else if !has_settings && (is_late || partition.log().has_open_transaction_before(i64::MAX)) {
-        format!(
-            "the source has compacted partition {index} with an unknown delete.retention.ms, so tombstones and transaction \
-             markers may be missing; grant DESCRIBE_CONFIGS on the topic at the source, then run `jackdaw mirror rewind`"
-        )
-    } else {
-        return None;
+        ),
+        Verdict::Audit => return Some(Next::Audit { source_start }),
+        Verdict::Append => return None,
     };
     Some(Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None })
 }

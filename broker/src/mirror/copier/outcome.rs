@@ -18,6 +18,8 @@ pub(super) enum Next {
     Moved { lost: i64 },
     /// The log is a prefix of the source's, which ends a rewind or a comparison.
     Rewound,
+    /// Once an audit from the source's log start offset has shown that a gap hides nothing.
+    Audit { source_start: i64 },
     /// The replicas have not acknowledged earlier records.
     Stalled,
     /// After a pause, for this reason.

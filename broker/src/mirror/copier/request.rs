@@ -17,9 +17,9 @@ use crate::mirror::led::{Key, Led};
 use crate::mirror::source::{SourceConnection, SourceError, topic_name};
 
 /// The last version of Fetch that identifies topics by name.
-const BY_NAME_VERSION: i16 = 12;
+pub(super) const BY_NAME_VERSION: i16 = 12;
 /// Long enough for a large response over a slow link. The connection detects a silent source much earlier.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(300);
+pub(super) const FETCH_TIMEOUT: Duration = Duration::from_secs(300);
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
 

@@ -193,3 +193,71 @@ fn a_delete_retention_that_was_lowered_during_a_pause_counts_for_the_first_fetch
     mirror.alter(&request("resume"));
     assert_eq!(mirror.wait_state(TOPIC, "failed").cause.as_deref(), Some("tombstones_expired"));
 }
+
+#[test]
+fn a_gap_after_a_pause_is_passed_only_if_the_source_accounts_for_every_key_and_transaction() {
+    let value = |key| Batch::of(["value"]).key(key);
+    let open = value("a").producer(7, 0, 0).transactional();
+    for (first, is_kept, last, finding) in [
+        (&value("a"), false, value("b"), Some("deleted the key of offset 0")),
+        (&open, false, value("a"), Some("the transaction at offset 0")),
+        (&open, true, value("b"), None),
+        (&value("a"), false, Batch::tombstone("a"), None),
+    ] {
+        let log = SourceLog { batches: vec![stored(first, 0, 0)], ..SourceLog::default() };
+        let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
+        let mirror = mirror_of(&source, 1);
+        mirror.alter(&request("pause"));
+        mirror.wait_state(TOPIC, "paused");
+        // The source's delete.retention.ms is lowered for one run of its cleaner.
+        source.change(|log| {
+            log.batches.truncate(usize::from(is_kept));
+            log.batches.push(stored(&last, 2, 0));
+        });
+        mirror.alter(&request("resume"));
+        match (failure_before(&mirror, 3), finding) {
+            (Some(reason), Some(finding)) => assert!(reason.contains(finding), "{reason}"),
+            (reason, finding) => assert_eq!(reason.as_deref(), finding, "{DATA_LOSS}"),
+        }
+    }
+}
+
+#[test]
+fn without_the_settings_of_the_source_a_gap_that_may_hide_a_tombstone_fails_the_topic() {
+    let source = Scripted::with(&[stored(&Batch::of(["value"]).key("deleted"), 0, 0)]);
+    source.proxy.edit::<DescribeConfigsRequest>(|_, response| {
+        response.results[0].error_code = ResponseError::TopicAuthorizationFailed.code();
+    });
+    let mirror = mirror_of(&source, 1);
+    source.change(|log| log.batches = vec![ten(2, 0)]);
+    assert!(failure_before(&mirror, 12).expect(DATA_LOSS).contains("grant DESCRIBE_CONFIGS"));
+}
+
+/// The reason why the topic fails, or `None` once it is copied up to `end`.
+fn failure_before(mirror: &Broker, end: i64) -> Option<String> {
+    let topic = mirror.until("a failure or the end", || {
+        let topic = mirror.mirror_topic(TOPIC)?;
+        (topic.cause.is_some() || topic.partitions.first()?.end_offset == end).then_some(topic)
+    });
+    topic.cause.and(topic.reason).map(|reason| reason.to_string())
+}
+
+#[test]
+fn a_mirror_resumes_after_the_source_has_compacted_values_that_it_has_and_lacks() {
+    let (source, mirror) = (options().set("log.cleaner.backoff.ms", 10).start(), options().start());
+    let configs = [("cleanup.policy", "compact"), ("segment.ms", "1"), ("min.cleanable.dirty.ratio", "0")];
+    requests::create_topic_with(&mut source.client(), TOPIC, 1, &configs);
+    let write = |key, second: i64| {
+        requests::produce(&mut source.client(), TOPIC, 0, &Batch::of(["value"]).key(key).timestamp(1000 * second));
+    };
+    write("kept", 1);
+    write("replaced", 2);
+    mirror.create_mirror(source.address(), TOPIC);
+    mirror.wait_end(TOPIC, 0, 2);
+    mirror.alter(&request("pause"));
+    mirror.wait_state(TOPIC, "paused");
+    (3..=5).for_each(|second| write("replaced", second));
+    source.wait_for("compaction", || requests::texts(&mut source.client(), TOPIC, 0).len() <= 3);
+    mirror.alter(&request("resume"));
+    assert_eq!(failure_before(&mirror, 5), None);
+}

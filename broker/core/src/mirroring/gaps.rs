@@ -1,0 +1,244 @@
+//! Decides whether a mirror may append past a gap that the source's compaction has left.
+//!
+//! `delete.retention.ms` protects tombstones and markers only while the mirror watches it: at any other time it may have
+//! been lower. A [`Watch`] knows whether there was such a time since the log was last caught up or empty. If so, an
+//! [`Audit`] compares the two logs.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
+
+use jackdaw_protocol::records::{Batch, Record, records};
+
+/// A reading of the setting counts for this long. The leader repeats it every five seconds.
+const READING_VALID_MS: u64 = 15_000;
+/// The most keys and tombstone batches that an audit holds, in about 35 MiB.
+const MAX_ENTRIES: usize = 1_800_000;
+const MAX_DECOMPRESSED_BYTES: usize = 128 << 20;
+
+/// The record counts of the source's batches with tombstones that the log needs, by last offset.
+pub type Needed = BTreeMap<i64, i32>;
+
+/// What one leader knows of the source's `delete.retention.ms`.
+#[derive(Debug, Default)]
+pub struct Watch {
+    /// When it was last read, and its value unless the source denied it.
+    reading: Option<(i64, Option<i64>)>,
+    has_met_gap: bool,
+    trust: Trust,
+}
+
+#[derive(Debug, Default)]
+enum Trust {
+    #[default]
+    Unknown,
+    Auditing,
+    /// The source had everything that the log needs. These tombstones may still expire by an earlier setting.
+    Intact(Needed),
+}
+
+/// What to do with batches that have a gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// Append them.
+    Append,
+    /// Read the setting first.
+    ReadSetting,
+    /// Fail, because the source denies the setting.
+    Denied,
+    /// Run an [`Audit`] first.
+    Audit,
+}
+
+impl Watch {
+    /// Whether the setting is needed, whatever the local `cleanup.policy` is.
+    pub fn has_met_gap(&self) -> bool {
+        self.has_met_gap
+    }
+
+    /// The value of the last reading.
+    pub fn retention_ms(&self) -> Option<i64> {
+        self.reading?.1
+    }
+
+    /// Takes a reading; `None` if the source denies it.
+    pub fn read(&mut self, retention_ms: Option<i64>, now_ms: i64) {
+        if !self.is_current(now_ms) || self.retention_ms() != retention_ms {
+            self.trust = Trust::Unknown;
+        }
+        self.reading = Some((now_ms, retention_ms));
+    }
+
+    fn is_current(&self, now_ms: i64) -> bool {
+        self.reading.is_some_and(|(at_ms, _)| at_ms.abs_diff(now_ms) <= READING_VALID_MS)
+    }
+
+    /// The log is empty or caught up.
+    pub fn needs_nothing(&mut self) {
+        self.trust = Trust::Intact(Needed::new());
+    }
+
+    /// Takes the result of an audit, unless the watch was interrupted since its [`Verdict::Audit`].
+    pub fn audited(&mut self, needed: Needed) {
+        if matches!(self.trust, Trust::Auditing) {
+            self.trust = Trust::Intact(needed);
+        }
+    }
+
+    /// Decides on `batches`, which have a gap, for a log that ends at `end`.
+    pub fn check(&mut self, end: i64, batches: &[Batch], now_ms: i64) -> Verdict {
+        self.has_met_gap = true;
+        if !self.is_current(now_ms) {
+            return Verdict::ReadSetting;
+        }
+        if self.retention_ms().is_none() {
+            return Verdict::Denied;
+        }
+        let next = batches.last().map_or(end, |batch| end.max(batch.header().last_offset().saturating_add(1)));
+        let has_arrived = |(last_offset, count): (&i64, &i32)| {
+            let found = batches.binary_search_by_key(last_offset, |batch| batch.header().last_offset());
+            found.is_ok_and(|index| batches[index].header().record_count() == *count)
+        };
+        if matches!(&self.trust, Trust::Intact(needed) if needed.range(end..next).all(has_arrived)) {
+            return Verdict::Append;
+        }
+        self.trust = Trust::Auditing;
+        Verdict::Audit
+    }
+}
+
+/// Why a log cannot be shown to lack nothing.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Finding {
+    /// A tombstone is missing.
+    #[error("the source has deleted the key of offset {0}, and no longer has the tombstone")]
+    DeletedKey(i64),
+    /// A marker may be missing.
+    #[error("the source has removed the records of the transaction at offset {0}, and possibly its marker")]
+    OpenTransaction(i64),
+    /// The comparison needs too much memory.
+    #[error("over {MAX_ENTRIES} keys have changed, which is too many to check for missing tombstones")]
+    TooManyKeys,
+    /// The keys of a batch are unknown.
+    #[error("the batch at offset {0} cannot be decoded to check for missing tombstones")]
+    Undecodable(i64),
+}
+
+/// Consecutive batches of one log.
+pub struct Span {
+    /// In the order of their offsets.
+    pub batches: Vec<Batch>,
+    /// The first offset and the producer id of each aborted transaction that overlaps them.
+    pub aborted: Vec<(i64, i64)>,
+}
+
+impl Span {
+    /// The batches with records that are neither markers nor aborted.
+    fn into_visible(mut self) -> Vec<Batch> {
+        self.aborted.sort_unstable();
+        let (mut upcoming, mut aborting) = (self.aborted.into_iter().peekable(), HashSet::new());
+        self.batches.retain(|batch| {
+            let header = batch.header();
+            while let Some((_, producer)) = upcoming.next_if(|(first, _)| *first <= header.last_offset()) {
+                aborting.insert(producer);
+            }
+            if header.is_control() {
+                aborting.remove(&header.producer_id());
+                return false;
+            }
+            header.record_count() > 0 && !(header.is_transactional() && aborting.contains(&header.producer_id()))
+        });
+        self.batches
+    }
+}
+
+/// Compares a log with the source's, from their start. Each range of offsets is given for the local log first.
+///
+/// A cleaner removes a tombstone or a marker only after the records that it applies to. So none is missing if the source
+/// still has a record of each open transaction, and for each live key the same record or a later one.
+pub struct Audit {
+    /// The local log end offset.
+    end: i64,
+    hasher: RandomState,
+    /// The offsets of the local values that the source has not accounted for yet, by the hash of their key.
+    keys: HashMap<u64, i64>,
+    /// The first offsets of such open transactions, by producer id.
+    transactions: HashMap<i64, i64>,
+    needed: Needed,
+}
+
+impl Audit {
+    /// For a log that ends at `end`, with the first offsets of its open transactions by producer id.
+    pub fn new(end: i64, transactions: HashMap<i64, i64>) -> Audit {
+        Audit { end, hasher: RandomState::new(), keys: HashMap::new(), transactions, needed: Needed::new() }
+    }
+
+    /// Takes the next batches of the local log.
+    pub fn add_local(&mut self, span: Span) -> Result<(), Finding> {
+        for batch in span.into_visible() {
+            each_keyed(&batch, |offset, key, record| {
+                let key = self.hasher.hash_one(key);
+                if record.value.is_none() {
+                    self.keys.remove(&key);
+                } else if self.keys.len() + self.needed.len() < MAX_ENTRIES {
+                    self.keys.insert(key, offset);
+                } else {
+                    return Err(Finding::TooManyKeys);
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Takes the next batches of the source.
+    pub fn add_source(&mut self, span: Span) -> Result<(), Finding> {
+        for batch in span.into_visible() {
+            let header = batch.header();
+            let first = self.transactions.get(&header.producer_id());
+            if first.is_some_and(|first| (*first..self.end).contains(&header.last_offset())) {
+                self.transactions.remove(&header.producer_id());
+            }
+            each_keyed(&batch, |offset, key, record| {
+                let key = self.hasher.hash_one(key);
+                if self.keys.get(&key).is_some_and(|local| *local <= offset) {
+                    self.keys.remove(&key);
+                    if record.value.is_none() {
+                        self.needed.insert(header.last_offset(), header.record_count());
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Whether the source's batches from `offset` on cannot change the result.
+    pub fn is_decided(&self, offset: i64) -> bool {
+        offset >= self.end && (self.keys.is_empty() || !self.transactions.is_empty())
+    }
+
+    /// The result, once it is decided or both logs have ended.
+    pub fn finish(self) -> Result<Needed, Finding> {
+        let transaction = self.transactions.into_values().min().map(Finding::OpenTransaction);
+        transaction.or(self.keys.into_values().min().map(Finding::DeletedKey)).map_or(Ok(self.needed), Err)
+    }
+}
+
+/// Visits the records that have a key, with their offsets.
+fn each_keyed(
+    batch: &Batch,
+    mut visit: impl FnMut(i64, &[u8], &Record<'_>) -> Result<(), Finding>,
+) -> Result<(), Finding> {
+    let undecodable = || Finding::Undecodable(batch.header().base_offset());
+    let decoded = records(batch, MAX_DECOMPRESSED_BYTES).map_err(|_| undecodable())?;
+    for record in decoded.iter() {
+        let record = record.map_err(|_| undecodable())?;
+        if let Some(key) = record.key {
+            visit(decoded.offset(&record), key, &record)?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,50 @@
+#![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
+
+use jackdaw_protocol::records::{BatchBuilder, Codec};
+
+use super::*;
+
+/// A record of the only key, in a transaction of producer 7.
+fn record(offset: i64, value: Option<&str>) -> Batch {
+    let mut builder = BatchBuilder::new(Codec::None).producer(7, 0, 0).transactional(true);
+    builder.push(0, Some("key".as_bytes()), value.map(str::as_bytes), &[]);
+    let mut bytes = builder.build().to_vec();
+    bytes[..8].copy_from_slice(&offset.to_be_bytes());
+    Batch::from_log(bytes.into()).unwrap()
+}
+
+/// Audits a log whose only record is at offset 0.
+fn audit(at_source: Batch, aborted: Vec<(i64, i64)>) -> Result<Needed, Finding> {
+    let mut audit = Audit::new(1, HashMap::new());
+    audit.add_local(Span { batches: vec![record(0, Some("old"))], aborted: Vec::new() })?;
+    audit.add_source(Span { batches: vec![at_source], aborted })?;
+    audit.finish()
+}
+
+#[test]
+fn an_aborted_record_does_not_replace_a_value() {
+    assert_eq!(audit(record(5, Some("new")), Vec::new()), Ok(Needed::new()));
+    assert_eq!(audit(record(5, Some("new")), vec![(4, 7)]), Err(Finding::DeletedKey(0)));
+}
+
+#[test]
+fn a_tombstone_that_expires_after_the_audit_needs_another_audit() {
+    let mut watch = Watch::default();
+    watch.read(Some(1000), 0);
+    assert_eq!(watch.check(1, &[record(5, None)], 0), Verdict::Audit);
+    watch.audited(audit(record(5, None), Vec::new()).unwrap());
+    assert_eq!(watch.check(1, &[record(5, None)], 0), Verdict::Append);
+    assert_eq!(watch.check(1, &[record(6, None)], 0), Verdict::Audit);
+}
+
+#[test]
+fn an_outage_ends_the_trust_in_an_unchanged_setting() {
+    let mut watch = Watch::default();
+    watch.read(Some(1000), 0);
+    watch.needs_nothing();
+    watch.read(Some(1000), 5000);
+    assert_eq!(watch.check(1, &[], 6000), Verdict::Append);
+    assert_eq!(watch.check(1, &[], 60_000), Verdict::ReadSetting);
+    watch.read(Some(1000), 60_000);
+    assert_eq!(watch.check(1, &[], 60_000), Verdict::Audit);
+}

@@ -1,0 +1,131 @@
+//! Reads a partition from both clusters for an [`Audit`], while it does not copy.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use jackdaw_broker_core::metadata::mirrors::Cause;
+use jackdaw_broker_core::mirroring::gaps::{Audit, Finding, Span};
+use jackdaw_protocol::messages::FetchRequest;
+use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use jackdaw_protocol::messages::fetch_response::PartitionData;
+use jackdaw_protocol::records::Batch;
+
+use super::outcome::Next;
+use super::request::{BY_NAME_VERSION, FETCH_TIMEOUT};
+use crate::mirror::led::Led;
+use crate::mirror::source::{Isolation, SourceConnection, SourceError, topic_name};
+use crate::spawn;
+
+/// The bytes of one read from either log.
+const READ_BYTES: i32 = 1 << 20;
+/// The time that the source has to load records from its remote tier.
+const MAX_WAIT_MS: i32 = 500;
+
+/// The audit of one partition.
+pub(super) struct Auditor {
+    pub(super) led: Arc<Led>,
+    pub(super) connection: SourceConnection,
+    pub(super) source_epoch: i32,
+    /// Bytes per second; 0 for no limit.
+    pub(super) rate: u64,
+}
+
+impl Auditor {
+    /// Compares the logs from the source's log start offset on. The error is how the partition continues otherwise.
+    pub(super) async fn run(&self, source_start: i64) -> Result<(), Next> {
+        let led = self.led.clone();
+        let (mut audit, start) = spawn::blocking(move || begin(&led)).await.map_err(retry)?;
+        let mut offset = start.max(source_start);
+        while offset < i64::MAX && !audit.is_decided(offset) {
+            if !self.led.is_current() {
+                return Err(retry("the partition has changed"));
+            }
+            // A quota has emptied the response, and delays the next request.
+            let Some(data) = self.fetch(offset).await.map_err(retry)? else { continue };
+            let (led, bytes) = (self.led.clone(), data.records.as_ref().map_or(0, Bytes::len) as u64);
+            let step = move || compare(&led, &mut audit, offset, data).map(|next| (audit, next));
+            (audit, offset) = spawn::blocking(step).await.map_err(retry)??;
+            if let Some(ms) = (bytes * 1000).checked_div(self.rate) {
+                tokio::time::sleep(Duration::from_millis(ms)).await;
+            }
+        }
+        let needed = audit.finish().map_err(|finding| failure(&self.led, &finding))?;
+        self.led.watch.lock().audited(needed);
+        Ok(())
+    }
+
+    async fn fetch(&self, offset: i64) -> Result<Option<PartitionData>, SourceError> {
+        let Led { partition, source_id, .. } = &*self.led;
+        let wanted = FetchPartition::default()
+            .with_partition(partition.index())
+            .with_current_leader_epoch(self.source_epoch)
+            .with_fetch_offset(offset)
+            .with_partition_max_bytes(READ_BYTES);
+        let topic = FetchTopic::default().with_topic(topic_name(partition.topic())).with_topic_id(*source_id);
+        let request = FetchRequest::default()
+            .with_isolation_level(Isolation::ReadCommitted as i8)
+            .with_min_bytes(1)
+            .with_max_wait_ms(MAX_WAIT_MS)
+            .with_topics(vec![topic.with_partitions(vec![wanted])]);
+        let max_version = if source_id.is_nil() { BY_NAME_VERSION } else { i16::MAX };
+        let response = self.connection.call_in(&request, max_version, FETCH_TIMEOUT).await?;
+        SourceError::check("Fetch", response.error_code)?;
+        match response.responses.into_iter().flat_map(|topic| topic.partitions).next() {
+            Some(data) => SourceError::check("Fetch", data.error_code).map(|()| Some(data)),
+            None if response.throttle_time_ms > 0 => Ok(None),
+            None => Err(SourceError::Unavailable("the source's response omits the partition".to_owned())),
+        }
+    }
+}
+
+/// A new audit, and the local log start offset.
+fn begin(led: &Led) -> (Audit, i64) {
+    let log = led.partition.log();
+    let open = log.producers().into_iter().filter_map(|it| Some((it.producer_id, it.txn_start_offset?)));
+    (Audit::new(log.log_end_offset(), open.collect()), log.log_start_offset())
+}
+
+/// Adds the response to a fetch from `offset`, and the same offsets of the local log. Returns the next offset to fetch, or
+/// `i64::MAX` at the source's last stable offset, which its cleaner does not pass.
+fn compare(led: &Led, audit: &mut Audit, mut offset: i64, data: PartitionData) -> Result<i64, Next> {
+    let at_source = split(data.records.unwrap_or_default())?;
+    let next = match end_of(&at_source).filter(|next| *next > offset) {
+        Some(next) => next,
+        None if offset >= data.last_stable_offset => i64::MAX,
+        None => return Err(retry(format!("the source returns no batch at offset {offset}"))),
+    };
+    let log = Arc::clone(&led.partition.log());
+    while offset < next.min(log.log_end_offset()) {
+        let batches = split(log.read_copy(offset, READ_BYTES as usize, next).map_err(retry)?)?;
+        let Some(end) = end_of(&batches) else { break };
+        let aborted = log.aborted_transactions(offset, end).map_err(retry)?;
+        let aborted = aborted.iter().map(|it| (it.first_offset, it.producer_id)).collect();
+        audit.add_local(Span { batches, aborted }).map_err(|finding| failure(led, &finding))?;
+        offset = end;
+    }
+    let aborted = data.aborted_transactions.iter().flatten().map(|it| (it.first_offset, it.producer_id.0)).collect();
+    audit.add_source(Span { batches: at_source, aborted }).map_err(|finding| failure(led, &finding))?;
+    Ok(next)
+}
+
+fn split(records: Bytes) -> Result<Vec<Batch>, Next> {
+    Batch::split_all(records).collect::<Result<_, _>>().map_err(retry)
+}
+
+fn end_of(batches: &[Batch]) -> Option<i64> {
+    batches.last().map(|batch| batch.header().last_offset().saturating_add(1))
+}
+
+fn retry(error: impl std::fmt::Display) -> Next {
+    Next::Retry(format!("cannot check for missing tombstones: {error}"))
+}
+
+fn failure(led: &Led, finding: &Finding) -> Next {
+    let reason = format!(
+        "partition {} was compacted at the source, whose delete.retention.ms may have been lower while the mirror was \
+         interrupted: {finding}; `jackdaw mirror rewind` copies the topic again",
+        led.partition.index()
+    );
+    Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None }
+}
