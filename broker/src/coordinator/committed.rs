@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::group::records::Record;
-use jackdaw_broker_core::group::shard::{CopyHistory, FetchedOffset, MirroredOffset, NotCopied};
+use jackdaw_broker_core::group::shard::{CommitOffset, CopyHistory, FetchedOffset, MirroredOffset, NotCopied};
 use jackdaw_broker_core::group::{GroupError, GroupId};
 
 use super::groups::Groups;
@@ -50,17 +50,21 @@ impl Groups {
         self.read(group, |shard, below| shard.fetch_all_below(below, group, require_stable))
     }
 
-    /// Stores offsets that the group has committed at the source of a mirror.
+    /// Stores offsets that the group has committed at the source of a mirror, as far as they are `released`.
     pub(crate) fn copy_offsets(
         &self,
         group: &GroupId,
-        offsets: Vec<MirroredOffset>,
+        mut offsets: Vec<MirroredOffset>,
         history: &mut CopyHistory,
+        released: &dyn Fn(&CommitOffset) -> Option<CommitOffset>,
     ) -> Outcome<Result<Option<NotCopied>, GroupError>> {
         if let Err(error) = self.shards.takes_writes(group) {
             return Outcome::Now(Err(error.into()));
         }
-        self.step(group, |shard, step| shard.copy_offsets(group, offsets, history, step))
+        self.step(group, |shard, step| {
+            shard.hold_back(group, &mut offsets, released);
+            shard.copy_offsets(group, offsets, history, step)
+        })
     }
 
     /// The `Shard::unused_copies` of all loaded groups that have any.

@@ -4,6 +4,7 @@
 //! older reading never overwrites a newer one.
 
 mod deleted;
+mod holdback;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 use uuid::Uuid;
 
-use super::source::{Isolation, Source, SourceError, SourceGroup, SourceMetadata, Stability};
+use super::source::{Isolation, Source, SourceError, SourceGroup, SourceMetadata, SourceOffset, Stability};
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::control_plane::auto_create;
@@ -30,6 +31,7 @@ use crate::coordinator::partition_for;
 use crate::mirror::status::{CopyRequest, MAX_SKIPPED};
 use crate::replication::leader_offsets::{ByPartition, Leaders};
 use crate::spawn;
+use holdback::Holdback;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The time that a local leader has to report its high watermarks.
@@ -46,6 +48,15 @@ struct Target {
     id: Uuid,
     source_id: Uuid,
     since_ms: i64,
+}
+
+impl Target {
+    /// An offset of the source as a commit in this topic.
+    fn commit(&self, source: &SourceOffset) -> CommitOffset {
+        let SourceOffset { partition, offset, leader_epoch, .. } = *source;
+        let (topic, metadata) = (source.topic.clone(), source.metadata.clone());
+        CommitOffset { topic, topic_id: self.id, partition, offset, leader_epoch, metadata }
+    }
 }
 
 type Targets = HashMap<Arc<str>, Target>;
@@ -83,6 +94,7 @@ struct Copier<'a> {
     pruned_at: Duration,
     /// Whether the last copy was incomplete.
     has_failed: bool,
+    holdback: Holdback,
 }
 
 /// Runs until it is dropped.
@@ -95,6 +107,7 @@ pub(super) async fn run(broker: &Arc<Broker>, name: &str, source: &Source, mut r
         denied: HashMap::new(),
         pruned_at: Duration::ZERO,
         has_failed: false,
+        holdback: Holdback::default(),
     };
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -168,7 +181,10 @@ impl Copier<'_> {
                 if report.error.is_none() && (is_exact || self.pruned_at + PRUNE_INTERVAL <= now) {
                     (self.pruned_at, missing) = (now, self.missing_copies(&groups, mirror, targets));
                 }
-                let stored = self.store(groups, mirror, targets, &mut report).await;
+                if !is_exact {
+                    self.release(&groups, targets, &mut report).await;
+                }
+                let stored = self.store(groups, mirror, targets, is_exact, &mut report).await;
                 stored.and(self.delete_copies(missing, targets, &mut report).await)
             }
             Err(error) => Err(error),
@@ -259,6 +275,7 @@ impl Copier<'_> {
         groups: Vec<SourceGroup>,
         mirror: &Mirror,
         targets: &Targets,
+        is_exact: bool,
         report: &mut Report,
     ) -> Result<(), SourceError> {
         let (valid, high_watermarks) = self.validate(&groups, targets).await?;
@@ -293,8 +310,8 @@ impl Copier<'_> {
             };
             let mut mirrored = Vec::with_capacity(offsets.len());
             for offset in offsets {
-                let (topic, partition) = (offset.topic, offset.partition);
-                let found = valid.get(&topic).and_then(|it| Some((it, high_watermarks.get(&(it.id, partition))?)));
+                let (topic, partition) = (&offset.topic, offset.partition);
+                let found = valid.get(topic).and_then(|it| Some((it, high_watermarks.get(&(it.id, partition))?)));
                 let Some((target, &high_watermark)) = found else {
                     report.fail(
                         &id,
@@ -302,13 +319,14 @@ impl Copier<'_> {
                     );
                     continue;
                 };
-                let (leader_epoch, metadata, offset) = (offset.leader_epoch, offset.metadata, offset.offset);
-                let commit = CommitOffset { topic, topic_id: target.id, partition, offset, leader_epoch, metadata };
+                let commit = target.commit(&offset);
                 mirrored.push(MirroredOffset { commit, high_watermark, since_ms: target.since_ms });
             }
             if !mirrored.is_empty() {
                 let (mut history, _) = self.histories.remove(&id).unwrap_or_default();
-                let outcome = self.broker.groups.copy_offsets(&id, mirrored, &mut history);
+                let outcome = self.broker.groups.copy_offsets(&id, mirrored, &mut history, &|commit| {
+                    if is_exact { Some(commit.clone()) } else { self.holdback.released(&id, commit) }
+                });
                 writes.push((id, history, outcome));
                 // Requests of the coordinator go first.
                 tokio::task::coop::consume_budget().await;
@@ -349,7 +367,7 @@ impl Copier<'_> {
             return Ok((valid, ByPartition::new()));
         }
         let names: Vec<Arc<str>> = valid.keys().cloned().collect();
-        let leaders = Leaders { broker: self.broker, connection: Channel::broker, timeout: LEADER_TIMEOUT };
+        let leaders = local_leaders(self.broker);
         let (metadata, high_watermarks) =
             join(self.source.metadata(Some(&names)), leaders.high_watermarks(&partitions)).await;
         let (metadata, current) = (metadata?, self::targets(&self.broker.topics.image(), self.name));
@@ -370,6 +388,10 @@ fn targets(image: &Image, mirror: &str) -> Targets {
         Some((image.topic_by_id(id)?.name.clone(), Target { id, source_id: topic.source_id, since_ms }))
     });
     targets.collect()
+}
+
+fn local_leaders(broker: &Broker) -> Leaders<'_> {
+    Leaders { broker, connection: Channel::broker, timeout: LEADER_TIMEOUT }
 }
 
 /// The groups that a mirror selects without a wildcard.

@@ -27,6 +27,7 @@
 //! - A copied offset is not above the local high watermark, and is stored only while the topic is `mirroring` and has
 //!   its source id. It replaces a local commit only after the source's offset has changed and passed it, or if that
 //!   commit predates a failback.
+//! - Except in a promotion, an offset advances only when all mirroring topics have the records that preceded its commit.
 //! - A copy is deleted only if the group's coordinator at the source lacks it, and the group has not moved here.
 //! - One broker's metadata may be stale without an error. Each reading is compared with a second broker's, and a
 //!   promotion needs a response from every broker that the newest metadata lists.
@@ -55,7 +56,7 @@ use crate::peer::PeerConfig;
 use connection::Identity;
 pub(crate) use connection::{SourceConnection, SourceRequest};
 pub(crate) use error::SourceError;
-pub(crate) use groups::{SourceGroup, Stability};
+pub(crate) use groups::{SourceGroup, SourceOffset, Stability};
 pub(crate) use metadata::SourceMetadata;
 pub(crate) use offsets::Isolation;
 

@@ -394,3 +394,33 @@ fn the_only_offset_of_a_group_can_be_deleted_while_its_transaction_is_open() {
     assert_eq!(broker.client().call(0, &delete).error_code, 0);
     assert!(broker.client().call(4, &ListGroupsRequest::default()).groups.is_empty());
 }
+
+#[test]
+fn a_group_does_not_advance_past_input_whose_output_is_not_copied() {
+    let (source, mut target) = (source(), options().start());
+    let proxy = Proxy::to(source.address());
+    requests::create_topic(&mut source.client(), "t-output", 1);
+    let groups = ["app", "reset"];
+    groups.iter().for_each(|group| commit(source.address(), group, 3, 0));
+    target.create_mirror(proxy.address(), "t*");
+    groups.iter().for_each(|group| wait_committed(&target, group, 3));
+    target.wait_end("t", 0, 10);
+
+    target.kill();
+    proxy.edit::<FetchRequest>(|_, response| {
+        response.responses.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|it| it.records = None);
+    });
+    requests::produce(&mut source.client(), "t-output", 0, &numbered(3, 5));
+    commit(source.address(), "app", 8, 0);
+    target.start_again();
+    // Resets are not held back. The second one shows that a whole copy has ended.
+    for offset in [2, 1] {
+        commit(source.address(), "reset", offset, 0);
+        wait_committed(&target, "reset", offset);
+    }
+    assert_eq!(committed(&target, "app"), Some((3, 0)), "{DATA_LOSS}");
+    requests::delete_records(&mut source.client(), "t", 0, 5);
+    wait_committed(&target, "app", 5);
+    proxy.restore::<FetchRequest>();
+    wait_committed(&target, "app", 8);
+}

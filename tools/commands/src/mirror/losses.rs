@@ -83,8 +83,9 @@ fn of_failover(mirror: &Mirror, topics: &[&MirrorTopic], is_whole: bool) -> Vec<
         losses.push(Loss::new("offsets_outdated", format!("group offsets may be outdated or missing: {error}")));
     }
     if may_lack_records && !mirror.group_patterns.is_empty() {
-        let message = "an application that consumes and produces may resume after input whose output was not copied: \
-                       reset its group to a time before the lag";
+        let message = "an application may resume after input whose output was not copied, if it uses transactions, its \
+                       output topic was not mirroring, or its first offsets were copied during the lag: reset its group \
+                       to a time before the lag";
         losses.push(Loss::new("output_lost", message.to_owned()));
     }
     losses

@@ -121,6 +121,34 @@ impl Shard {
         failure.map_or(Ok(not_copied), Err)
     }
 
+    /// Limits the source's `offsets` to those that are `released`, or else to what the group has here. A group's first offset
+    /// is not held back: without one, its consumers may start at the end of the log.
+    #[doc(hidden)]
+    pub fn hold_back(
+        &self,
+        group: &str,
+        offsets: &mut Vec<MirroredOffset>,
+        released: &dyn Fn(&CommitOffset) -> Option<CommitOffset>,
+    ) {
+        let Some(stored) = self.groups.get(group).map(|present| &present.offsets) else { return };
+        offsets.retain_mut(|MirroredOffset { commit, .. }| {
+            let local =
+                stored.get(&commit.topic, commit.partition).filter(|it| !it.is_of_another(Some(commit.topic_id)));
+            let Some(local) = local.filter(|local| local.offset < commit.offset) else { return true };
+            match released(commit).filter(|released| released.offset > local.offset) {
+                Some(released) if released.offset >= commit.offset => {}
+                Some(released) => *commit = released,
+                // The copy is still renewed.
+                None if stored.is_copy(&commit.topic, commit.partition) => {
+                    (commit.offset, commit.leader_epoch) = (local.offset, local.leader_epoch);
+                    commit.metadata = local.metadata.clone();
+                }
+                None => return false,
+            }
+            true
+        });
+    }
+
     /// The copies that go when the source no longer has them. `since_ms` returns [`MirroredOffset::since_ms`] for the topics
     /// of one mirror. A group with members or local commits has moved here, and keeps its offsets.
     #[doc(hidden)]
