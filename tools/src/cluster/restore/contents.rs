@@ -7,7 +7,7 @@ use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::checkpoint::encode_offsets;
 use jackdaw_broker_core::metadata::image::Configs;
-use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered;
 use jackdaw_client::{human, pattern};
@@ -134,6 +134,10 @@ impl Contents {
         let image = &self.checkpoint.image;
         if self.checkpoint.is_abandoned {
             self.notes.push("this checkpoint is of a cluster whose data was abandoned".to_owned());
+        }
+        if image.topic(SHARE_GROUP_STATE).is_some() {
+            self.notes.push("share groups are not restored, and by default skip the restored records: before their members start, run \
+                 `jackdaw group reset GROUP TOPIC --share --offset beginning`".to_owned());
         }
         let brokers = image.brokers.len();
         if known_brokers < brokers {
