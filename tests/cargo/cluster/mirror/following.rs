@@ -210,6 +210,8 @@ fn the_defaults_of_a_dedicated_controller_do_not_count() {
     }
     target.launch(1);
     target.start_node(2);
+    let dry_run = create_request(source.address(), "t").with_validate_only(true);
+    target.until("an unfenced broker", || (target.alter(&dry_run).topics[0].error_code == 0).then_some(()));
     let warning = target.create_mirror(source.address(), "t").topics.remove(0).error_message.unwrap();
     assert!(warning.contains("min.insync.replicas is 2 at the source and 1 here"), "{warning}");
     target.wait_end("t", 0, 5);
