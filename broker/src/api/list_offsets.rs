@@ -110,7 +110,7 @@ impl Handler for ListOffsetsRequest {
         if let Some(requested) = self.unknown_tagged_fields.get(&COMMITTED_ENDS_TAG)
             && ctx.check_cluster(Operation::ClusterAction).is_ok()
         {
-            let ends = committed_ends(ctx.broker, requested);
+            let ends = ctx.broker.blocking(|| committed_ends(ctx.broker, requested));
             return Reply::Now(ListOffsetsResponse::default().with_unknown_tagged_field(COMMITTED_ENDS_TAG, ends));
         }
         if let Some(requested) = self.unknown_tagged_fields.get(&LONGER_LOGS_TAG)

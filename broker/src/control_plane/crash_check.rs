@@ -32,6 +32,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for one that the controller considers alive.
 const ACTIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Syncs and other comparisons hold the append lock briefly, which must not hide a log's epochs.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 const UNKNOWN: i64 = -1;
 
 /// Whether a broker that registers with `previous_epoch` must run the check before it is unfenced.
@@ -133,7 +135,7 @@ pub(crate) fn committed_ends(broker: &Broker, requested: &Bytes) -> Bytes {
     write_longs(&read_partitions(requested).into_iter().take(REPORTED_AT_ONCE).flat_map(end_of).collect::<Vec<_>>())
 }
 
-/// The leader epoch of the record before `offset`. Does not wait for a write.
+/// The leader epoch of the record before `offset`. Does not wait for a slow write.
 fn epoch_before(log: &Log, offset: i64) -> i64 {
-    log.is_unlocked_within(Duration::ZERO).then(|| log.epoch_at(offset - 1)).flatten().map_or(UNKNOWN, i64::from)
+    log.pause(LOCK_TIMEOUT).and_then(|log| log.epoch_at(offset - 1)).map_or(UNKNOWN, i64::from)
 }

@@ -98,8 +98,8 @@ fn replica_on_an_old_copy_of_one_of_two_disks_waits_for_the_intact_one() {
     assert_nothing_is_lost(cluster);
 }
 
-/// Starts broker 3 on a snapshot that lacks acknowledged records, after `change` to the disk of broker 2.
-fn assert_snapshot_loses_nothing(change: fn(&Path)) {
+/// Starts broker 3 on a snapshot that lacks acknowledged records, after `change` to the disk of broker 2 and to the snapshot.
+fn cluster_on_a_snapshot(change: impl Fn(&Path, &Path)) -> Cluster {
     let mut cluster = cluster_after_a_crash();
     let (disk, snapshot) = (cluster.data_dir(3).to_owned(), cluster.data_dir(3).with_extension("snapshot"));
     assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
@@ -114,12 +114,22 @@ fn assert_snapshot_loses_nothing(change: fn(&Path)) {
     cluster.wait_for("broker 3 to lead", |cluster| (leader(cluster)? == 3).then_some(()));
     cluster.kill(3);
     fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
-    change(cluster.data_dir(2));
+    change(cluster.data_dir(2), &snapshot);
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(&snapshot, &disk).unwrap();
     [2, 3].into_iter().for_each(|id| cluster.start_node(id));
     cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster
+}
+
+fn assert_snapshot_loses_nothing(change: fn(&Path)) {
+    let cluster = cluster_on_a_snapshot(|intact, _| change(intact));
     assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat(), "[DATA_LOSS]");
+}
+
+fn forget_high_watermarks(root: &Path) {
+    fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
+    fs::write(root.join("replication-offset-checkpoint"), "0\n0\n").unwrap();
 }
 
 #[test]
@@ -129,10 +139,30 @@ fn replica_on_a_snapshot_of_a_running_broker_does_not_lead() {
 
 #[test]
 fn replica_on_a_snapshot_yields_to_a_longer_log_with_an_outdated_high_watermark() {
-    assert_snapshot_loses_nothing(|root| {
-        fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
-        fs::write(root.join("replication-offset-checkpoint"), "0\n0\n").unwrap();
+    assert_snapshot_loses_nothing(forget_high_watermarks);
+}
+
+fn assert_later_log_start_applies(intact_start: usize, snapshot_start: usize) {
+    let cluster = cluster_on_a_snapshot(|intact, snapshot| {
+        forget_high_watermarks(intact);
+        for (root, start) in [(intact, intact_start), (snapshot, snapshot_start)] {
+            fs::write(root.join("log-start-offset-checkpoint"), format!("0\n1\norders 0 {start}\n")).unwrap();
+        }
     });
+    let leader = cluster.leader("orders", 0);
+    cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(leader, "orders", 0));
+    let kept = [expected(COUNT), expected(COUNT)].concat().split_off(intact_start.max(snapshot_start));
+    assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0), kept, "[DATA_LOSS]");
+}
+
+#[test]
+fn replica_on_a_snapshot_yields_to_a_longer_log_that_starts_later() {
+    assert_later_log_start_applies(5, 0);
+}
+
+#[test]
+fn longer_log_takes_over_without_the_records_that_the_crashed_replica_has_deleted() {
+    assert_later_log_start_applies(0, 5);
 }
 
 #[test]

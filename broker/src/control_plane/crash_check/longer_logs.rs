@@ -58,7 +58,8 @@ fn is_eligible(image: &Image, (id, index): PartitionId, broker: i32) -> bool {
     partition.is_some_and(|partition| is_counted_on(partition, broker))
 }
 
-/// The response to [`LONGER_LOGS_TAG`]. May wait for a sync.
+/// The response to [`LONGER_LOGS_TAG`]. A log that continues the caller's adopts its log start offset, if that is later.
+/// May wait for a sync.
 pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> Bytes {
     let requested = read_partition_values(requested).into_iter().take(REPORTED_AT_ONCE);
     write_partition_values(requested.filter_map(|(id, position)| Some((id, continuation(broker, id, position)?))))
@@ -71,20 +72,31 @@ fn continuation(broker: &Broker, id: PartitionId, [start, end, last_epoch]: [i64
     if !(0..own_end).contains(&end) || log.quarantine().is_some() || !flusher.dir().is_online() {
         return None;
     }
-    let is_prefix = start == end || (last_epoch != UNKNOWN && epoch_before(&log, end) == last_epoch);
+    let (own_start, is_eligible) = (log.log_start_offset(), is_eligible(&broker.topics.image(), id, node));
+    let is_prefix = if start == end {
+        is_eligible || own_start == start
+    } else if own_start == end {
+        (0..=epoch_before(&log, end + 1)).contains(&last_epoch)
+    } else {
+        start < end && last_epoch != UNKNOWN && epoch_before(&log, end) == last_epoch
+    };
     // A leader knows which records of its own epoch are committed, and has reported its high watermark.
     let (leader, leader_epoch) = partition.leader_and_epoch();
     if !is_prefix || (leader == node && epoch_before(&log, end + 1) == i64::from(leader_epoch)) {
         return None;
     }
-    if !is_eligible(&broker.topics.image(), id, node) {
-        // With another start it would lose records, or serve deleted ones.
-        if log.log_start_offset() != start {
+    if log.tiering().is_some() || log.local_start_offset() > own_start {
+        // The later start may be that of a replica that has lost track of its remote part.
+        if own_start != start && !is_eligible {
             return None;
         }
-        if log.flushed_offset() < end {
-            flusher.dir().finish_recovery().ok()?;
-        }
+    } else if own_start < start && leader != node {
+        // As a follower of that replica would. Otherwise this one would serve deleted records.
+        log.set_high_watermark(start);
+        log.follow_log_start(start).ok()?;
+    }
+    if !is_eligible && log.flushed_offset() < end {
+        flusher.dir().finish_recovery().ok()?;
     }
     Some([broker.lifecycle.epoch(), epoch_before(&log, own_end), own_end])
 }
