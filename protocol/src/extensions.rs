@@ -131,6 +131,14 @@ pub const LOG_FACTS_TAG: i32 = 10_000;
 #[doc(hidden)]
 pub const EPOCH_HISTORY_TAG: i32 = FIRST_TAG;
 
+/// Internal. An offset in `__consumer_offsets`: a mirror has copied it. Empty.
+#[doc(hidden)]
+pub const COPY_TAG: u32 = FIRST_TAG as u32;
+/// Internal. An offset in `__consumer_offsets`: the leader epoch of a mirror's rewind, and the expiry time or -1, because the
+/// version with that time has no tags; 4 and 8 bytes.
+#[doc(hidden)]
+pub const REWIND_TAG: u32 = FIRST_TAG as u32 + 1;
+
 /// Internal. The DescribeNode response: the time until which a restored cluster deletes nothing, in milliseconds, 8 bytes.
 #[doc(hidden)]
 pub const DELETION_HOLD_TAG: i32 = 1;

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use jackdaw_protocol::codec::CodecError;
+use jackdaw_protocol::extensions::{COPY_TAG, REWIND_TAG};
 use jackdaw_protocol::wire::{Reader, WireError, Writer};
 use uuid::Uuid;
 
@@ -36,10 +37,6 @@ const GROUP_VALUE_VERSION: i16 = 3;
 /// From this version on, values use compact lengths and tagged fields.
 const FIRST_FLEXIBLE_VALUE_VERSION: i16 = 4;
 const TOPIC_ID_TAG: u32 = 0;
-/// An empty field on an offset that a mirror has copied. Kafka and earlier releases skip it.
-const COPY_TAG: u32 = 0x4a44;
-/// [`Marks::rewind_epoch`] as an int32, and the expiry time as an int64 or -1, because the version with that has no tags.
-const REWIND_TAG: u32 = 0x4a45;
 
 /// What mirrors store with an offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
