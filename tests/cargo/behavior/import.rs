@@ -105,7 +105,7 @@ fn records_that_an_earlier_release_skipped_do_not_revive_a_deleted_group_or_bloc
         requests::produce(&mut client, TOPIC, 0, &Batch::of(["new job"]));
         session.fetch(&mut client)
     });
-    assert!(acquired[0].0 >= 6, "the group starts at the latest offset: {acquired:?}");
+    assert_eq!(acquired[0].0, 0, "{DATA_LOSS} {acquired:?}");
 
     // The member that Kafka knew times out, and then the group can be deleted for good.
     until(|| match group_kinds::delete_group(&mut client, APPLICATION) {

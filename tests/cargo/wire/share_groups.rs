@@ -14,7 +14,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::share_group::{alter_offsets, assigned, heartbeat};
-use jackdaw_test_support::{Broker, Client, Options};
+use jackdaw_test_support::{Broker, Client, DATA_LOSS, Options};
 
 const GROUP: &str = "workers";
 const TOPIC: &str = "jobs";
@@ -191,7 +191,7 @@ fn a_deleted_group_and_a_recreated_topic_start_without_state() {
 }
 
 #[test]
-fn missing_state_is_initialized_again() {
+fn a_partition_whose_state_is_missing_starts_at_the_beginning() {
     let mut it = Fixture::start();
     it.join(2);
     let topic_id = requests::topic_id(&mut it.client, TOPIC).topic_id;
@@ -205,6 +205,12 @@ fn missing_state_is_initialized_again() {
     while it.read(0).is_err() {
         assert!(std::time::Instant::now() < deadline, "the state stays missing");
     }
+    assert_eq!(it.offsets(None), [(0, 10), (-1, -1)], "{DATA_LOSS}");
+
+    it.leave();
+    assert_eq!(it.delete_offsets(), 0);
+    it.join(2);
+    assert_eq!(it.offsets(None), [(-1, -1); 2], "share.auto.offset.reset applies after a deletion");
 }
 
 #[test]

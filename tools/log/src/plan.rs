@@ -311,7 +311,7 @@ fn wanted<'a>(
     }
     if names.contains(SHARE_GROUP_STATE) && !wanted.contains(&SHARE_GROUP_STATE) {
         notes.push(format!(
-            "share groups lose their positions and start again at share.auto.offset.reset: add --topic {SHARE_GROUP_STATE} \
+            "share groups lose their positions, and repeat or skip records: add --topic {SHARE_GROUP_STATE} \
              to import them"
         ));
     }

@@ -23,6 +23,8 @@ const BUSY_PAUSE: Duration = Duration::from_millis(20);
 
 /// Clients get no error while partitions cannot be initialized, so the log has the reason.
 static LOG: LogThrottle = LogThrottle::new();
+/// One lost partition of `__share_group_state` affects many share partitions.
+static LOSS_LOG: LogThrottle = LogThrottle::new();
 
 /// Start offsets by topic id and partition.
 pub(crate) type StartOffsets = BTreeMap<(Uuid, i32), i64>;
@@ -123,6 +125,7 @@ async fn run(
             return Err(error);
         }
     };
+    let initialized = &broker.groups.inspect(group, |shard| shard.initialized_share_partitions(group))?;
     let (mut report, mut outcome) = (Report::default(), JobOutcome::default());
     report.deletions = delete(broker, group, &plan.delete).await;
     outcome.deleted = report.deletions.iter().filter(|(_, result)| result.is_ok()).map(|(topic, _)| *topic).collect();
@@ -133,7 +136,8 @@ async fn run(
         async move {
             deletions.get(&key.topic_id).cloned().unwrap_or(Ok(()))?;
             let Some(((start_offset, history), stored_epoch)) = altered else {
-                return initialize_partition(broker, &key, state_epoch).await;
+                let had_state = initialized.get(&key.topic_id).is_some_and(|indexes| indexes.contains(&key.partition));
+                return initialize_partition(broker, &key, state_epoch, had_state).await;
             };
             // Imported state can have a higher epoch than its group. A concurrent rewind takes the next epoch, and must lose.
             let state_epoch = state_epoch.max(stored_epoch?.saturating_add(2));
@@ -207,12 +211,25 @@ async fn alter_partition(
 }
 
 /// Creates the partition's state if it is missing.
-async fn initialize_partition(broker: &Arc<Broker>, key: &ShareKey, state_epoch: i32) -> Result<(), StateError> {
+async fn initialize_partition(
+    broker: &Arc<Broker>,
+    key: &ShareKey,
+    state_epoch: i32,
+    had_state: bool,
+) -> Result<(), StateError> {
     let stored = call(broker, key, Command::Summary).await?;
     if (stored.state_epoch, stored.start_offset) != (NO_STATE_EPOCH, UNINITIALIZED_OFFSET) {
         return Ok(());
     }
-    match call(broker, key, Command::Initialize { state_epoch, start_offset: UNINITIALIZED_OFFSET }).await {
+    if had_state && LOSS_LOG.is_due(broker.clock.coarse_ms()) {
+        tracing::warn!(
+            group = ?key.group, topic_id = %key.topic_id, partition = key.partition,
+            "the state of a share partition is missing: delivering its records again from the log start offset"
+        );
+    }
+    // `share.auto.offset.reset` would skip the records that the lost state had not finished.
+    let start_offset = if had_state { 0 } else { UNINITIALIZED_OFFSET };
+    match call(broker, key, Command::Initialize { state_epoch, start_offset }).await {
         Ok(_) | Err(StateError::FencedStateEpoch) => Ok(()),
         Err(error) => Err(error),
     }

@@ -70,6 +70,12 @@ impl Shard {
         self.modern::<ShareGroup>(group).map(|group| group.partitions.all()).unwrap_or_default()
     }
 
+    /// The partitions for which a share group has had state since their offsets were last deleted. Internal.
+    #[doc(hidden)]
+    pub fn initialized_share_partitions(&self, group: &str) -> Result<Assignment, GroupError> {
+        Ok(self.modern::<ShareGroup>(group)?.partitions.initialized.clone())
+    }
+
     /// Each share group, with whether it has members.
     pub fn share_groups(&self) -> impl Iterator<Item = (&GroupId, bool)> {
         self.modern_groups::<ShareGroup>().map(|(id, group)| (id, !group.members.is_empty()))
