@@ -97,7 +97,7 @@ fn records_that_reuse_offsets_after_the_first_power_loss_are_delivered() {
 }
 
 /// Gives the epoch histories in a stopped broker's share state an unknown tag.
-fn hide_histories(broker: &Broker) {
+pub(crate) fn hide_histories(broker: &Broker) {
     const TAG: [u8; 3] = [0xc4, 0x94, 0x01];
     let segment = broker.data_dir().join("__share_group_state-0/00000000000000000000.log");
     let mut bytes = std::fs::read(&segment).unwrap();

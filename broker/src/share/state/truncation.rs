@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::controller::mirrors::is_epoch_too_close;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::{losses, rewinds};
 use jackdaw_broker_core::share::coordinator::{Command, State};
@@ -62,6 +63,13 @@ async fn read_stored(
     Ok((stored.value, EpochHistory::ending_in(summary.leader_epoch)))
 }
 
+/// Whether `history` is only the local epoch of a mirror, which is far above those of the records that it has copied.
+fn lacks_source_epochs(history: &EpochHistory, partition: &Partition) -> bool {
+    let local = history.leader_epoch;
+    history.oldest_epoch() == local
+        && partition.epoch_end_offset(local).is_some_and(|(found, _)| !is_epoch_too_close(local, found))
+}
+
 /// The offset below which `partition` has the records that `state` refers to. `None` if its log cannot be compared.
 fn intact_end(
     image: &Image,
@@ -72,8 +80,16 @@ fn intact_end(
 ) -> Option<i64> {
     let losses = losses::of(image, key.topic_id, key.partition);
     let unclean_epoch = losses.and_then(|losses| losses.unclean_epoch);
-    let common_end =
-        |history: &EpochHistory| history.common_end(unclean_epoch, &|epoch| partition.epoch_end_offset(epoch));
+    let epoch_end = |epoch| partition.epoch_end_offset(epoch);
+    let common_end = |history: &EpochHistory| {
+        let end = history.common_end(unclean_epoch, &epoch_end)?;
+        let precedes_loss = losses.is_some_and(|losses| losses.last_after >= history.leader_epoch);
+        if precedes_loss && lacks_source_epochs(history, partition) {
+            // The source may have lost the same records, and replaced them in any epoch but its first.
+            return Some(epoch_end(0).map_or(0, |(_, first_end)| first_end.min(end)));
+        }
+        Some(end)
+    };
     let log_end = partition.log().log_end_offset();
     let end = match (history.leader_epoch, losses) {
         // A reset of an unknown epoch may precede every loss.
