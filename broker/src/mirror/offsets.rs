@@ -41,6 +41,8 @@ const DENIED_INTERVAL: Duration = Duration::from_secs(30);
 /// The time between two searches for offsets that the source has deleted, which visit all local groups.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(5);
 const DENIED: &str = "the principal lacks the Describe permission on this group at the source";
+const SHARE_GROUP: &str = "the state of share groups is not copied, so by default it skips the copied records: before its \
+     members start here, run `jackdaw group reset GROUP TOPIC --share --offset OFFSET`";
 
 /// A mirror topic whose offsets are copied.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -282,7 +284,7 @@ impl Copier<'_> {
         let (mut writes, now) = (Vec::new(), self.broker.clock.monotonic());
         for SourceGroup { id, is_share_group, offsets } in groups {
             if is_share_group {
-                report.skip(&id, "the state of share groups is not copied");
+                report.skip(&id, SHARE_GROUP);
                 continue;
             }
             let offsets = match offsets {

@@ -1,7 +1,7 @@
 //! Share groups that consume a mirror topic.
 
 use jackdaw_test_support::share_consumer::{self, ACCEPT, ShareConsumer};
-use jackdaw_test_support::{DATA_LOSS, requests};
+use jackdaw_test_support::{DATA_LOSS, requests, share_group};
 
 use super::proxy::Proxy;
 use super::support::{Destination, options, request};
@@ -101,4 +101,16 @@ fn state_of_an_earlier_release_is_rewound_only_for_a_later_crash_of_the_mirror()
         assert_eq!(consumer.fetch(500)[0].0, first, "{DATA_LOSS}");
         assert_eq!(consumer.acknowledge(first, first.max(6), &[ACCEPT]), 0);
     }
+}
+
+#[test]
+fn a_mirror_announces_that_a_share_group_of_the_source_would_skip_records() {
+    let source = options().set("share.coordinator.state.topic.num.partitions", 1).start();
+    let (mirror, mut client) = (options().start(), source.client());
+    requests::create_topic(&mut client, "jobs", 1);
+    requests::coordinator(&mut client, "g");
+    assert_eq!(client.call(0, &share_group::alter_offsets("g", "jobs", &[0])).error_code, 0);
+    mirror.create_mirror(source.address(), "jobs");
+    let reason = mirror.until("a skipped group", || mirror.mirror()?.skipped_groups.pop()).reason;
+    assert!(reason.contains("skips the copied records") && reason.contains("group reset"), "{reason:?}");
 }
