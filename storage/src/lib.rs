@@ -146,6 +146,7 @@ pub mod inspect;
 mod journal;
 mod local_start;
 mod log;
+mod log_start;
 mod names;
 mod producers;
 mod recovery;

@@ -30,6 +30,7 @@ mod reserve;
 mod retain;
 mod roll;
 mod rollback;
+mod start_file;
 mod tiered;
 mod truncate;
 mod types;

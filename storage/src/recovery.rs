@@ -21,6 +21,7 @@ mod torn;
 mod txns;
 
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use uuid::Uuid;
@@ -34,6 +35,7 @@ use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
 use crate::local_start::LOCAL_START;
 use crate::log::{Damage, Directory, Hole, Log, LogParts, SealedFiles, Writer};
+use crate::log_start::LOG_START_FILE;
 use crate::names::file_name;
 use crate::producers::Producers;
 use crate::segment::scan::Replay;
@@ -86,7 +88,12 @@ pub(crate) struct Loaded {
 pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let disk = request.disk;
     let mut listing = list(disk, &request.path)?;
+    if listing.log_start > request.log_start && !listing.logs.is_empty() {
+        request.log_start = listing.log_start;
+        disk.checkpoint_due.store(true, Ordering::SeqCst);
+    }
     if listing.logs.is_empty() {
+        disk.remove_file(&request.path.join(LOG_START_FILE))?; // the log may begin again at a lower offset
         request.suspects.add(disk, &request.topic, request.partition, "its directory has no segment")?;
     }
     if listing.was_quarantined {

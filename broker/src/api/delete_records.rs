@@ -167,10 +167,13 @@ fn check(partition: &Partition, offset: i64) -> Result<(), ResponseError> {
 fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
     check(partition, offset)?;
     let log = partition.log();
+    let before = log.log_start_offset();
     let start = log.delete_records_before(offset).map_err(|error| errors::delete_records(&error).error)?;
-    drop(log);
     // A reader below the new start must learn that it is out of range, and followers that they have to delete too.
     partition.wake_fetches();
+    if start > before {
+        log.sync_log_start().map_err(|error| errors::delete_records(&error.into()).error)?;
+    }
     Ok(start)
 }
 

@@ -8,6 +8,7 @@ use crate::closed::CLOSED_INDEX;
 use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
 use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::local_start::LOCAL_START;
+use crate::log_start::LOG_START_FILE;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 use crate::segment_list::{HAS_SEGMENT_LISTS, is_segment_list_file};
@@ -106,7 +107,7 @@ impl FileKind {
             CLEAN_SHUTDOWN => return FileKind::CleanShutdown,
             LOCAL_START => return FileKind::LocalStart,
             CLOSED_INDEX | KNOWN_TIMES => return FileKind::ClosedIndex,
-            _ if is_segment_list_file(name) => return FileKind::Unknown, // no leftover, despite its suffix
+            _ if is_segment_list_file(name) || name == LOG_START_FILE => return FileKind::Unknown, // no leftover, despite its suffix
             UNFINISHED_IMPORT => return FileKind::UnfinishedImport,
             DAMAGE_REPORT | QUARANTINED | SUSPECT_LOGS => return FileKind::DamageReport,
             "quorum-state" => return FileKind::QuorumState,
@@ -170,6 +171,7 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
     match name {
         _ if is_segment_list_file(name) => Some("lets startup detect a lost segment"),
         HAS_SEGMENT_LISTS => Some("lets startup detect a lost segment"),
+        LOG_START_FILE => Some("keeps deleted records unreadable after a crash"),
         MISSING_DISK => Some("records that empty logs may replace those of a missing disk"),
         PREVIOUS_EPOCH => Some("lets the controller detect an old copy of this directory"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),

@@ -69,7 +69,7 @@ enum Remains {
 
 impl Log {
     /// Moves the log start to `offset` (-1: the high watermark), never back, and removes the segments that lie wholly
-    /// below. Returns the start now in force. It survives a crash once the directory's checkpoint was written.
+    /// below. Returns the start now in force. It survives a kill at once, and a power failure after the next checkpoint.
     /// Where whole segments go, it waits for the disk.
     pub fn delete_records_before(&self, offset: i64) -> Result<i64, DeleteRecordsError> {
         let flushing = self.flush_lock.lock();
@@ -100,6 +100,7 @@ impl Log {
         for segment in gone {
             segment.remove(delay_ms)?;
         }
+        self.write_start_file()?;
         Ok(wanted)
     }
 
@@ -209,6 +210,7 @@ impl Log {
         let replaced = self.remove_segment_list().and_then(|()| match remains {
             Remains::Nothing(empty) => {
                 self.remove_start_marker()?;
+                self.remove_start_file()?;
                 self.start_over(permit, offset, empty).map(|()| None)
             }
             Remains::Prefix(prefix) => self.keep_prefix(permit, writer, *prefix),

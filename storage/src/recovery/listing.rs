@@ -13,6 +13,7 @@ use crate::disk::Disk;
 use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
 use crate::local_start::LOCAL_START;
+use crate::log_start::{LOG_START_FILE, decode_log_start};
 use crate::names::{ABORT_FLAG, base_of, file_name};
 use crate::segment_list::{ListedSegment, SEGMENT_LIST, decode_segment_list, start_marker_base};
 use crate::swap::{CLEANED, SWAP, settle};
@@ -30,6 +31,8 @@ pub(super) struct Listing {
     pub(super) expected: Vec<ListedSegment>,
     /// The base offset of the first segment, according to the start marker.
     pub(super) marked_base: Option<i64>,
+    /// The log start offset after the last deletion within a segment.
+    pub(super) log_start: Option<i64>,
     /// The last start found it damaged.
     pub(super) was_quarantined: bool,
     pub(super) has_local_start: bool,
@@ -69,6 +72,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
         if name == SEGMENT_LIST {
             let bytes = disk.read_file(&path.join(name))?.unwrap_or_default();
             listing.expected = decode_segment_list(&bytes).unwrap_or_default();
+        } else if name == LOG_START_FILE {
+            listing.log_start = disk.read_file(&path.join(name))?.and_then(|bytes| decode_log_start(&bytes));
         } else if let Some(base) = start_marker_base(name) {
             if Some(base) != listing.marked_base {
                 disk.remove_file(&path.join(name))?; // restored with the files of a backup

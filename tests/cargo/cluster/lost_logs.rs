@@ -181,3 +181,22 @@ fn empty_log_in_place_of_a_missing_disk_is_reported_as_such_after_another_restar
     cluster
         .wait_for("the end of the copy", |cluster| (!cluster.data_dir(2).join("missing-disk").exists()).then_some(()));
 }
+
+#[test]
+fn deleted_records_stay_deleted_when_all_replicas_are_killed_before_a_checkpoint() {
+    let mut cluster = cluster_after_a_crash();
+    for id in [2, 3] {
+        cluster.configure(id, "replica.high.watermark.checkpoint.interval.ms", 3_600_000);
+        cluster.start_node(id);
+    }
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster.wait_for("the deletion", |cluster| {
+        cluster.try_jackdaw(&["topic", "trim", "orders", "--offset", "5", "--yes"]).ok()
+    });
+    [2, 3].into_iter().for_each(|id| cluster.kill(id));
+    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    let leader = cluster.leader("orders", 0);
+    cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(leader, "orders", 0));
+    assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0), expected(COUNT)[5..]);
+}
