@@ -83,8 +83,9 @@ pub const RECORD_TIMES_TAG: i32 = FIRST_TAG;
 /// replica and the leader epoch of the record before it, 8 bytes each, or -1. Internal.
 #[doc(hidden)]
 pub const COMMITTED_ENDS_TAG: i32 = FIRST_TAG;
-/// ListOffsets without topics: partitions, each with the start offset, end offset and last leader epoch of a log; see
-/// [`write_partition_values`]. In the response: those whose log on this broker continues that one, each with the broker epoch, the
+/// ListOffsets without topics: partitions, each with the start offset, end offset and last leader epoch of a log, and its high
+/// watermark with the epoch before it; see [`write_partition_values`].
+/// In the response: those whose log on this broker continues that one, each with the broker epoch, the
 /// last leader epoch and the end offset. Internal.
 #[doc(hidden)]
 pub const LONGER_LOGS_TAG: i32 = FIRST_TAG + 1;

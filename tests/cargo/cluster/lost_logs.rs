@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use jackdaw_test_support::messages::BrokerId;
+use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, write_partition_values};
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
+use jackdaw_test_support::messages::{BrokerId, ListOffsetsRequest};
 use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
 use crate::{Producer, expected, texts};
@@ -199,4 +200,25 @@ fn deleted_records_stay_deleted_when_all_replicas_are_killed_before_a_checkpoint
     let leader = cluster.leader("orders", 0);
     cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(leader, "orders", 0));
     assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0), expected(COUNT)[5..]);
+}
+
+#[test]
+fn eligible_log_replaces_only_an_uncommitted_tail_and_deletes_nothing_for_an_empty_log() {
+    let mut cluster = cluster_after_a_crash();
+    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster.produce("orders", 0, &Producer::new(&cluster).batch(0, 1));
+    let follower = if cluster.leader("orders", 0) == 2 { 3 } else { 2 };
+    let mut client = cluster.client(follower);
+    let partition = (requests::topic_id(&mut client, "orders").topic_id, 0);
+    let mut succeeds = |start: i64, end: i64, committed: i64, epoch: i64| {
+        let position = write_partition_values([(partition, [start, end, epoch, committed, epoch])].into_iter());
+        let request = ListOffsetsRequest::default().with_unknown_tagged_field(LONGER_LOGS_TAG, position);
+        !client.call(6, &request).unknown_tagged_fields[&LONGER_LOGS_TAG].is_empty()
+    };
+    // Leader epoch 0 ends at offset 10.
+    assert!(succeeds(0, 14, 10, 0), "[DATA_LOSS] a replaced tail would lead");
+    assert!(!succeeds(0, 14, 14, 0), "[DATA_LOSS] a committed tail would be replaced");
+    assert!(succeeds(5, 5, 5, -1));
+    assert!(!cluster.data_dir(follower).join("orders-0/log-start.tmp").exists(), "[DATA_LOSS] the log start has moved");
 }
