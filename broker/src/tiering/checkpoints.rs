@@ -30,8 +30,8 @@ pub(crate) struct CheckpointStatus {
     pub(crate) swept_objects: AtomicU64,
     /// The settings that this broker has uploaded. It is locked while the claim is being confirmed.
     pub(crate) saved_settings: tokio::sync::Mutex<Option<SavedSettings>>,
-    /// When the tasks started, by the monotonic clock.
-    pub(crate) started_at: OnceLock<Duration>,
+    /// When this node first found the cluster's claim in its store, by the monotonic clock.
+    pub(crate) reached_at: OnceLock<Duration>,
     /// Whether the wait before this node's first renewal is over.
     pub(crate) has_waited: AtomicBool,
     /// This node's last renewal. It is locked during the next.

@@ -1,6 +1,7 @@
 //! Of two copies of one cluster, only one uses the bucket.
 
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_test_support::broker::binary;
@@ -48,6 +49,25 @@ fn a_snapshot_of_an_idle_broker_loses_to_the_running_original() {
     wait_restorable(&bucket, "the topic", |it| end_offset(it, "orders").is_some());
     let disk = snapshot(&live);
     assert_only_the_copy_is_fenced(&live, &options(&bucket).data_dir(disk.path()).start());
+}
+
+#[test]
+fn a_snapshot_that_starts_during_an_outage_of_the_store_waits_for_the_original_afterwards() {
+    let s3 = MockS3::start().unwrap();
+    let options = || with_store(Bucket::new().broker(), &s3);
+    let mut live = options().start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    assert!(live.stop().success());
+    // Only time shows the wait, which is twice the shortest interval.
+    let (wait, before) = (Duration::from_secs(1), s3.keys());
+    s3.inject(Op::Any, "", Fault::Hang);
+    let copy = options().data_dir(live.data_dir()).start();
+    let started = Instant::now();
+    copy.wait_for("a long outage", || started.elapsed() > wait);
+    let healed = Instant::now();
+    s3.heal();
+    copy.wait_for("a checkpoint", || s3.keys().iter().any(|key| key.contains("checkpoints/") && !before.contains(key)));
+    assert!(healed.elapsed() >= wait, "the original had no time to renew its claim");
 }
 
 #[test]

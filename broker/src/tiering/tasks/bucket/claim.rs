@@ -79,6 +79,7 @@ async fn check(broker: &Broker, tiering: &Tiering, owner: Owner) -> Result<(), S
         Ok(()) if owner.fenced => return Err("this cluster is fenced: the active controller logs why".to_owned()),
         Ok(()) => {}
     }
+    tiering.checkpoints.reached_at.get_or_init(|| broker.clock.monotonic());
     if broker.cluster.roles().broker {
         await_registration_checkpoint(broker, store, owner).await?;
     }

@@ -9,8 +9,8 @@
 //! - A renewal comes between an upload and its commit, between reading the metadata and its checkpoint, and between a scan and
 //!   its deletions. So whichever copy continues the sequence has those records and that metadata.
 //! - No stamp is drawn before the bucket has its predecessor. Restarts and outages do not advance the sequence.
-//! - A running owner renews at an interval, and a node waits longer than that after its startup. So a copy loses to a running
-//!   owner that can reach the bucket, even if nothing has changed since the copy was taken.
+//! - A running owner renews at an interval, and a node waits longer than that after it first reaches the bucket. So a copy
+//!   loses to a running owner that can reach it too, even if nothing has changed since the copy was taken.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -39,7 +39,7 @@ fn interval_ms(broker: &Broker) -> u64 {
     broker.config().remote.task_interval_ms.clamp(MIN_INTERVAL_MS, MAX_INTERVAL_MS)
 }
 
-/// How long a node waits after its startup for the writer of the current stamp to renew it.
+/// How long a node that has started waits for the writer of the current stamp to renew it.
 pub(super) fn startup_wait(image: &Image) -> Duration {
     let interval_ms = stamps::current(image).map_or(0, |stamp| stamp.interval_ms.min(MAX_INTERVAL_MS));
     Duration::from_millis(interval_ms + interval_ms.min(MAX_INTERVAL_MS / 3))
@@ -47,7 +47,6 @@ pub(super) fn startup_wait(image: &Image) -> Duration {
 
 /// Renews the claim of an idle cluster.
 pub(super) async fn run(broker: &Arc<Broker>, tiering: &Tiering) {
-    tiering.checkpoints.started_at.get_or_init(|| broker.clock.monotonic());
     loop {
         let (image, interval) = (broker.topics.image(), Duration::from_millis(interval_ms(broker)));
         let (owner, mut result) = (image.tiered.owner, Ok(()));
@@ -118,7 +117,7 @@ impl Renewer<'_> {
         }
         if !tiering.checkpoints.has_waited.swap(true, Relaxed) {
             let now = broker.clock.monotonic();
-            let until = *tiering.checkpoints.started_at.get_or_init(|| now) + startup_wait(catalog.image());
+            let until = *tiering.checkpoints.reached_at.get_or_init(|| now) + startup_wait(catalog.image());
             tokio::time::sleep(until.saturating_sub(now)).await;
         }
         let next = Stamp {
