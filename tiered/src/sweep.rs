@@ -1,7 +1,8 @@
 //! Finds and deletes garbage: objects that no head refers to, and that no commit can refer to any more.
 //!
 //! An object that is garbage for one version of the committed metadata is garbage for all later versions. So the result
-//! of a [`Scan`] stays true, however late a deposed controller acts on it.
+//! of a [`Scan`] stays true, however late a deposed controller acts on it. The exception is a repeated upload, which the rebuild
+//! of a lost manifest may list. It is deleted only right after the manifest was read from the store.
 //!
 //! A scan holds the listings of a few partitions at a time, and a failed request costs it only that topic or partition.
 
@@ -29,6 +30,8 @@ const CONCURRENT_LISTINGS: usize = 8;
 /// Half of the store's requests in flight, like the deletions, so that readers and uploads continue.
 const CONCURRENT_LOOKUPS: usize = 16;
 const CONCURRENT_DELETES: usize = 16;
+/// The size of the empty cache through which a manifest is read again.
+const RECHECK_CACHE_BYTES: usize = 1 << 20;
 /// After so many failures in a row, a scan ends with what it has found.
 const MAX_FAILURES: usize = 64;
 
@@ -96,6 +99,8 @@ pub struct Scan {
     as_of: CheckpointId,
     garbage: BTreeSet<Garbage>,
     in_use: HashMap<PartitionId, Arc<InUse>>,
+    /// The partitions whose garbage may include repeated uploads.
+    with_duplicates: HashMap<PartitionId, View>,
     /// The garbage that the previous scan had not marked, including that beyond the limit.
     found: usize,
     /// The first error with a listing or a manifest. No object of such a partition is marked.
@@ -132,7 +137,14 @@ impl Inventory {
         committed: impl Fn(PartitionId) -> Committed,
     ) -> Result<Scan> {
         let latest = offsets_topic.map(|id| OffsetsId::latest(&self.offsets, id, as_of.owner)).unwrap_or_default();
-        let mut scan = Scan { as_of, garbage: BTreeSet::new(), in_use: HashMap::new(), found: 0, unreadable: None };
+        let mut scan = Scan {
+            as_of,
+            garbage: BTreeSet::new(),
+            in_use: HashMap::new(),
+            with_duplicates: HashMap::new(),
+            found: 0,
+            unreadable: None,
+        };
         for copy in self.offsets {
             if copy.owner <= as_of.owner && latest.get(&copy.partition) != Some(&copy) {
                 scan.mark(Garbage::Key(copy.key()), previous);
@@ -220,7 +232,9 @@ impl<C: Fn(PartitionId) -> Committed> Scanner<'_, C> {
             result = partition::split(self.remote, view, listed, before).await;
         }
         let (garbage, in_use) = self.record(result)?;
-        self.scan.lock().in_use.insert(view.partition, Arc::new(in_use));
+        let mut scan = self.scan.lock();
+        scan.with_duplicates.extend(in_use.has_duplicates.then_some((view.partition, view)));
+        scan.in_use.insert(view.partition, Arc::new(in_use));
         Some(garbage)
     }
 
@@ -270,14 +284,32 @@ impl Scan {
         }
         let outdated: Vec<Garbage> =
             checkpoints.iter().filter(|(id, _)| *id < self.as_of).map(|(id, _)| Garbage::Key(id.key())).collect();
-        let garbage: Vec<Garbage> = self.garbage.intersection(&later.garbage).cloned().collect();
-        let count = outdated.len() + garbage.len();
+        let (mut garbage, mut guarded) = (Vec::new(), HashMap::<PartitionId, Vec<Garbage>>::new());
+        for object in self.garbage.intersection(&later.garbage).cloned() {
+            match object {
+                Garbage::Object(id, ..) if later.with_duplicates.contains_key(&id) => {
+                    guarded.entry(id).or_default().push(object);
+                }
+                _ => garbage.push(object),
+            }
+        }
+        let mut count = outdated.len() + garbage.len();
         delete(store, outdated).await?;
         // A restore that has taken over meanwhile may have read one of those checkpoints.
         if let Err(fenced) = owner::check(store, self.as_of.owner, token).await? {
             return Ok(Swept::Fenced(fenced));
         }
         delete(store, garbage).await?;
+        for (id, objects) in guarded {
+            match Remote::new(store.clone(), RECHECK_CACHE_BYTES).segments_page(later.with_duplicates[&id]).await {
+                Ok(_) => {
+                    count += objects.len();
+                    delete(store, objects).await?;
+                }
+                Err(error @ Error::Unavailable { .. }) => return Err(error),
+                Err(error) => later.unreadable = Some(error),
+            }
+        }
         later.garbage.retain(|key| !self.garbage.contains(key));
         Ok(Swept::Deleted(count))
     }

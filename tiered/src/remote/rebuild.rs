@@ -1,7 +1,8 @@
 //! Rebuilds the list of a lost manifest or page from the trailers of the segment objects.
 //!
 //! The directory also has uploads that were never committed. Those of a deposed leader repeat committed records, but those of
-//! a replaced cluster may not. So a rebuild fails if two objects fit one place and differ in their records.
+//! a replaced cluster may not. So a rebuild fails if two objects fit one place and differ in their records, or if
+//! the next owner has continued another leader epoch than an object ends in.
 
 use std::collections::HashMap;
 
@@ -10,7 +11,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use super::{Remote, View};
 use crate::error::{Error, Result};
 use crate::layout::names::{Kind, ObjectId, parse_key};
-use crate::layout::segment::{SegmentRef, TRAILER_LEN};
+use crate::layout::segment::{EndState, SegmentRef, TRAILER_LEN};
 use crate::store::Listed;
 
 const CONCURRENT_TRAILERS: usize = 8;
@@ -49,11 +50,24 @@ impl Remote {
                     return Ok(None);
                 }
             }
+            if segment.id.owner != later.owner && !self.is_continued(view, &segment, segments.last()).await? {
+                return Ok(None);
+            }
             (end, later) = (segment.base_offset, segment.id);
             segments.push(segment);
         }
         segments.reverse();
         Ok(Some(segments))
+    }
+
+    /// Whether a later owner has taken over `segment`. That owner wrote `next`, or else the view's manifest.
+    async fn is_continued(&self, view: View, segment: &SegmentRef, next: Option<&SegmentRef>) -> Result<bool> {
+        // Only a restore writes a manifest without an object of its own, and it uses this epoch.
+        let Some(next) = next else { return Ok(view.manifest.leader_epoch == 0) };
+        let last_epoch =
+            |state: EndState| state.epochs.iter().rfind(|it| it.start_offset < segment.end_offset).map(|it| it.epoch);
+        let own = last_epoch(self.end_state(view.partition, segment).await?);
+        Ok(own == last_epoch(self.end_state(view.partition, next).await?))
     }
 
     /// `None` unless the object is a segment with an intact trailer.

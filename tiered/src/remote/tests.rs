@@ -6,6 +6,7 @@ use futures_util::FutureExt;
 use futures_util::future::join_all;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_storage::AbortedTxn;
+use jackdaw_storage::inspect::EpochStart;
 
 use super::{Records, Remote, View};
 use crate::error::{Error, Result};
@@ -348,5 +349,21 @@ async fn a_rebuild_accepts_a_repeated_upload_but_not_other_records_at_the_same_o
         log.writer.upload(PARTITION, id, new, Cursor::new(data)).await.unwrap();
         let rebuilt = log.writer.rebuild_segments(log.view(0), 10).await.unwrap();
         assert_eq!(rebuilt.as_ref().map(Vec::len), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_rebuild_does_not_replace_a_lost_object_with_that_of_the_cluster_before_a_restore() {
+    for (restored_end, expected) in [(10, Some(3)), (5, None)] {
+        let mut log = Fixture::new();
+        log.append(5, 10).await;
+        log.append(5, 10).await;
+        let (id, data) = (ObjectId::new(1, 9, 3), batches(10..15, 10));
+        let mut new = new_segment(10, 15, &data);
+        new.state.epochs.push(EpochStart { epoch: 9, start_offset: restored_end });
+        log.writer.upload(PARTITION, id, new, Cursor::new(data)).await.unwrap();
+        let view = View { manifest: id, ..log.view(0) };
+        assert_eq!(log.writer.rebuild_segments(view, 15).await.unwrap().as_ref().map(Vec::len), expected);
+        assert_eq!(log.writer.rebuild_segments(view, 10).await, Ok(None));
     }
 }

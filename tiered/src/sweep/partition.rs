@@ -19,6 +19,8 @@ type Age = (u32, u64);
 pub(super) struct InUse {
     view: View,
     objects: usize,
+    /// Whether an unused segment object may repeat the records of one in use.
+    pub(super) has_duplicates: bool,
     /// For each page, the ages of its segment objects, and the number of those in use with such an age.
     pages: HashMap<ObjectId, (RangeInclusive<Age>, usize)>,
 }
@@ -63,7 +65,9 @@ pub(super) async fn split(
     let garbage: Vec<Object> = listed.iter().copied().filter(|object| !used.contains(object)).collect();
     segments.retain(|object| used.contains(object));
     let pages = pages.into_iter().map(|(id, ages)| (id, (ages.clone(), with_age(&segments, &ages).len()))).collect();
-    let in_use = InUse { view, objects: listed.len() - garbage.len(), pages };
+    let oldest = segments.first().map(|(_, id)| age(id));
+    let has_duplicates = garbage.iter().any(|(kind, id)| *kind == Kind::Segment && Some(age(id)) >= oldest);
+    let in_use = InUse { view, objects: listed.len() - garbage.len(), has_duplicates, pages };
     Ok((garbage, in_use))
 }
 

@@ -123,6 +123,20 @@ async fn a_partition_whose_manifest_is_missing_keeps_all_objects() {
 }
 
 #[tokio::test]
+async fn a_repeated_upload_is_kept_for_a_rebuild_while_the_manifest_is_only_cached() {
+    let bucket = Bucket::new();
+    bucket.checkpoint(10).await;
+    let (_, view) = bucket.history(3).await;
+    let committed = Committed::Partition { leader_epoch: 5, generation: 3, view: Some(view) };
+    let repeated = bucket.segment(1, 5, 1);
+    bucket.s3.inject(Op::Get, ".manifest", Fault::Missing);
+    assert_eq!(bucket.sweep(committed).await, Swept::Deleted(0));
+    bucket.s3.heal();
+    assert_eq!(bucket.sweep(committed).await, Swept::Deleted(1));
+    assert!(!bucket.has(&repeated));
+}
+
+#[tokio::test]
 async fn foreign_objects_and_those_of_an_unknown_partition_are_kept() {
     let bucket = Bucket::new();
     bucket.checkpoint(10).await;

@@ -103,6 +103,18 @@ fn the_next_upload_rebuilds_a_lost_manifest_from_the_objects() {
 }
 
 #[test]
+fn uploads_continue_when_a_directory_loses_a_manifest_that_is_cached() {
+    let bucket = Bucket::new();
+    let broker = options(&bucket).start();
+    let client = &mut broker.client();
+    tiered_topic(client, "orders", 30);
+    objects(&bucket, "manifest").into_iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
+    fill(client, "orders", 0, 30..60);
+    wait_tiered(client, "orders", 0, 45);
+    assert_history(client, "orders", 0, 0..60);
+}
+
+#[test]
 fn the_retention_of_the_brokers_is_restored_and_not_that_of_a_dedicated_controller() {
     let bucket = Bucket::new();
     let nodes = bucket.cluster(1).and_brokers(1).set("remote.log.checkpoint.interval.ms", 20);

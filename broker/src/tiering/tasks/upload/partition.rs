@@ -12,7 +12,7 @@ use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload
 use jackdaw_broker_core::metadata::tiered::{Head, Owner};
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_storage::{ReadError, StorageError};
-use jackdaw_tiered::{EndState, Error, NewSegment, ObjectId, PartitionId, SegmentRef};
+use jackdaw_tiered::{EndState, Error, Kind, NewSegment, ObjectId, PartitionId, SegmentRef};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use uuid::Uuid;
 
@@ -293,13 +293,22 @@ impl PartitionUploader {
             self.check_not_missing(added).await?;
             published = self.publish(base, added).await;
             // A rebuild reads from every object, so it is repeated ever more rarely.
-            if matches!(published, Err(Failure::Store(Error::NotFound { .. } | Error::Corrupt { .. })))
+            if let Err(Failure::Store(error)) = &published
                 && failures.is_power_of_two()
+                && self.is_manifest_lost(base, error).await
             {
                 published = self.publish_rebuilt(base, added).await.transpose().unwrap_or(published);
             }
         }
         published
+    }
+
+    /// Whether `publish` failed for lack of the head's manifest. If that is cached, a directory reports a lost mount instead.
+    async fn is_manifest_lost(&self, base: &Base, error: &Error) -> bool {
+        let Some(view) = view(self.id.topic_id, self.id.partition, &base.head) else { return false };
+        let (store, key) = (self.shared.tiering.remote.store(), self.id.key(Kind::Manifest, view.manifest));
+        matches!(error, Error::NotFound { .. } | Error::Corrupt { .. })
+            || matches!(store.get(&key).await, Err(Error::NotFound { .. }))
     }
 
     /// Writes a manifest without the head's, which is lost. `None` if the objects do not determine its list.
