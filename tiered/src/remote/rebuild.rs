@@ -60,6 +60,32 @@ impl Remote {
         Ok(Some(segments))
     }
 
+    /// Whether the view's manifest is missing, and its oldest and newest objects exist. Another owner deletes none in between.
+    pub(super) async fn has_both_ends(&self, view: View) -> Result<bool> {
+        let mut segments = Vec::new();
+        for object in self.store.list(&view.partition.dir()).await? {
+            match parse_key(&object.key) {
+                Some((_, Kind::Manifest, id)) if id == view.manifest => return Ok(false),
+                Some((_, Kind::Segment, id)) if may_precede(id, view.manifest) => {
+                    segments.push((id.generation, object))
+                }
+                _ => {}
+            }
+        }
+        let generations = || segments.iter().map(|(generation, _)| *generation);
+        let (oldest, newest) = (generations().min(), generations().max());
+        if newest != Some(view.manifest.generation) {
+            return Ok(false);
+        }
+        segments.retain(|(generation, _)| Some(*generation) == oldest);
+        for (_, object) in segments {
+            if self.trailer(object).await?.is_some_and(|segment| segment.base_offset <= view.start_offset) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether a later owner has taken over `segment`. That owner wrote `next`, or else the view's manifest.
     async fn is_continued(&self, view: View, segment: &SegmentRef, next: Option<&SegmentRef>) -> Result<bool> {
         // Only a restore writes a manifest without an object of its own, and it uses this epoch.

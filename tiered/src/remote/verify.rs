@@ -12,11 +12,15 @@ const BLOCKS_PER_REQUEST: usize = 8;
 const CONCURRENT_PARTITIONS: usize = 16;
 
 impl Remote {
-    /// The partitions whose manifest or oldest object is missing, which are the first that another owner deletes. Internal.
+    /// The partitions whose manifest or oldest object is missing, which are the first that another owner deletes. With
+    /// `may_rebuild`, a partition needs no manifest if it has its oldest and newest objects. Internal.
     #[doc(hidden)]
-    pub async fn swept(&self, views: Vec<View>) -> Result<Vec<PartitionId>> {
+    pub async fn swept(&self, views: Vec<View>, may_rebuild: bool) -> Result<Vec<PartitionId>> {
         let check = |view: View| async move {
             match self.verify_oldest(view).await {
+                Err(Error::NotFound { .. }) if may_rebuild => {
+                    self.has_both_ends(view).await.map(|has| (!has).then_some(view.partition))
+                }
                 Err(Error::NotFound { .. }) => Ok(Some(view.partition)),
                 result => result.map(|()| None),
             }

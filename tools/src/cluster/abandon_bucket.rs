@@ -2,6 +2,7 @@
 //!
 //! That fences the previous owner, so the command first checks that the cluster runs and can use the bucket.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -106,13 +107,21 @@ async fn check_new_owner(store: &Store, token: Uuid) -> Result<(), CliError> {
         ))
     })?;
     let topics = source::swept_topics(&Remote::new(store.clone(), CACHE_BYTES), &metadata).await?;
-    if topics.is_empty() {
+    let names = |topics: &BTreeSet<String>| pattern::some(&topics.iter().map(String::as_str).collect::<Vec<_>>());
+    if topics.lost.is_empty() {
+        if !topics.unlisted.is_empty() {
+            output::complain(&format!(
+                "the previous owner has replaced manifests of {}: the tiered records of such a partition are intact, but cannot \
+                 be read until its next upload",
+                names(&topics.unlisted)
+            ));
+        }
         return Ok(());
     }
     Err(failed(format!(
         "the bucket no longer has objects that the fenced cluster lists for {}, so nothing was changed: use `jackdaw cluster \
          restore` instead, or first delete those topics in the fenced cluster or disable their tiering",
-        pattern::some(&topics.iter().map(String::as_str).collect::<Vec<_>>())
+        names(&topics.lost)
     )))
 }
 

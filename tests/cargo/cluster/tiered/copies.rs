@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use super::ownership::copy_dir;
 use super::restore::{end_offset, options, wait_restorable, wait_served};
-use super::support::{Bucket, assert_history, fill, tiered_topic, until, wait_local_start, with_store};
+use super::support::{Bucket, assert_history, fill, record, tiered_topic, until, wait_local_start, with_store};
 
 /// Copies the directory of a running broker at one instant, as a snapshot of its disk does.
 fn snapshot(broker: &Broker) -> TempDir {
@@ -155,4 +155,33 @@ fn an_outdated_backup_gets_the_bucket_only_without_the_topics_whose_objects_are_
     abandon().expect(0);
     tiered_topic(&mut copy.client(), "afterwards", 30);
     live.wait_for_log("this cluster is fenced");
+}
+
+#[test]
+fn the_original_gets_its_history_back_from_a_backup_that_ran_while_it_was_down() {
+    let (bucket, backup) = (Bucket::new(), TempDir::new().unwrap());
+    let mut live = options(&bucket).start();
+    tiered_topic(&mut live.client(), "orders", 30);
+    assert!(live.stop().success());
+    copy_dir(live.data_dir(), backup.path());
+    let mut manifests = bucket.objects();
+    manifests.retain(|path| path.extension().is_some_and(|it| it == "manifest"));
+    let mut copy = options(&bucket).set("remote.log.sweep.grace.ms", 20).data_dir(backup.path()).start();
+    wait_served(&mut copy.client(), "orders");
+    for _ in 0..12 {
+        requests::produce(&mut copy.client(), "orders", 0, &record(0));
+    }
+    copy.wait_for("the sweeper", || !manifests.iter().any(|path| path.exists()));
+    copy.kill();
+
+    live.start_again();
+    let advice = wait_advice(&live, "belongs to another cluster");
+    let line = advice.split('`').find(|part| part.starts_with("jackdaw cluster abandon-bucket ")).expect(&advice);
+    let ended = commands::run(Command::new(binary()).args(line.split(' ').skip(1)).arg("--yes"), "").expect(0);
+    assert!(ended.err.contains("manifests of orders"), "{}", ended.err);
+    let client = &mut live.client();
+    wait_served(client, "orders");
+    fill(client, "orders", 0, 30..60);
+    wait_local_start(client, "orders", 0, 45);
+    assert_history(client, "orders", 0, 0..60);
 }

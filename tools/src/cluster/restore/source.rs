@@ -98,12 +98,33 @@ pub(super) async fn image(store: &Store, id: CheckpointId) -> Result<Image, Erro
     snapshot::decode(&id.get(store).await?).map_err(|error| Error::Invalid(error.to_string()))
 }
 
-/// The topics for which the encoded `metadata` lists objects that are deleted.
-pub(crate) async fn swept_topics(remote: &Remote, metadata: &[u8]) -> Result<BTreeSet<String>, CliError> {
+/// The topics for which a cluster lists objects that are deleted.
+#[derive(Default)]
+pub(crate) struct SweptTopics {
+    /// Those that lack records.
+    pub(crate) lost: BTreeSet<String>,
+    /// Those that lack a manifest that can be rebuilt.
+    pub(crate) unlisted: BTreeSet<String>,
+}
+
+/// Compares the encoded `metadata` with the bucket.
+pub(crate) async fn swept_topics(remote: &Remote, metadata: &[u8]) -> Result<SweptTopics, CliError> {
     let image = snapshot::decode(metadata).map_err(failed)?;
     let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head)).collect();
-    let swept = remote.swept(views).await.map_err(failed)?;
-    Ok(swept.iter().filter_map(|id| image.topic_by_id(id.topic_id)).map(|topic| topic.name.to_string()).collect())
+    let mut topics = SweptTopics::default();
+    for id in remote.swept(views, false).await.map_err(failed)? {
+        if let Some(topic) = image.topic_by_id(id.topic_id)
+            && let Some(head) = image.tiered.head(id.topic_id, id.partition)
+            && let Some(view) = view(id.topic_id, id.partition, head)
+        {
+            // The first check is the one with which the cluster accepts the bucket.
+            let can_rebuild = remote.swept(vec![view], true).await.map_err(failed)?.is_empty()
+                && remote.rebuild_segments(view, head.end).await.map_err(failed)?.is_some();
+            let names = if can_rebuild { &mut topics.unlisted } else { &mut topics.lost };
+            names.insert(topic.name.to_string());
+        }
+    }
+    Ok(topics)
 }
 
 /// The settings of the checkpoint's brokers, as far as they are intact. Brokers of earlier releases saved none.

@@ -11,12 +11,16 @@ use crate::tiering::{Tiering, view};
 /// The number of partitions whose records must be in a store before the cluster claims it again.
 const SAMPLED_PARTITIONS: usize = 100;
 
-/// The partitions in a sample whose manifest or oldest object the store lacks.
-pub(super) async fn missing_records(broker: &Broker, remote: &Remote) -> Result<Vec<PartitionId>, Error> {
+/// The partitions in a sample whose manifest or oldest object the store lacks; see [`Remote::swept`].
+pub(super) async fn missing_records(
+    broker: &Broker,
+    remote: &Remote,
+    may_rebuild: bool,
+) -> Result<Vec<PartitionId>, Error> {
     let image = broker.topics.image();
     let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head));
     let views = views.take(SAMPLED_PARTITIONS).collect();
-    remote.swept(views).await
+    remote.swept(views, may_rebuild).await
 }
 
 /// Why the cluster is fenced, and how it can get the bucket.
@@ -49,7 +53,7 @@ async fn outdated_topic(broker: &Broker, tiering: &Tiering) -> Option<String> {
     let (due, partitions) = &mut *missing;
     // After a failure, the last result stays. The command checks for itself.
     if *due <= now
-        && let Ok(found) = missing_records(broker, &tiering.remote).await
+        && let Ok(found) = missing_records(broker, &tiering.remote, true).await
     {
         (*due, *partitions) = (now + checkpoint_interval(broker), found);
     }

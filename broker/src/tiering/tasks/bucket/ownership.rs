@@ -90,7 +90,7 @@ impl<'a> Ownership<'a> {
             },
         };
         // A directory that is not mounted, or a wrong URL, also looks like a new bucket.
-        if !advice::missing_records(self.broker, &self.tiering.remote).await?.is_empty() {
+        if !advice::missing_records(self.broker, &self.tiering.remote, offered.is_some()).await?.is_empty() {
             return Ok(Step::Fenced(Fenced::Missing(owner.number)));
         }
         if let Some(offered) = offered {
