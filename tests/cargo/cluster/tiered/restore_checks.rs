@@ -275,3 +275,22 @@ fn the_doctor_reports_an_unconfirmed_restore_and_acls_without_an_authorizer() {
     jackdaw(&new, &["cluster", "confirm-restore", "--yes"]);
     new.wait_for("the hold to end", || reported(&new) == [false, true]);
 }
+
+#[test]
+fn a_restore_names_the_command_with_which_a_share_group_gets_the_restored_records() {
+    let (bucket, note) = (Bucket::new(), "group reset GROUP TOPIC --share --offset beginning");
+    let reset = ["group", "reset", "workers", "orders", "--share", "--offset", "beginning", "--yes"];
+    let options = || options(&bucket).set("share.coordinator.state.topic.num.partitions", 1);
+    let mut old = options().start();
+    tiered_topic(&mut old.client(), "orders", 30);
+    let summary = wait_restorable(&bucket, "the records", |it| end_offset(it, "orders") >= Some(15));
+    assert!(!summary.to_string().contains(note));
+    jackdaw(&old, &reset);
+    wait_restorable(&bucket, "the note", |it| it.to_string().contains(note));
+    old.kill();
+
+    let (new, _dir) = restored(&bucket, options(), "orders");
+    jackdaw(&new, &reset);
+    let consumed = jackdaw(&new, &["consume", "orders", "--share-group", "workers", "-n", "1"]);
+    assert!(consumed.starts_with("record 0 "), "{consumed}");
+}
