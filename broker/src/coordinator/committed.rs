@@ -54,17 +54,14 @@ impl Groups {
     pub(crate) fn copy_offsets(
         &self,
         group: &GroupId,
-        mut offsets: Vec<MirroredOffset>,
+        offsets: Vec<MirroredOffset>,
         history: &mut CopyHistory,
         released: &dyn Fn(&CommitOffset) -> Option<CommitOffset>,
     ) -> Outcome<Result<Option<NotCopied>, GroupError>> {
         if let Err(error) = self.shards.takes_writes(group) {
             return Outcome::Now(Err(error.into()));
         }
-        self.step(group, |shard, step| {
-            shard.hold_back(group, &mut offsets, released);
-            shard.copy_offsets(group, offsets, history, step)
-        })
+        self.step(group, |shard, step| shard.copy_released_offsets(group, offsets, history, released, step))
     }
 
     /// The `Shard::unused_copies` of all loaded groups that have any.

@@ -400,7 +400,7 @@ fn a_group_does_not_advance_past_input_whose_output_is_not_copied() {
     let (source, mut target) = (source(), options().start());
     let proxy = Proxy::to(source.address());
     requests::create_topic(&mut source.client(), "t-output", 1);
-    let groups = ["app", "reset"];
+    let groups = ["app", "reset", "moved"];
     groups.iter().for_each(|group| commit(source.address(), group, 3, 0));
     target.create_mirror(proxy.address(), "t*");
     groups.iter().for_each(|group| wait_committed(&target, group, 3));
@@ -412,6 +412,7 @@ fn a_group_does_not_advance_past_input_whose_output_is_not_copied() {
     });
     requests::produce(&mut source.client(), "t-output", 0, &numbered(3, 5));
     commit(source.address(), "app", 8, 0);
+    commit(source.address(), "moved", 8, 0);
     target.start_again();
     // Resets are not held back. The second one shows that a whole copy has ended.
     for offset in [2, 1] {
@@ -419,8 +420,11 @@ fn a_group_does_not_advance_past_input_whose_output_is_not_copied() {
         wait_committed(&target, "reset", offset);
     }
     assert_eq!(committed(&target, "app"), Some((3, 0)), "{DATA_LOSS}");
+    commit(target.address(), "moved", 6, 0);
     requests::delete_records(&mut source.client(), "t", 0, 5);
     wait_committed(&target, "app", 5);
     proxy.restore::<FetchRequest>();
     wait_committed(&target, "app", 8);
+    target.alter(&request("promote"));
+    assert_eq!(committed(&target, "moved"), Some((6, 0)), "{DATA_LOSS} an older commit replaced a local one");
 }

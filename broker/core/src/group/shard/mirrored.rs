@@ -33,7 +33,7 @@ pub struct CopyHistory(HashMap<(Uuid, i32), Seen>);
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     at_source: i64,
-    /// The offset and commit time of the local value, if it equalled the source's. Earlier releases marked no copies.
+    /// The offset and commit time of the local value, if it follows the source's. Earlier releases marked no copies.
     copy: Option<(i64, i64)>,
 }
 
@@ -73,6 +73,20 @@ impl Shard {
         history: &mut CopyHistory,
         step: &mut Step,
     ) -> Result<Option<NotCopied>, GroupError> {
+        self.copy_released_offsets(group, offsets, history, &|commit| Some(commit.clone()), step)
+    }
+
+    /// [`Shard::copy_offsets`], but an offset advances only as far as it is `released`. A group's first offset is not held
+    /// back: without one, its consumers may start at the end of the log.
+    #[doc(hidden)]
+    pub fn copy_released_offsets(
+        &mut self,
+        group: &GroupId,
+        offsets: Vec<MirroredOffset>,
+        history: &mut CopyHistory,
+        released: &dyn Fn(&CommitOffset) -> Option<CommitOffset>,
+        step: &mut Step,
+    ) -> Result<Option<NotCopied>, GroupError> {
         match self.groups.get(group) {
             Some(present) => present.membership.check_offset_delete(group)?,
             None => self.check_new(group)?,
@@ -94,7 +108,12 @@ impl Shard {
             }
             let local = present.and_then(|present| present.offsets.get(&commit.topic, commit.partition));
             let is_copy = present.is_some_and(|present| present.offsets.is_copy(&commit.topic, commit.partition));
-            let copy = match local.filter(|local| !local.is_of_another(Some(commit.topic_id))) {
+            let local = local.filter(|local| !local.is_of_another(Some(commit.topic_id)));
+            if let Some(local) = local.filter(|local| local.offset < target) {
+                commit = held_back(released(&commit), commit, local);
+            }
+            let offset = commit.offset;
+            let copy = match local {
                 Some(local) if !is_copy && !may_replace(local, at_source, target, seen, since_ms) => {
                     if local.offset != at_source {
                         let (topic, partition, local) = (commit.topic, commit.partition, local.offset);
@@ -102,10 +121,10 @@ impl Shard {
                     }
                     None
                 }
-                Some(local) if is_current(local, &commit, step) => Some((target, local.commit_timestamp_ms)),
+                Some(local) if is_current(local, &commit, step) => Some((offset, local.commit_timestamp_ms)),
                 _ => {
                     due.push(commit);
-                    Some((target, step.now_ms))
+                    Some((offset, step.now_ms))
                 }
             };
             history.0.insert(key, Seen { at_source, copy });
@@ -119,34 +138,6 @@ impl Shard {
             }
         }
         failure.map_or(Ok(not_copied), Err)
-    }
-
-    /// Limits the source's `offsets` to those that are `released`, or else to what the group has here. A group's first offset
-    /// is not held back: without one, its consumers may start at the end of the log.
-    #[doc(hidden)]
-    pub fn hold_back(
-        &self,
-        group: &str,
-        offsets: &mut Vec<MirroredOffset>,
-        released: &dyn Fn(&CommitOffset) -> Option<CommitOffset>,
-    ) {
-        let Some(stored) = self.groups.get(group).map(|present| &present.offsets) else { return };
-        offsets.retain_mut(|MirroredOffset { commit, .. }| {
-            let local =
-                stored.get(&commit.topic, commit.partition).filter(|it| !it.is_of_another(Some(commit.topic_id)));
-            let Some(local) = local.filter(|local| local.offset < commit.offset) else { return true };
-            match released(commit).filter(|released| released.offset > local.offset) {
-                Some(released) if released.offset >= commit.offset => {}
-                Some(released) => *commit = released,
-                // The copy is still renewed.
-                None if stored.is_copy(&commit.topic, commit.partition) => {
-                    (commit.offset, commit.leader_epoch) = (local.offset, local.leader_epoch);
-                    commit.metadata = local.metadata.clone();
-                }
-                None => return false,
-            }
-            true
-        });
     }
 
     /// The copies that go when the source no longer has them. `since_ms` returns [`MirroredOffset::since_ms`] for the topics
@@ -237,6 +228,20 @@ impl Shard {
             present.offsets.mark_as_copy(topic, *partition);
             self.has_copies = true;
         }
+    }
+}
+
+/// Limits `commit`, which is above the `local` offset, to the `released` one, or else to the local one.
+fn held_back(released: Option<CommitOffset>, commit: CommitOffset, local: &OffsetValue) -> CommitOffset {
+    match released.filter(|released| released.offset > local.offset) {
+        Some(released) if released.offset < commit.offset => released,
+        Some(_) => commit,
+        None => CommitOffset {
+            offset: local.offset,
+            leader_epoch: local.leader_epoch,
+            metadata: local.metadata.clone(),
+            ..commit
+        },
     }
 }
 
