@@ -165,11 +165,13 @@ fn verify_finds_where_the_logs_diverge_and_rewind_shows_what_it_deletes() {
 
     let failback = format!("mirror create old --from {} --topics * --failback", local.broker.address());
     assert!(source.line(&failback).expect(2).err.contains("--yes"));
+    assert!(source.line(&format!("{failback} --dry-run")).expect(0).err.contains("replace those that were committed"));
     source.line(&format!("{failback} --yes")).expect(0);
     let planned = source.line("mirror rewind old --dry-run").expect(0).out;
     let row: Vec<&str> = planned.lines().nth(1).unwrap_or(&planned).split_whitespace().collect();
     assert_eq!(row, ["orders", "1", "failed", "rewinding", "2"]);
     assert!(source.line("doctor").expect(1).out.contains("[mirror-failed]"));
+    assert!(source.line("mirror rewind old").expect(2).err.contains("stop this cluster's consumers"));
     source.line("mirror rewind old --yes").expect(0);
     source.wait_for_copy(5);
     source.line("mirror verify old").expect(0);
@@ -248,4 +250,17 @@ fn the_stores_of_a_secured_source_are_needed_only_by_the_command_and_no_secret_i
     local.wait_for_copy(1);
     let shown = local.document("mirror describe old").to_string() + &local.broker.said();
     assert!(shown.contains("SASL_SSL") && !shown.contains(PASSWORD) && !shown.contains("PRIVATE KEY"), "{shown}");
+}
+
+#[test]
+fn failover_names_another_mirror_that_may_lack_the_output_of_a_group() {
+    let (source, local) = (cluster(Options::new()), cluster(Options::new()));
+    source.line("topic create input output").expect(0);
+    for arguments in ["input --topics input", "output --topics output --no-groups"] {
+        local.line(&format!("mirror create {arguments} --from {}", source.broker.address())).expect(0);
+    }
+    for (name, other) in [("input", "output"), ("output", "input")] {
+        let planned = local.line(&format!("mirror failover {name} --dry-run")).expect(0);
+        assert!(planned.err.contains(&format!("mirror {other} copies the same source")), "{planned:?}");
+    }
 }

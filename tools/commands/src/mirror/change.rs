@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jackdaw_admin::mirrors::change::{self, Action, Change, Effect, Settings, TopicEffect};
-use jackdaw_admin::mirrors::{Mirror, MirrorTopic};
+use jackdaw_admin::mirrors::{self, Mirror, MirrorTopic};
 use jackdaw_client::{Client, escape, human, pattern};
 use jackdaw_protocol::mirror_state::{Cause, MirrorState};
 use jackdaw_terminal::output::{self, CliError, Confirmation};
@@ -29,17 +29,29 @@ pub(super) struct Order<'a> {
     confirmation: Confirmation,
     /// The limit of each wait.
     timeout: Duration,
+    /// For a failover, the other mirrors of the same source.
+    others: Vec<Mirror>,
 }
 
 impl<'a> Order<'a> {
     pub(super) fn new(action: Action, mirror: &'a str, settings: Settings, confirmation: Confirmation) -> Order<'a> {
-        Order { change: Change { mirror, action, topics: Vec::new(), settings }, confirmation, timeout: Duration::ZERO }
+        Order {
+            change: Change { mirror, action, topics: Vec::new(), settings },
+            confirmation,
+            timeout: Duration::ZERO,
+            others: Vec::new(),
+        }
     }
 
     pub(super) fn for_topics(action: Action, target: &'a TopicsArgs, timeout_ms: i64) -> Order<'a> {
         let (mirror, topics) = (target.selection.name.as_str(), target.selection.topics.clone());
         let change = Change { mirror, action, topics, settings: Settings::default() };
-        Order { change, confirmation: target.confirmation, timeout: Duration::from_millis(timeout_ms.unsigned_abs()) }
+        Order {
+            change,
+            confirmation: target.confirmation,
+            timeout: Duration::from_millis(timeout_ms.unsigned_abs()),
+            others: Vec::new(),
+        }
     }
 
     /// Whether to ask first. Only a change that can be undone needs no `--yes` in a script.
@@ -84,6 +96,10 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
     if !order.change.topics.is_empty() {
         order.change.topics = select(&mirror, &order.change.topics)?.iter().map(|topic| topic.name.clone()).collect();
     }
+    if action == Action::Failover {
+        order.others = mirrors::describe(client, &[]).await?.mirrors;
+        order.others.retain(|it| it.name != name && it.source_cluster_id == mirror.source_cluster_id);
+    }
     if action == Action::Rewind {
         // A new leader finds a divergence with its first fetch, as after `create --failback`.
         mirror = wait(client, &order, is_compared).await?;
@@ -99,7 +115,7 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
     let is_previewed = order.confirmation.dry_run || order.needs_confirmation();
     if is_previewed {
         let effect = send(client, &order, &mut mirror, true).await?;
-        show(&order.change, &effect, &mirror, report)?;
+        show(&order, &effect, &mirror, report)?;
         if order.confirmation.dry_run || is_idle_rewind(action, &effect) {
             topic_errors(&effect).into_iter().for_each(|error| report.failed(&error));
             return conclude(&order, &effect, &mirror, report);
@@ -122,7 +138,7 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
     topic_errors(&effect).into_iter().for_each(|error| report.failed(&error));
     let completed = complete(client, &order, &mut effect, report).await;
     if !is_previewed {
-        show(&order.change, &effect, &mirror, report)?;
+        show(&order, &effect, &mirror, report)?;
     }
     completed?;
     conclude(&order, &effect, &mirror, report)
@@ -287,8 +303,8 @@ fn topic_errors(effect: &Effect) -> Vec<String> {
 }
 
 /// Prints the warnings and the affected topics, with what a failover or a rewind loses. `mirror` is the state before.
-fn show(change: &Change<'_>, effect: &Effect, mirror: &Mirror, report: &Report) -> Result<(), CliError> {
-    let action = change.action;
+fn show(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &Report) -> Result<(), CliError> {
+    let action = order.change.action;
     let mut headings = vec!["TOPIC", "PARTITIONS", "STATE", "NEW-STATE"];
     match action {
         Action::Failover => headings.extend(["OFFSETS-NOT-COPIED", "LAST-CONTACT-SECONDS"]),
@@ -321,7 +337,7 @@ fn show(change: &Change<'_>, effect: &Effect, mirror: &Mirror, report: &Report) 
             format!("the offsets of these groups are not copied: {groups}; see `jackdaw mirror describe {name}`");
         output::complain(&output::visible(&warning));
     }
-    for loss in losses::of(change, effect, mirror).iter().filter(|loss| !loss.is_empty_range()) {
+    for loss in losses::of(&order.change, effect, mirror, &order.others).iter().filter(|loss| !loss.is_empty_range()) {
         output::complain(&output::visible(&loss.message));
     }
     let rows: Vec<Vec<String>> = effect.changed().map(row).collect();
@@ -385,6 +401,6 @@ fn conclude(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &mut Re
     let topics = effect.topics.iter().map(|effect| TopicEntry { effect, lag: lag(&effect.name) }).collect();
     let source_cluster_id =
         if action == Action::Create { &effect.source_cluster_id } else { &mirror.source_cluster_id };
-    let losses = losses::of(&order.change, effect, mirror);
+    let losses = losses::of(&order.change, effect, mirror, &order.others);
     report.done(line, Entry { mirror: name, result: &result, source_cluster_id, topics, losses })
 }

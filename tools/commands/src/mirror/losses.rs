@@ -1,4 +1,4 @@
-//! Lists what a promotion, a failover or a rewind leaves behind or deletes, from the mirror's state before it.
+//! Lists what a promotion, a failover, a failback or a rewind leaves behind or deletes, from the mirror's state before it.
 
 use jackdaw_admin::mirrors::change::{Action, Change, Effect};
 use jackdaw_admin::mirrors::{Mirror, MirrorTopic};
@@ -43,12 +43,14 @@ impl Loss {
     }
 }
 
-pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror) -> Vec<Loss> {
+/// `others` are the other mirrors of the same source.
+pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: &[Mirror]) -> Vec<Loss> {
     let topics = effect.changed().filter_map(|it| mirror.topic(&it.name));
     let topics: Vec<_> = topics.filter(|it| !it.is(MirrorState::Stopping) && !it.is(MirrorState::Stopped)).collect();
     let mut losses = match change.action {
-        Action::Rewind => return topics.into_iter().flat_map(deleted).collect(),
-        Action::Failover => of_failover(mirror, &topics, change.topics.is_empty()),
+        Action::Rewind => return of_rewind(&topics),
+        Action::Create if change.settings.failback => return vec![of_failback()],
+        Action::Failover => of_failover(mirror, others, &topics, change.topics.is_empty()),
         Action::Promote => Vec::new(),
         _ => return Vec::new(),
     };
@@ -65,7 +67,24 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror) -> Vec<L
     losses
 }
 
-fn of_failover(mirror: &Mirror, topics: &[&MirrorTopic], is_whole: bool) -> Vec<Loss> {
+fn of_failback() -> Loss {
+    let message = "the group offsets that are copied replace those that were committed here before the failback, by the \
+                   clocks of this cluster's nodes: if these differ, wait that long before a group commits or is reset here";
+    Loss::new("offsets_replaced", message.to_owned())
+}
+
+fn of_rewind(topics: &[&MirrorTopic]) -> Vec<Loss> {
+    let mut losses: Vec<Loss> = topics.iter().flat_map(|topic| deleted(topic)).collect();
+    // A consumer needs no group, so no check could find them all.
+    if !losses.is_empty() {
+        let message = "stop this cluster's consumers of these topics first: one that runs during the rewind may keep and \
+                       commit its position, and skip the records that replace the deleted ones";
+        losses.push(Loss::new("consumers_skip", message.to_owned()));
+    }
+    losses
+}
+
+fn of_failover(mirror: &Mirror, others: &[Mirror], topics: &[&MirrorTopic], is_whole: bool) -> Vec<Loss> {
     let mut losses: Vec<Loss> = topics.iter().flat_map(|topic| not_copied(topic)).collect();
     // Only a source that still responds can show that nothing is missing.
     let may_lack_records = mirror.poll_error.is_some() || losses.iter().any(|loss| !loss.is_empty_range());
@@ -82,11 +101,21 @@ fn of_failover(mirror: &Mirror, topics: &[&MirrorTopic], is_whole: bool) -> Vec<
     if let Some(error) = &mirror.offsets_error {
         losses.push(Loss::new("offsets_outdated", format!("group offsets may be outdated or missing: {error}")));
     }
-    if may_lack_records && !mirror.group_patterns.is_empty() {
+    let has_idle_topic = mirror.topics.iter().any(|topic| !topic.is(MirrorState::Mirroring));
+    if (may_lack_records || has_idle_topic && !topics.is_empty()) && !mirror.group_patterns.is_empty() {
         let message = "an application may resume after input whose output was not copied, if it uses transactions, its \
                        output topic was not mirroring, or its first offsets were copied during the lag: reset its group \
                        to a time before the lag";
         losses.push(Loss::new("output_lost", message.to_owned()));
+    }
+    for other in others.iter().filter(|other| !mirror.group_patterns.is_empty() || !other.group_patterns.is_empty()) {
+        let message = format!(
+            "mirror {} copies the same source independently, so an application that reads from one mirror's topics and \
+             writes to the other's may resume after input whose output was not copied: reset its group to a time before \
+             the lag of both",
+            other.name
+        );
+        losses.push(Loss::new("output_lost", message));
     }
     losses
 }
