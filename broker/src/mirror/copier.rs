@@ -8,6 +8,7 @@
 //! - `request`: one Fetch request, and what its response means for each partition.
 //! - `append`: applies that to the log.
 //! - `audit`: checks that a gap hides no tombstone or marker.
+//! - `recheck`: repeats that after the log has caught up.
 //! - `compare`: finds where the two logs diverge.
 //! - `outcome`: how a partition continues after any of these.
 
@@ -17,6 +18,7 @@ mod compare;
 mod fetcher;
 mod outcome;
 mod quota_limit;
+mod recheck;
 mod request;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -41,6 +43,7 @@ use append::Work;
 use audit::Auditor;
 use fetcher::{Fetcher, Finished};
 use outcome::{Next, Outcome};
+use recheck::Recheck;
 use request::{Reply, Response};
 
 /// The first pause of a partition after an error.
@@ -59,6 +62,7 @@ const MIN_REPORT_MS: i64 = 60_000;
 const KEEP_UNUSED: Duration = Duration::from_secs(10);
 /// The MiB by which the responses of all fetchers together may exceed the smallest size. A fetcher holds two responses.
 const RESPONSE_BUDGET_MIB: usize = 32;
+const AUDIT_STATUS: &str = "comparing the log with the source's, to check for missing tombstones";
 
 /// The budget that the copiers of a broker share.
 pub(super) fn response_budget() -> Arc<Semaphore> {
@@ -82,6 +86,7 @@ enum Done {
     Fetch(Place, Result<Response, SourceError>),
     Job(Place, Finished),
     Audit(Arc<Led>, Next),
+    Recheck(Arc<Led>, Result<i64, Next>),
 }
 
 /// What a partition does when its pause ends.
@@ -112,6 +117,7 @@ struct Entry {
     corrupt_batches: u32,
     lost_offsets: i64,
     reported_caught_up_ms: Option<i64>,
+    recheck: Recheck,
 }
 
 pub(super) struct Copier {
@@ -122,6 +128,8 @@ pub(super) struct Copier {
     budget: Arc<Semaphore>,
     /// One permit, which bounds the memory of audits.
     audits: Arc<Semaphore>,
+    /// The same for rechecks, which must not delay a partition that waits for its audit.
+    rechecks: Arc<Semaphore>,
     /// Bytes per second; 0 for no limit.
     rate: u64,
     throttle: Throttle,
@@ -155,6 +163,7 @@ impl Copier {
             reports,
             budget,
             audits: Arc::new(Semaphore::new(1)),
+            rechecks: Arc::new(Semaphore::new(1)),
             rate: mirror.throttle,
             throttle: Throttle::default(),
             entries: BTreeMap::new(),
@@ -186,6 +195,7 @@ impl Copier {
                     Ok(Done::Fetch(place, result)) => self.receive(&place, result),
                     Ok(Done::Job(place, finished)) => self.finish(&place, finished),
                     Ok(Done::Audit(led, next)) => self.finish_audit(&led, next),
+                    Ok(Done::Recheck(led, result)) => self.finish_recheck(&led, result),
                     // After a panic, the next change of the metadata starts a new copier.
                     Err(_) => return,
                 },
@@ -228,6 +238,7 @@ impl Copier {
                 pause: None,
                 failures: 0,
                 corrupt_batches: 0,
+                recheck: Recheck::default(),
             };
             self.entries.insert(key, entry);
             self.unrouted.insert(key);
@@ -276,6 +287,7 @@ impl Copier {
     fn review(&mut self, now: Duration) {
         self.review_at = now + REVIEW_EVERY;
         self.fetchers.retain(|_, fetcher| !fetcher.is_unused() || now < fetcher.used_at + KEEP_UNUSED);
+        self.retry_rechecks();
         // A leader that has not learned of its successor keeps responding without an error.
         self.unrouted.extend(self.entries.keys());
         for entry in self.entries.values_mut().filter(|entry| entry.led.is_matched()) {
@@ -449,13 +461,17 @@ impl Copier {
         let (contact, at_ms) = (fetcher.contact.clone(), received_ms.unwrap_or_else(|| self.broker.clock.now_ms()));
         for Outcome { led, copied, next } in outcomes {
             let key = led.key();
-            if let Some((copied, _)) = copied {
+            if let Some((copied, source_start)) = copied {
+                if copied.end_offset >= copied.high_watermark {
+                    self.plan_recheck(&led, source_start, copied.end_offset);
+                }
                 let is_member = self.fetchers.get(place).is_some_and(|fetcher| fetcher.has(&key));
                 led.track(|tracker, _| tracker.record(&copied, at_ms, is_member.then_some(&contact)));
                 let Some(entry) = self.entries.get_mut(&key) else { continue };
                 if matches!((&next, is_member), (Next::Continue, true) | (Next::Rewound, _)) {
                     entry.failures = 0;
-                    led.partition.mirror().track(|tracker| tracker.set_error(None));
+                    let status = entry.recheck_status();
+                    led.partition.mirror().track(|tracker| tracker.set_error(status));
                 }
                 if copied.bytes > 0 {
                     entry.corrupt_batches = 0;
@@ -468,19 +484,23 @@ impl Copier {
         }
     }
 
+    /// `None` while the partition has no route.
+    fn auditor(&self, key: Key) -> Option<Auditor> {
+        let entry = self.entries.get(&key)?;
+        let (place, source_epoch) = entry.route.as_ref()?;
+        let connection = self.source.as_ref().ok()?.connect(&place.0, place.1);
+        Some(Auditor { led: entry.led.clone(), connection, source_epoch: *source_epoch, rate: self.rate })
+    }
+
     fn start_audit(&mut self, led: &Arc<Led>, source_start: i64) {
-        let route = self.entries.get(&led.key()).and_then(|entry| entry.route.clone());
-        let (Some((place, source_epoch)), Ok(source)) = (route, &self.source) else { return };
-        let connection = source.connect(&place.0, place.1);
-        let (auditor, audits) =
-            (Auditor { led: led.clone(), connection, source_epoch, rate: self.rate }, self.audits.clone());
+        let Some(auditor) = self.auditor(led.key()) else { return };
+        let audits = self.audits.clone();
         self.tasks.spawn(spawn::boxed(async move {
             let _permit = audits.acquire().await;
             let next = auditor.run(source_start).await.err().unwrap_or(Next::Moved { lost: 0 });
             Done::Audit(auditor.led, next)
         }));
-        let status = "comparing the log with the source's, to check for missing tombstones";
-        led.partition.mirror().track(|tracker| tracker.set_error(Some(status.into())));
+        led.partition.mirror().track(|tracker| tracker.set_error(Some(AUDIT_STATUS.into())));
         self.pause(led.key(), REVIEW_EVERY, Resume::AwaitAudit);
     }
 

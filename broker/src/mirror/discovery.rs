@@ -39,7 +39,7 @@ const NO_READ: &str = "the principal lacks the Read permission on this topic at 
 /// The warning for a topic of [`Found::without_settings`].
 pub(crate) const NO_SETTINGS: &str = "its settings are not copied, and it is created with unlimited retention: the \
                                       principal lacks the DescribeConfigs permission on it at the source; if the source \
-                                      compacts records before they are copied, the topic fails, because delete.retention.ms is unknown";
+                                      compacts records before they are copied, the topic may fail, because delete.retention.ms is unknown";
 
 /// What a mirror finds at its source.
 pub(crate) struct Found {

@@ -2,10 +2,12 @@
 //!
 //! `delete.retention.ms` protects tombstones and markers only while the mirror watches it: at any other time it may have
 //! been lower. A [`Watch`] knows whether there was such a time since the log was last caught up or empty. If so, an
-//! [`Audit`] compares the two logs.
+//! [`Audit`] compares the two logs first. A change between two readings goes unseen, so a log that has passed a gap is also
+//! *rechecked* by an audit once it has caught up, while it continues to copy.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
+use std::ops::RangeInclusive;
 
 use jackdaw_protocol::records::{Batch, Record, records};
 
@@ -24,6 +26,8 @@ pub struct Watch {
     /// When it was last read, and its value unless the source denied it.
     reading: Option<(i64, Option<i64>)>,
     has_met_gap: bool,
+    /// Whether it has passed a gap since [`Watch::take_passed_gap`].
+    has_passed_gap: bool,
     trust: Trust,
 }
 
@@ -43,8 +47,6 @@ pub enum Verdict {
     Append,
     /// Read the setting first.
     ReadSetting,
-    /// Fail, because the source denies the setting.
-    Denied,
     /// Run an [`Audit`] first.
     Audit,
 }
@@ -53,6 +55,11 @@ impl Watch {
     /// Whether the setting is needed, whatever the local `cleanup.policy` is.
     pub fn has_met_gap(&self) -> bool {
         self.has_met_gap
+    }
+
+    /// Whether the log has passed a gap since the last call.
+    pub fn take_passed_gap(&mut self) -> bool {
+        std::mem::take(&mut self.has_passed_gap)
     }
 
     /// The value of the last reading.
@@ -90,15 +97,13 @@ impl Watch {
         if !self.is_current(now_ms) {
             return Verdict::ReadSetting;
         }
-        if self.retention_ms().is_none() {
-            return Verdict::Denied;
-        }
         let next = batches.last().map_or(end, |batch| end.max(batch.header().last_offset().saturating_add(1)));
         let has_arrived = |(last_offset, count): (&i64, &i32)| {
             let found = batches.binary_search_by_key(last_offset, |batch| batch.header().last_offset());
             found.is_ok_and(|index| batches[index].header().record_count() == *count)
         };
         if matches!(&self.trust, Trust::Intact(needed) if needed.range(end..next).all(has_arrived)) {
+            self.has_passed_gap = true;
             return Verdict::Append;
         }
         self.trust = Trust::Auditing;
@@ -116,7 +121,7 @@ pub enum Finding {
     #[error("the source has removed the records of the transaction at offset {0}, and possibly its marker")]
     OpenTransaction(i64),
     /// The comparison needs too much memory.
-    #[error("over {MAX_ENTRIES} keys have changed, which is too many to check for missing tombstones")]
+    #[error("too many keys were deleted to check for missing tombstones")]
     TooManyKeys,
     /// The keys of a batch are unknown.
     #[error("the batch at offset {0} cannot be decoded to check for missing tombstones")]
@@ -156,9 +161,11 @@ impl Span {
 /// A cleaner removes a tombstone or a marker only after the records that it applies to. So none is missing if the source
 /// still has a record of each open transaction, and for each live key the same record or a later one.
 pub struct Audit {
-    /// The local log end offset.
     end: i64,
     hasher: RandomState,
+    /// The hashes of the keys that this pass over the logs checks. It shrinks when they exceed `max_entries`.
+    hashes: RangeInclusive<u64>,
+    max_entries: usize,
     /// The offsets of the local values that the source has not accounted for yet, by the hash of their key.
     keys: HashMap<u64, i64>,
     /// The first offsets of such open transactions, by producer id.
@@ -169,7 +176,20 @@ pub struct Audit {
 impl Audit {
     /// For a log that ends at `end`, with the first offsets of its open transactions by producer id.
     pub fn new(end: i64, transactions: HashMap<i64, i64>) -> Audit {
-        Audit { end, hasher: RandomState::new(), keys: HashMap::new(), transactions, needed: Needed::new() }
+        Audit {
+            end,
+            hasher: RandomState::new(),
+            hashes: 0..=u64::MAX,
+            max_entries: MAX_ENTRIES,
+            keys: HashMap::new(),
+            transactions,
+            needed: Needed::new(),
+        }
+    }
+
+    /// The end of the local records that are checked.
+    pub fn end(&self) -> i64 {
+        self.end
     }
 
     /// Takes the next batches of the local log.
@@ -177,17 +197,35 @@ impl Audit {
         for batch in span.into_visible() {
             each_keyed(&batch, |offset, key, record| {
                 let key = self.hasher.hash_one(key);
-                if record.value.is_none() {
+                if record.value.is_none() || offset >= self.end {
                     self.keys.remove(&key);
-                } else if self.keys.len() + self.needed.len() < MAX_ENTRIES {
+                } else if self.hashes.contains(&key) {
                     self.keys.insert(key, offset);
-                } else {
-                    return Err(Finding::TooManyKeys);
                 }
-                Ok(())
+                if self.keys.len() + self.needed.len() < self.max_entries { Ok(()) } else { self.narrow() }
             })?;
         }
         Ok(())
+    }
+
+    /// Leaves half of the keys to later passes.
+    fn narrow(&mut self) -> Result<(), Finding> {
+        if self.needed.len() > self.max_entries / 2 {
+            return Err(Finding::TooManyKeys);
+        }
+        let first = *self.hashes.start();
+        self.hashes = first..=first.midpoint(*self.hashes.end());
+        self.keys.retain(|key, _| self.hashes.contains(key));
+        self.keys.shrink_to_fit();
+        Ok(())
+    }
+
+    /// Ends a pass. Returns whether both logs must be given again, for the keys that it has left out.
+    pub fn next_pass(&mut self) -> bool {
+        let is_intact = self.keys.is_empty() && self.transactions.is_empty();
+        let Some(first) = self.hashes.end().checked_add(1).filter(|_| is_intact) else { return false };
+        self.hashes = first..=u64::MAX;
+        true
     }
 
     /// Takes the next batches of the source.

@@ -155,19 +155,20 @@ fn check_gap(led: &Led, batches: &[Batch], source_start: i64, now_ms: i64) -> Op
     let (index, end) = (led.partition.index(), led.partition.log().log_end_offset());
     // Until a leader has reported when the first copy began, the creation of the topic is the earliest possible time.
     let stored_ms = led.stored.caught_up_ms.or(led.matched_ms.get().copied()).unwrap_or(led.since_ms);
-    let at_source_ms = led.watch.lock().retention_ms().unwrap_or(i64::MAX);
+    let at_source_ms = led.watch.lock().retention_ms();
     let (retention_ms, is_late) = led.track(|tracker, local_ms| {
-        let retention_ms = local_ms.min(at_source_ms);
+        let retention_ms = local_ms.min(at_source_ms.unwrap_or(i64::MAX));
         (retention_ms, tracker.may_miss_tombstones(Some(stored_ms), retention_ms, now_ms))
     });
     let verdict = led.watch.lock().check(end, batches, now_ms);
     let reason = match verdict {
         Verdict::ReadSetting => return Some(Next::Retry("waiting for the source's delete.retention.ms".to_owned())),
-        Verdict::Denied => format!(
+        // A recheck would be too late for a missing marker: the producer's next one would commit the aborted records.
+        _ if at_source_ms.is_none() && led.partition.log().has_open_transaction_before(i64::MAX) => format!(
             "the source has compacted partition {index} with an unknown delete.retention.ms, so tombstones and transaction \
              markers may be missing; grant DESCRIBE_CONFIGS on the topic at the source, then run `jackdaw mirror rewind`"
         ),
-        _ if is_late => format!(
+        _ if is_late && at_source_ms.is_some() => format!(
             "partition {index} lagged for longer than delete.retention.ms ({retention_ms}, or a lower value during the lag), \
              and the source has compacted it, so tombstones and transaction markers may be missing; `jackdaw mirror rewind` \
              copies the topic again; if that takes longer than this setting, raise it at the source first"

@@ -1,5 +1,6 @@
-//! Reads a partition from both clusters for an [`Audit`], while it does not copy.
+//! Reads a partition from both clusters for an [`Audit`].
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,8 +36,37 @@ impl Auditor {
     /// Compares the logs from the source's log start offset on. The error is how the partition continues otherwise.
     pub(super) async fn run(&self, source_start: i64) -> Result<(), Next> {
         let led = self.led.clone();
-        let (mut audit, start) = spawn::blocking(move || begin(&led)).await.map_err(retry)?;
-        let mut offset = start.max(source_start);
+        let audit = spawn::blocking(move || begin(&led)).await.map_err(retry)?;
+        let needed = self.read(audit, source_start).await?.finish().map_err(|finding| failure(&self.led, &finding))?;
+        self.led.watch.lock().audited(needed);
+        Ok(())
+    }
+
+    /// Checks the keys of a log that continues to copy, below `end`.
+    pub(super) async fn recheck(&self, source_start: i64, end: i64) -> Result<(), Next> {
+        let mut previous = None;
+        loop {
+            match self.read(Audit::new(end, HashMap::new()), source_start).await?.finish() {
+                Ok(_) => return Ok(()),
+                Err(finding) if previous.as_ref() == Some(&finding) => return Err(failure(&self.led, &finding)),
+                // The local cleaner may have removed the value and its tombstone between the reads of the two.
+                Err(finding) => previous = Some(finding),
+            }
+        }
+    }
+
+    /// Runs all passes of an audit.
+    async fn read(&self, mut audit: Audit, source_start: i64) -> Result<Audit, Next> {
+        loop {
+            audit = self.pass(audit, source_start).await?;
+            if !audit.next_pass() {
+                return Ok(audit);
+            }
+        }
+    }
+
+    async fn pass(&self, mut audit: Audit, source_start: i64) -> Result<Audit, Next> {
+        let mut offset = self.led.partition.log().log_start_offset().max(source_start);
         while offset < i64::MAX && !audit.is_decided(offset) {
             if !self.led.is_current() {
                 return Err(retry("the partition has changed"));
@@ -50,9 +80,7 @@ impl Auditor {
                 tokio::time::sleep(Duration::from_millis(ms)).await;
             }
         }
-        let needed = audit.finish().map_err(|finding| failure(&self.led, &finding))?;
-        self.led.watch.lock().audited(needed);
-        Ok(())
+        Ok(audit)
     }
 
     async fn fetch(&self, offset: i64) -> Result<Option<PartitionData>, SourceError> {
@@ -79,11 +107,11 @@ impl Auditor {
     }
 }
 
-/// A new audit, and the local log start offset.
-fn begin(led: &Led) -> (Audit, i64) {
+/// An audit of the whole log.
+fn begin(led: &Led) -> Audit {
     let log = led.partition.log();
     let open = log.producers().into_iter().filter_map(|it| Some((it.producer_id, it.txn_start_offset?)));
-    (Audit::new(log.log_end_offset(), open.collect()), log.log_start_offset())
+    Audit::new(log.log_end_offset(), open.collect())
 }
 
 /// Adds the response to a fetch from `offset`, and the same offsets of the local log. Returns the next offset to fetch, or
@@ -92,6 +120,9 @@ fn compare(led: &Led, audit: &mut Audit, mut offset: i64, data: PartitionData) -
     let at_source = split(data.records.unwrap_or_default())?;
     let next = match end_of(&at_source).filter(|next| *next > offset) {
         Some(next) => next,
+        None if (0..audit.end()).contains(&data.last_stable_offset) => {
+            return Err(retry("a transaction is open at the source"));
+        }
         None if offset >= data.last_stable_offset => i64::MAX,
         None => return Err(retry(format!("the source returns no batch at offset {offset}"))),
     };
@@ -123,8 +154,8 @@ fn retry(error: impl std::fmt::Display) -> Next {
 
 fn failure(led: &Led, finding: &Finding) -> Next {
     let reason = format!(
-        "partition {} was compacted at the source, whose delete.retention.ms may have been lower while the mirror was \
-         interrupted: {finding}; `jackdaw mirror rewind` copies the topic again",
+        "partition {} was compacted at the source, whose delete.retention.ms may have been lower while the mirror \
+         lagged: {finding}; `jackdaw mirror rewind` copies the topic again",
         led.partition.index()
     );
     Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None }

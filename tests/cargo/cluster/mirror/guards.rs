@@ -230,7 +230,7 @@ fn without_the_settings_of_the_source_a_gap_that_may_hide_a_tombstone_fails_the_
     });
     let mirror = mirror_of(&source, 1);
     source.change(|log| log.batches = vec![ten(2, 0)]);
-    assert!(failure_before(&mirror, 12).expect(DATA_LOSS).contains("grant DESCRIBE_CONFIGS"));
+    assert!(failure_before(&mirror, 12).expect(DATA_LOSS).contains("deleted the key of offset 0"));
 }
 
 /// The reason why the topic fails, or `None` once it is copied up to `end`.
@@ -260,4 +260,27 @@ fn a_mirror_resumes_after_the_source_has_compacted_values_that_it_has_and_lacks(
     source.wait_for("compaction", || requests::texts(&mut source.client(), TOPIC, 0).len() <= 3);
     mirror.alter(&request("resume"));
     assert_eq!(failure_before(&mirror, 5), None);
+}
+
+#[test]
+fn without_the_settings_of_the_source_an_intact_compacted_topic_is_copied_and_promoted() {
+    let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
+    let source = Scripted::with(&[record("a", 0)]);
+    source.proxy.edit::<DescribeConfigsRequest>(|_, response| {
+        response.results[0].error_code = ResponseError::TopicAuthorizationFailed.code();
+    });
+    let mirror = mirror_of(&source, 1);
+    source.change(|log| log.batches.push(record("b", 2)));
+    assert_eq!(failure_before(&mirror, 3), None);
+    mirror.alter(&request("promote"));
+}
+
+#[test]
+fn a_tombstone_that_expires_between_two_readings_of_the_setting_fails_the_topic() {
+    let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
+    let log = SourceLog { batches: vec![record("deleted", 0)], ..SourceLog::default() };
+    let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
+    let mirror = mirror_of(&source, 1);
+    source.change(|log| log.batches = vec![record("kept", 2)]);
+    assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("deleted the key of offset 0"));
 }

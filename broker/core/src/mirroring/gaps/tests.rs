@@ -48,3 +48,26 @@ fn an_outage_ends_the_trust_in_an_unchanged_setting() {
     watch.read(Some(1000), 60_000);
     assert_eq!(watch.check(1, &[], 60_000), Verdict::Audit);
 }
+
+#[test]
+fn more_keys_than_fit_in_memory_are_checked_in_several_passes() {
+    let span = |keys: u8| {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for key in 0..keys {
+            builder.push(0, Some([key].as_slice()), Some("value".as_bytes()), &[]);
+        }
+        Span { batches: vec![Batch::from_log(builder.build().to_vec().into()).unwrap()], aborted: Vec::new() }
+    };
+    for (at_source, expected) in [(100, Ok(Needed::new())), (99, Err(Finding::DeletedKey(99)))] {
+        let mut audit = Audit { max_entries: 10, ..Audit::new(100, HashMap::new()) };
+        loop {
+            audit.add_local(span(100)).unwrap();
+            assert!(audit.keys.len() < 20);
+            audit.add_source(span(at_source)).unwrap();
+            if !audit.next_pass() {
+                break;
+            }
+        }
+        assert_eq!(audit.finish(), expected);
+    }
+}
