@@ -40,6 +40,7 @@ pub(super) fn run(program: &Path, directory: &Path, steps: &[Step]) -> Outcome<S
 fn play(trial: &mut Trial, steps: &[Step]) -> Outcome {
     trial.clusters.iter_mut().try_for_each(|cluster| cluster.start())?;
     nodes::heal(trial)?;
+    trial.reset_share_group()?;
     if trial.clusters[0].settings.has_authorizer {
         trial.insist(0, &format!("acl add --topic {SECRET} --deny-principal User:*"))?;
     }

@@ -45,6 +45,8 @@ pub(super) struct Trial {
     pub(super) is_strict: bool,
     pub(super) has_store_fault: bool,
     pub(super) checkpoints: [Checkpoints; 2],
+    /// The records that the last `await-upload` has waited for.
+    pub(super) uploaded: Records,
     /// Whether the classic group has been reset to the beginning, and has not consumed since.
     pub(super) is_reset: [bool; 2],
     /// The age of new records in `orders`. It falls to 0 once a topic may rightly have a shorter retention.
@@ -100,6 +102,7 @@ impl Trial {
             is_strict: has(Action::Strict),
             has_store_fault: false,
             checkpoints: [Checkpoints::All; 2],
+            uploaded: Records::new(),
             is_reset: [false; 2],
             age_ms: if is_unlimited { 30 * 24 * HOUR_MS } else { 24 * HOUR_MS },
             first_recent_key: 0,
@@ -225,14 +228,24 @@ impl Trial {
 
     /// Creates what the clients need, unless it exists.
     pub(super) fn prepare(&self, site: Site) -> Outcome {
+        // With mistakes, the group is never reset, because that would hide the records that it skips.
+        let start = if self.is_strict { "latest" } else { "earliest" };
         self.insist(
             site,
-            &format!("config set share.auto.offset.reset=earliest share.isolation.level=read_committed -g {SHARE}"),
+            &format!("config set share.auto.offset.reset={start} share.isolation.level=read_committed -g {SHARE}"),
         )?;
         if site == self.active {
             let options = format!("--if-not-exists -r {}", self.clusters[site].brokers().len().min(2));
             self.insist(site, &format!("topic create {ORDERS} -p {ORDERS_PARTITIONS} -c segment.ms=1h {options}"))?;
             self.insist(site, &format!("topic create {STATE} -c cleanup.policy=compact -c segment.ms=100 {options}"))?;
+        }
+        Ok(())
+    }
+
+    /// The manual's step for a cluster that has no state of the share group.
+    pub(super) fn reset_share_group(&self) -> Outcome {
+        if self.is_strict {
+            self.insist(self.active, &format!("group reset {SHARE} {ORDERS} --share --offset beginning --yes"))?;
         }
         Ok(())
     }

@@ -33,11 +33,14 @@ pub(super) fn disable(trial: &mut Trial, step: &Step) -> Outcome {
         |it: &Value| Some((it["end_offset"].as_i64()? - kept).max(it["tiered"]["local_start_offset"].as_i64()?));
     let starts: Option<Vec<i64>> = items(&described["partitions"]).iter().map(first_kept).collect();
     let Some(starts) = starts else { return Ok(()) };
-    trial
-        .ledger
-        .announce_deletion(site, |it| it.topic == ORDERS && Some(&it.offset) < starts.get(it.partition as usize));
     let line = format!("topic alter {ORDERS} -c remote.storage.enable=false -c remote.log.delete.on.disable=true");
-    trial.perform(site, step, &line).map(drop)
+    // After another failure, the change may have been applied.
+    if !trial.perform(site, step, &line)?.stderr.contains("could lose local records") {
+        trial
+            .ledger
+            .announce_deletion(site, |it| it.topic == ORDERS && Some(&it.offset) < starts.get(it.partition as usize));
+    }
+    Ok(())
 }
 
 /// Waits until all records are uploaded, and then until a checkpoint lists them.
@@ -63,6 +66,7 @@ pub(super) fn await_upload(trial: &mut Trial) -> Outcome {
     until(trial.progress_limit(), || {
         Ok(items(&trial.shell.run(&dry_run)?.json()["topics"]).iter().any(|it| ends(it) == ends(&topic)))
     })?;
+    trial.uploaded = trial.ledger.owed(site).iter().filter(|record| record.topic == ORDERS).copied().collect();
     if trial.checkpoints[site] == Checkpoints::Unknown {
         trial.checkpoints[site] = Checkpoints::Newest;
     }
@@ -145,6 +149,7 @@ pub(super) fn restore(trial: &mut Trial, step: &Step) -> Outcome {
     announce_restore(trial, step, &summary)?;
     trial.start(site)?;
     trial.prepare(site)?;
+    trial.reset_share_group()?;
     if was_dedicated {
         trial.perform(site, &Action::Restore.into(), "broker drain 1 --yes")?;
     }
@@ -154,7 +159,7 @@ pub(super) fn restore(trial: &mut Trial, step: &Step) -> Outcome {
     Ok(())
 }
 
-/// A restore announces the loss of every record outside the offsets that it lists.
+/// A restore announces the loss of every record outside the offsets that it lists. Without a mistake, it must list all uploaded ones.
 fn announce_restore(trial: &mut Trial, step: &Step, summary: &Value) -> Outcome {
     let site = trial.active;
     let topics =
@@ -172,6 +177,9 @@ fn announce_restore(trial: &mut Trial, step: &Step, summary: &Value) -> Outcome 
     trial.ledger.announce_loss(site, |it| !is_same_log || Some(it.offset) >= listed(it, "end_offset"));
     if trial.is_strict && trial.ledger.owed(site).is_empty() {
         return Err(Failure::Unchecked("the restore lists no records".to_owned()));
+    }
+    if trial.is_strict {
+        trial.ledger.acknowledge(site, std::mem::take(&mut trial.uploaded));
     }
     Ok(())
 }
@@ -215,9 +223,9 @@ pub(super) fn follow_advice(trial: &Trial) -> Outcome {
     let (cluster, mut advice) = (&trial.clusters[trial.active], None);
     sleep_ms(600)?;
     until(BRIEFLY / 3, || {
+        let is_advice = |line: &&str| line.contains("this cluster is fenced") && !line.contains("logs why");
         // Lines begin with their time.
-        advice =
-            cluster.logs()?.lines().filter(|line| line.contains("this cluster is fenced")).max().map(str::to_owned);
+        advice = cluster.logs()?.lines().filter(is_advice).max().map(str::to_owned);
         Ok(advice.is_some())
     })?;
     let Some(advice) = advice else { return Ok(()) };

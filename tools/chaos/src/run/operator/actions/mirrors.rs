@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::run::operator::clients::{self, ORDERS, STATE, TOPICS};
-use crate::run::operator::shell::{Failure, Outcome, PATIENCE, items, until};
+use crate::run::operator::shell::{BRIEFLY, Failure, Outcome, PATIENCE, items, until};
 use crate::run::operator::step::{Action, Modifier, Step};
 use crate::run::operator::trial::{Checkpoints, Trial, within};
 
@@ -81,6 +81,7 @@ pub(super) fn switch(trial: &mut Trial, step: &Step) -> Outcome {
     trial.strays.iter_mut().for_each(|stray| stray.kill());
     // A promotion does not cover what a forgotten producer writes after its last check.
     let acknowledged = trial.ledger.owed(from).clone();
+    let copied = within(BRIEFLY, clients::scan(&trial.clusters[to].bootstrap(), &TOPICS)).unwrap_or_default();
     let verb = if step.action == Action::Promote { "promote" } else { "failover" };
     let output = trial.perform(
         to,
@@ -90,6 +91,8 @@ pub(super) fn switch(trial: &mut Trial, step: &Step) -> Outcome {
     if !output.is_ok && !is_stopped(&describe(trial)?) {
         return Ok(());
     }
+    // Not even a failover may lose what was readable before it.
+    trial.ledger.acknowledge(to, acknowledged.intersection(&copied).copied());
     if output.is_ok && step.action == Action::Promote {
         trial.ledger.acknowledge(to, acknowledged);
         trial.is_reset[to] |= trial.is_reset[from] && !items(&mirror["group_patterns"]).is_empty();
@@ -99,7 +102,9 @@ pub(super) fn switch(trial: &mut Trial, step: &Step) -> Outcome {
         trial.retry(to, "read its records", |_, bootstrap| within(PATIENCE, clients::scan(bootstrap, &TOPICS)))?;
     let found = found.ok_or_else(|| Failure::Unchecked("cannot read what the mirror has copied".to_owned()))?;
     trial.ledger.fail_over(to, &found);
-    trial.prepare(to)
+    trial.prepare(to)?;
+    // The first cluster still has its state after a failback.
+    if to == 0 { Ok(()) } else { trial.reset_share_group() }
 }
 
 /// The announcement is what the manual tells the operator to read: `diverged_at`, after a dry run.

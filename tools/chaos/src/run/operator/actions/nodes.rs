@@ -58,15 +58,19 @@ pub(super) fn isolate(trial: &mut Trial, step: &Step) -> Outcome {
 
 /// The active segment of each partition of `orders` on the first node, with its length.
 fn active_segments(cluster: &Cluster) -> io::Result<Vec<(PathBuf, u64)>> {
-    let mut segments = Vec::new();
+    let mut active = Vec::new();
     for partition in 0..ORDERS_PARTITIONS {
-        let files =
-            fs::read_dir(cluster.data(0).join(format!("{ORDERS}-{partition}")))?.flatten().map(|entry| entry.path());
-        if let Some(path) = files.filter(|path| path.extension().is_some_and(|it| it == "log")).max() {
-            segments.push((path.clone(), fs::metadata(path)?.len()));
+        if let Some(path) = segments(cluster, partition)?.into_iter().max() {
+            active.push((path.clone(), fs::metadata(path)?.len()));
         }
     }
-    Ok(segments)
+    Ok(active)
+}
+
+fn segments(cluster: &Cluster, partition: i32) -> io::Result<Vec<PathBuf>> {
+    let files =
+        fs::read_dir(cluster.data(0).join(format!("{ORDERS}-{partition}")))?.flatten().map(|entry| entry.path());
+    Ok(files.filter(|path| path.extension().is_some_and(|it| it == "log")).collect())
 }
 
 /// Only on a single node without tiering is it known which bytes a power loss can take.
@@ -204,7 +208,13 @@ pub(super) fn export_and_import(trial: &mut Trial, step: &Step) -> Outcome {
         return trial.start(site);
     }
     if exported.stdout.contains("tiered storage") || exported.stderr.contains("tiered storage") {
-        trial.ledger.announce_deletion(site, |record| record.topic == ORDERS);
+        for partition in 0..ORDERS_PARTITIONS {
+            let first = segments(&trial.clusters[site], partition)?.into_iter().min();
+            let local_start = first.and_then(|path| path.file_stem()?.to_str()?.parse::<i64>().ok());
+            trial.ledger.announce_deletion(site, |it| {
+                it.topic == ORDERS && it.partition == partition && Some(it.offset) < local_start
+            });
+        }
     }
     let cluster = &mut trial.clusters[site];
     cluster.wipe(0)?;
