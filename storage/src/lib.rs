@@ -183,4 +183,6 @@ pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
 pub use retention::total::{History, Span};
 pub use retention::{Hold, Reason};
 pub use segment::SENDFILE_MIN;
+#[doc(hidden)]
+pub use segment::order::confirmed_batches;
 pub use tiering::{Boundary, LocalSegment, Tiering, Upload};

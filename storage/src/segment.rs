@@ -23,7 +23,7 @@ mod age;
 mod cache;
 mod end;
 mod indexes;
-mod order;
+pub(crate) mod order;
 mod readers;
 mod rebuild;
 pub(crate) mod scan;
@@ -327,7 +327,7 @@ impl Segment {
         let mut next = self.base;
         let first = loop {
             if start >= end.size {
-                return Ok(None);
+                return self.check_gap(offset, end).map(|()| None);
             }
             let header = self.header_at(&mapped, start, end).and_then(|header| {
                 self.check_order(&header, start, next, end)?;
@@ -350,6 +350,9 @@ impl Segment {
         let (first_offset, first_size) = (first.base_offset(), first.size_in_bytes());
         if first_offset != next {
             self.check_successor(&mapped, start + first_size as u32, first.last_offset(), end)?;
+            if first_offset > offset {
+                self.check_gap(offset, end)?;
+            }
         }
         if first.last_offset() >= upper_bound || (first_size > max_bytes && !at_least_one) {
             self.note_read(&mapped, start, start);

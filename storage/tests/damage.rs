@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -313,6 +314,37 @@ fn a_damaged_base_offset_is_served_to_nobody() {
             }
         }
         dir.close().unwrap();
+    }
+}
+
+#[test]
+fn a_follower_copies_up_to_a_corrupt_base_offset_and_its_leader_finds_that_batch() {
+    let config = LogConfig { index_interval_bytes: 100, ..LogConfig::default() };
+    for (corrupt, shift) in (4..8).flat_map(|offset| [-2, 1, 64].map(|shift: i64| (offset, shift))) {
+        let temp = fast_temp();
+        let dir = open(temp.path(), &config);
+        let (log, record) = (create(&dir, &config), batch(&["a"]));
+        for _ in 0..8 {
+            append(&log, &record).unwrap();
+        }
+        let size = record.size_in_bytes();
+        let file = File::options().write(true).open(&data_files(&partition_path(temp.path()))[0]).unwrap();
+        file.write_all_at(&i64::to_be_bytes(corrupt + shift), corrupt as u64 * size as u64).unwrap();
+        for max_bytes in (1..=8).map(|batches| batches * size) {
+            let case = format!("[DATA_LOSS] offset {corrupt} shifted by {shift}, in reads of {max_bytes} bytes");
+            let mut end = 0;
+            while let Ok(slice) = log.read(end, max_bytes, true, 8) {
+                let batches: Vec<_> = Batch::split_all(slice.bytes).map(Result::unwrap).collect();
+                assert!(!batches.is_empty(), "{case}");
+                for batch in jackdaw_storage::confirmed_batches(&batches) {
+                    assert_eq!(batch.header().base_offset(), end, "{case}");
+                    end += 1;
+                }
+            }
+            assert_eq!(log.find_corrupt_batch(end, max_bytes, i32::MAX).unwrap(), Some(corrupt), "{case}");
+        }
+        log.truncate_to(corrupt).unwrap();
+        assert_eq!(dir.discarded().len(), 1, "offset {corrupt} shifted by {shift}");
     }
 }
 

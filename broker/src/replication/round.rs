@@ -10,7 +10,7 @@ use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{AppendError, Log, StorageError};
+use jackdaw_storage::{AppendError, Log, StorageError, confirmed_batches};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -358,12 +358,13 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
         }
         return RoundResult::BackOff;
     }
+    let batches = confirmed_batches(&batches);
     let end = if batches.is_empty() {
         Ok(partition.log().log_end_offset())
     } else {
         // This log inherits the leader's gaps, and may serve other followers one day.
         let inherited = removal_offset.map_or(Ok(()), |offset| partition.log().raise_removal_offset(offset));
-        inherited.map_err(AppendError::from).and_then(|()| partition.append_as_follower(*epoch, &batches, now_ms))
+        inherited.map_err(AppendError::from).and_then(|()| partition.append_as_follower(*epoch, batches, now_ms))
     };
     match end {
         Ok(end) => {

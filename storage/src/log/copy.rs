@@ -12,6 +12,7 @@ use crate::disk::copy_records;
 use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::{Origin, decode_snapshot, encode_snapshot, transaction_marker};
+use crate::segment::order::confirmed_batches;
 use crate::segment::{End, Segment};
 use crate::times::newest_of;
 
@@ -80,9 +81,9 @@ impl Log {
         bytes: bytes::Bytes,
         config: &LogConfig,
     ) -> Result<usize, StorageError> {
-        let copied = bytes.len();
         let batches: Result<Vec<Batch>, _> = Batch::split_all(bytes).collect();
         let batches = batches.map_err(|error| segment.corrupt(0, &error.to_string()))?;
+        let batches = confirmed_batches(&batches);
         writer.scratch.clear();
         for (index, batch) in batches.iter().enumerate() {
             let header = batch.header();
@@ -119,7 +120,7 @@ impl Log {
         let appends: Vec<_> =
             batches.iter().map(|batch| Append { batch, leader_epoch: -1, origin: Origin::Coordinator }).collect();
         self.write_staged(writer, config, &appends)?;
-        Ok(copied)
+        Ok(batches.iter().map(Batch::size_in_bytes).sum())
     }
 
     /// Nothing is left of the offsets below `offset`.

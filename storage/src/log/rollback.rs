@@ -54,6 +54,7 @@ fn walk(segment: &Segment, from: u32, to: u32, mut visit: impl FnMut(&Step<'_>))
     loop {
         let step = walker.next(|header| if header.is_control() { Want::Whole } else { Want::Header });
         let Some(step) = step.map_err(|error| as_storage(segment, error))? else { return Ok(()) };
+        segment.check_order(&step.header, step.position as u32, segment.base(), segment.end())?;
         visit(&step);
     }
 }

@@ -484,7 +484,8 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, Stora
             Err(error) => return Err(as_storage(segment, error)),
         };
         if step.header.last_offset() >= offset {
-            below.next = Some(step.header.base_offset());
+            // A corrupt base offset must not make the records that go look like none.
+            below.next = Some(step.header.base_offset()).filter(|_| step.header.last_offset() < segment.end().offset);
             break;
         }
         below = Below {

@@ -2,8 +2,8 @@
 
 use super::Log;
 use crate::error::StorageError;
-use crate::segment::Segment;
 use crate::segment::scan::as_storage;
+use crate::segment::{End, Segment};
 use crate::walk::{Walker, Want};
 
 impl Log {
@@ -23,7 +23,7 @@ impl Log {
         let segment = segments.iter().find(|segment| segment.end().offset > from && segment.end().size > 0);
         let Some(segment) = segment.filter(|_| from >= self.local_start_offset()) else { return Ok(None) };
         // The leader epoch may have risen since the caller read it.
-        let end = segment.end().size;
+        let end = segment.end();
         let max_epoch = leader_epoch.max(self.latest_epoch().unwrap_or(-1));
         let mut intact_until = from.max(segment.base());
         match verify(segment, end, max_bytes, max_epoch, &mut intact_until) {
@@ -40,16 +40,24 @@ impl Log {
     }
 }
 
-/// Advances `offset` over the intact batches below position `end`.
-fn verify(segment: &Segment, end: u32, max_bytes: usize, max_epoch: i32, offset: &mut i64) -> Result<(), StorageError> {
+/// Advances `offset` over the intact batches below `end`.
+fn verify(segment: &Segment, end: End, max_bytes: usize, max_epoch: i32, offset: &mut i64) -> Result<(), StorageError> {
     let (file, from) = (segment.open_read()?, *offset);
     // The batch before has the epoch that the first one must not fall below.
     let start = segment.walk_start((from - 1).max(segment.base()))?;
-    let mut walker = Walker::new(&file, start.into(), end.into(), segment.base());
+    let mut walker = Walker::new(&file, start.into(), end.size.into(), segment.base());
     let (mut bytes, mut previous_epoch) = (0, -1);
-    while bytes < max_bytes {
+    // Only its successor confirms the base offset of a batch after a gap, so `offset` stays before the gap until then.
+    let mut next = from;
+    loop {
         let step = walker.next(|header| if header.last_offset() < from { Want::Header } else { Want::Checked });
         let Some(step) = step.map_err(|error| as_storage(segment, error))? else { break };
+        *offset = next;
+        // The read also depends on the batch at its limit.
+        if bytes > max_bytes {
+            break;
+        }
+        segment.check_order(&step.header, step.position as u32, segment.base(), end)?;
         let epoch = step.header.leader_epoch();
         if step.header.last_offset() >= from {
             // The checksum does not cover this field.
@@ -57,7 +65,10 @@ fn verify(segment: &Segment, end: u32, max_bytes: usize, max_epoch: i32, offset:
                 return Err(segment.corrupt(step.position, &format!("leader epoch {epoch} of a batch is out of order")));
             }
             bytes += step.bytes.len();
-            *offset = step.header.last_offset() + 1;
+            next = step.header.last_offset() + 1;
+            if step.header.base_offset() <= *offset {
+                *offset = next;
+            }
         }
         previous_epoch = epoch;
     }

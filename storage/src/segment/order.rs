@@ -1,14 +1,47 @@
 //! Whether batches stand where they say: no checksum covers a batch's base offset, since the broker sets it after the
 //! producer has summed up. Its neighbours and the ends of the segment tell.
 
-use jackdaw_protocol::records::Header;
+use jackdaw_protocol::records::{Batch, Header};
 
+use super::end::relative;
 use super::{End, Mapped, Segment};
 use crate::error::StorageError;
+use crate::index::floor_by_offset_in;
+
+/// The batches of one read whose base offsets are confirmed. A read verifies only that of its first batch, so one that follows a
+/// gap and has no successor in order is left for the next read. Internal.
+#[must_use]
+pub fn confirmed_batches(batches: &[Batch]) -> &[Batch] {
+    let in_order = |pair: &&[Batch]| pair[0].header().last_offset() < pair[1].header().base_offset();
+    let count = batches.len().min(1 + batches.windows(2).take_while(in_order).count());
+    match &batches[..count] {
+        [.., before, last] if before.header().last_offset() + 1 < last.header().base_offset() => &batches[..count - 1],
+        ordered => ordered,
+    }
+}
 
 impl Segment {
+    /// Verifies that no batch holds `offset`. If that offset has an index entry, its read began there, and could not notice that
+    /// the base offset of that batch is too low.
+    #[cold]
+    pub(super) fn check_gap(&self, offset: i64, end: End) -> Result<(), StorageError> {
+        let floor = |offset| {
+            let target = relative(self.base, offset);
+            self.lookup(|index| index.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))
+        };
+        let ((_, entry), (mapped, mut position)) = (floor(offset)?, floor(offset - 1)?);
+        let mut next = self.base;
+        while position <= entry && position < end.size {
+            let header = self.header_at(&mapped, position, end)?;
+            self.check_order(&header, position, next, end)?;
+            next = header.last_offset() + 1;
+            position += header.size_in_bytes() as u32;
+        }
+        Ok(())
+    }
+
     /// Whether a batch may begin so at `position`, where nothing below `next` can come any more.
-    pub(super) fn check_order(
+    pub(crate) fn check_order(
         &self,
         header: &Header<'_>,
         position: u32,

@@ -6,6 +6,8 @@ use std::process::Command;
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::commands::{self, Ended};
+use jackdaw_test_support::messages::AlterPartitionReassignmentsRequest;
+use jackdaw_test_support::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Cluster, ClusterOptions, broker, requests};
@@ -208,4 +210,41 @@ fn a_leader_with_a_corrupt_batch_length_steps_down_although_the_isr_needs_it() {
 #[test]
 fn a_leader_steps_down_for_a_batch_with_a_corrupt_leader_epoch() {
     corrupt_uncommitted_batch("2", 13);
+}
+
+#[test]
+fn a_follower_does_not_take_a_corrupt_base_offset_for_a_gap() {
+    assert_eq!(corrupt_uncommitted_batch("1", 7).len(), 2);
+}
+
+/// Flips a bit in the last record of broker 2.
+fn corrupt_last_record(cluster: &Cluster) {
+    let path = cluster.data_dir(2).join(format!("{TOPIC}-0/{:020}.log", 0));
+    let segment = File::options().write(true).open(path).unwrap();
+    segment.write_all_at(&[0x40], segment.metadata().unwrap().len() - 1).unwrap();
+}
+
+#[test]
+fn an_eligible_replica_outside_the_isr_replaces_a_leader_with_a_corrupt_uncommitted_batch() {
+    let mut cluster = start(|options| options, &[("min.insync.replicas", "2")]);
+    cluster.stop(3);
+    cluster.wait_isr(TOPIC, 0, &[2]);
+    assert_eq!(cluster.try_produce(TOPIC, 0, 1, &Batch::of(["corrupt"])).unwrap().error_code, 0);
+    corrupt_last_record(&cluster);
+    cluster.start_node(3);
+    cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
+    cluster.wait_isr(TOPIC, 0, &[2, 3]);
+    cluster.produce(TOPIC, 0, &numbered(3, 3));
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(6), "[DATA_LOSS]");
+}
+
+#[test]
+fn a_new_replica_gets_a_committed_batch_that_is_corrupt_on_the_leader_from_its_successor() {
+    let cluster = start(|options| options, &[("min.insync.replicas", "1")]);
+    corrupt_last_record(&cluster);
+    let partition = ReassignablePartition::default().with_replicas(Some(vec![2.into(), 3.into(), 1.into()]));
+    let topic = ReassignableTopic::default().with_name(requests::topic(TOPIC)).with_partitions(vec![partition]);
+    cluster.ask(1, 0, &AlterPartitionReassignmentsRequest::default().with_topics(vec![topic])).unwrap();
+    cluster.wait_isr(TOPIC, 0, &[1, 2, 3]);
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(3), "[DATA_LOSS]");
 }
