@@ -20,7 +20,7 @@ use super::errors::Failure;
 use super::shared::group::wire;
 use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
-use crate::mirror::replica::mirror_progress;
+use crate::mirror::replica::{mirror_progress, recheck_warning};
 use crate::partition::Partition;
 use crate::topics::Registry;
 use status::Gathered;
@@ -92,15 +92,18 @@ fn mirror(name: &str, mirror: &Mirror) -> DescribedMirror {
 
 fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorTopic {
     let hosted = registry.topic_by_id(image.id).into_iter().flat_map(|topic| topic.partitions());
-    let led = hosted.filter(|partition| partition.is_leader());
+    let led: Vec<_> = hosted.filter(|partition| partition.is_leader()).collect();
+    let warning = led.iter().filter(|_| !state.state.is_final()).find_map(|led| recheck_warning(led));
     DescribedMirrorTopic::default()
         .with_name(TopicName(wire(&image.name)))
         .with_source_topic_id(state.source_id)
         .with_state(StrBytes::from_static_str(state.state.name()))
         .with_cause(state.problem.as_ref().map(|problem| StrBytes::from_static_str(problem.cause.name())))
-        .with_reason(state.problem.as_ref().map(|problem| wire(&problem.reason)))
+        .with_reason(
+            state.problem.as_ref().map(|problem| wire(&problem.reason)).or(warning.map(StrBytes::from_static_str)),
+        )
         .with_partition_count(i32::try_from(image.partitions.len()).unwrap_or(i32::MAX))
-        .with_partitions(led.map(|led| partition(led, state, now_ms)).collect())
+        .with_partitions(led.into_iter().map(|led| partition(led, state, now_ms)).collect())
 }
 
 fn partition(partition: &Partition, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorPartition {

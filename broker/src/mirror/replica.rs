@@ -180,3 +180,11 @@ impl<'a> MirrorLeader<'a> {
         Ok(end)
     }
 }
+
+/// A warning while the log has passed a gap, and was not compared with the source's since.
+pub(crate) fn recheck_warning(partition: &Partition) -> Option<&'static str> {
+    partition.mirror().track(|tracker| tracker.needs_recheck).then_some(
+        "the check for missing tombstones has not ended: if the source's delete.retention.ms was briefly lower during \
+         the copy, deleted keys and aborted records may be visible here",
+    )
+}

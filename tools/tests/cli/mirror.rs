@@ -113,6 +113,7 @@ fn a_consumers_permissions_suffice_and_create_warns_that_settings_are_not_copied
     let created = local.line(&format!("mirror create old --from {} --topics *", source.broker.address())).expect(0);
     assert!(created.err.starts_with("jackdaw: orders: ") && created.err.contains("settings"), "{created:?}");
     local.wait_for_copy(1);
+    local.broker.wait_for("the warning", || local.line("mirror failover old --dry-run").err.contains("settings"));
     local.line("mirror verify old").expect(0);
     local.line("doctor").expect(0);
 }

@@ -26,7 +26,6 @@ pub struct Watch {
     /// When it was last read, and its value unless the source denied it.
     reading: Option<(i64, Option<i64>)>,
     has_met_gap: bool,
-    /// Whether it has passed a gap since [`Watch::take_passed_gap`].
     has_passed_gap: bool,
     trust: Trust,
 }
@@ -57,7 +56,12 @@ impl Watch {
         self.has_met_gap
     }
 
-    /// Whether the log has passed a gap since the last call.
+    /// Whether the log has passed a gap since [`Watch::take_passed_gap`].
+    pub fn has_passed_gap(&self) -> bool {
+        self.has_passed_gap
+    }
+
+    /// Returns and resets [`Watch::has_passed_gap`].
     pub fn take_passed_gap(&mut self) -> bool {
         std::mem::take(&mut self.has_passed_gap)
     }

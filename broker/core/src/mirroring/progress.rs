@@ -70,6 +70,9 @@ pub struct Tracker {
     backdated_ms: Option<(i64, i64)>,
     /// The session whose responses repeat the last one for this partition.
     session: Option<Arc<Contact>>,
+    /// The log has passed a gap, and was not compared with the source's since.
+    #[doc(hidden)]
+    pub needs_recheck: bool,
     error: Option<Arc<str>>,
     bytes: u64,
     records: u64,

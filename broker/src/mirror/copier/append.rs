@@ -164,17 +164,22 @@ fn check_gap(led: &Led, batches: &[Batch], source_start: i64, now_ms: i64) -> Op
     let reason = match verdict {
         Verdict::ReadSetting => return Some(Next::Retry("waiting for the source's delete.retention.ms".to_owned())),
         // A recheck would be too late for a missing marker: the producer's next one would commit the aborted records.
-        _ if at_source_ms.is_none() && led.partition.log().has_open_transaction_before(i64::MAX) => format!(
-            "the source has compacted partition {index} with an unknown delete.retention.ms, so tombstones and transaction \
+        _ if at_source_ms.is_none() && (is_late || led.partition.log().has_open_transaction_before(i64::MAX)) => {
+            format!(
+                "the source has compacted partition {index} with an unknown delete.retention.ms, so tombstones and transaction \
              markers may be missing; grant DESCRIBE_CONFIGS on the topic at the source, then run `jackdaw mirror rewind`"
-        ),
-        _ if is_late && at_source_ms.is_some() => format!(
+            )
+        }
+        _ if is_late => format!(
             "partition {index} lagged for longer than delete.retention.ms ({retention_ms}, or a lower value during the lag), \
              and the source has compacted it, so tombstones and transaction markers may be missing; `jackdaw mirror rewind` \
              copies the topic again; if that takes longer than this setting, raise it at the source first"
         ),
         Verdict::Audit => return Some(Next::Audit { source_start }),
-        Verdict::Append => return None,
+        Verdict::Append => {
+            led.partition.mirror().track(|tracker| tracker.needs_recheck = true);
+            return None;
+        }
     };
     Some(Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None })
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::outcome::Next;
 use super::{AUDIT_STATUS, Copier, Done, Entry};
-use crate::mirror::led::{Key, Led};
+use crate::mirror::led::{Key, Led, Task};
 use crate::spawn;
 
 /// The recheck of one partition.
@@ -27,7 +27,12 @@ impl Copier {
     /// Called when a log has caught up at `end`.
     pub(super) fn plan_recheck(&mut self, led: &Led, source_start: i64, end: i64) {
         let has_passed_gap = led.watch.lock().take_passed_gap();
-        if has_passed_gap && let Some(entry) = self.entries.get_mut(&led.key()) {
+        // The tracker outlasts a leadership, so a pause does not cancel a recheck.
+        if led.task == Task::Copy
+            && led.partition.mirror().track(|tracker| tracker.needs_recheck)
+            && let Some(entry) = self.entries.get_mut(&led.key())
+            && (has_passed_gap || entry.recheck.due.is_none())
+        {
             entry.recheck.due = Some((source_start, end));
             self.start_recheck(led.key());
         }
@@ -64,7 +69,9 @@ impl Copier {
         entry.recheck.is_running = false;
         match result {
             Ok(checked) => {
-                entry.recheck.due.take_if(|(_, end)| *end == checked);
+                if entry.recheck.due.take_if(|(_, end)| *end == checked).is_some() {
+                    led.partition.mirror().track(|tracker| tracker.needs_recheck = led.watch.lock().has_passed_gap());
+                }
                 if entry.failures == 0 && entry.pause.is_none() {
                     let status = entry.recheck_status();
                     led.partition.mirror().track(|tracker| tracker.set_error(status));

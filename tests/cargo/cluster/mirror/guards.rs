@@ -284,3 +284,18 @@ fn a_tombstone_that_expires_between_two_readings_of_the_setting_fails_the_topic(
     source.change(|log| log.batches = vec![record("kept", 2)]);
     assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("deleted the key of offset 0"));
 }
+
+#[test]
+fn a_topic_has_a_warning_until_its_gaps_are_rechecked_also_after_a_pause() {
+    let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
+    let log = SourceLog { batches: vec![record("a", 0)], high_watermark: Some(4), ..SourceLog::default() };
+    let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
+    let mirror = mirror_of(&source, 1);
+    source.change(|log| log.batches.push(record("b", 2)));
+    mirror.wait_end(TOPIC, 0, 3);
+    mirror.alter(&request("pause"));
+    assert!(mirror.wait_state(TOPIC, "paused").reason.unwrap().contains("missing tombstones"));
+    source.change(|log| log.batches.push(record("c", 3)));
+    mirror.alter(&request("resume"));
+    mirror.until("the recheck", || mirror.mirror_topic(TOPIC).filter(|topic| topic.reason.is_none()));
+}

@@ -1,5 +1,7 @@
 //! Lists what a promotion, a failover, a failback or a rewind leaves behind or deletes, from the mirror's state before it.
 
+use std::collections::HashSet;
+
 use jackdaw_admin::mirrors::change::{Action, Change, Effect};
 use jackdaw_admin::mirrors::{Mirror, MirrorTopic};
 use jackdaw_protocol::mirror_state::{Cause, MirrorState};
@@ -54,7 +56,11 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
         Action::Promote => Vec::new(),
         _ => return Vec::new(),
     };
+    let shown: HashSet<&String> = effect.topics.iter().filter_map(|it| it.warning.as_ref()).collect();
     for topic in topics {
+        if let Some(warning) = topic.reason.as_ref().filter(|it| topic.cause.is_none() && !shown.contains(it)) {
+            losses.push(Loss::of_topic("unchecked", &topic.name, warning));
+        }
         for it in topic.partitions.iter().filter(|it| it.lost_offsets > 0) {
             let text = format!("the source deleted {} offsets before they were copied", it.lost_offsets);
             losses.push(Loss::of_partition("expired", &topic.name, it.partition, &text));
