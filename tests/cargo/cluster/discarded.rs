@@ -42,7 +42,8 @@ fn lose_three_records(cluster: &mut Cluster) {
     assert_eq!(cluster.try_produce(TOPIC, 0, 1, &numbered(3, 3)).unwrap().error_code, 0);
     cluster.stop(2);
     cluster.start_node(3);
-    cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
+    // Below `min.insync.replicas`, it may not know its high watermark, which `wait_leader` requests.
+    cluster.wait_for("broker 3 to lead", |cluster| (cluster.partition(TOPIC, 0)?.leader_id.0 == 3).then_some(()));
     cluster.start_node(2);
     cluster.wait_isr(TOPIC, 0, &[2, 3]);
 }
