@@ -148,11 +148,24 @@ pub(crate) fn partitions(path: &Path, entries: &[Entry], is_clean: bool) -> Resu
         let mut found = partition_in(entry, topic, partition, is_clean)?;
         found.recovery_point = recovery_points.get(&key).copied();
         found.high_watermark = high_watermarks.get(&key).copied();
-        found.log_start = log_starts.get(&key).copied();
+        found.log_start = log_starts.get(&key).copied().max(local_start(&entry.path)?);
         found.cleaned = cleaned.get(&key).copied();
         partitions.push(found);
     }
     Ok(partitions)
+}
+
+/// Where the segments of a tiered partition begin. Its copy has no remote part, and must not look as if it had lost segments.
+fn local_start(path: &Path) -> Result<Option<i64>, FileError> {
+    let (mut is_tiered, mut bases) = (false, Vec::new());
+    for file in files::list(path)? {
+        match FileKind::of(&file.name) {
+            FileKind::LocalStart => is_tiered = true,
+            FileKind::Segment { base } => bases.push(base),
+            _ => {}
+        }
+    }
+    Ok(bases.into_iter().min().filter(|_| is_tiered))
 }
 
 /// Finds out where the copies of those partitions end that several sources have.

@@ -204,9 +204,15 @@ pub(super) fn export_and_import(trial: &mut Trial, step: &Step) -> Outcome {
     let mut export = format!("log export --data-dir {data} --to export{number} --topic {topics} --yes");
     let mut import = format!("log import --from export{number} --data-dir import{number} --yes");
     let exported = trial.perform_offline(step, &mut export)?;
-    if !exported.is_ok || !trial.perform_offline(step, &mut import)?.is_ok {
+    if !exported.is_ok {
         return trial.start(site);
     }
+    let imported = trial.perform_offline(step, &mut import)?;
+    // An interrupted import may have written its directory.
+    if !imported.is_ok && step.has(Modifier::Interrupted) {
+        return trial.start(site);
+    }
+    imported.require(&import)?;
     if exported.stdout.contains("tiered storage") || exported.stderr.contains("tiered storage") {
         for partition in 0..ORDERS_PARTITIONS {
             let first = segments(&trial.clusters[site], partition)?.into_iter().min();
