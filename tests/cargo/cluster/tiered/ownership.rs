@@ -20,7 +20,8 @@ fn upload_error(client: &mut Client) -> String {
     until("an upload to fail", || {
         assert!(listed(client, "orders", 0, LATEST_TIERED).offset < 0, "{DATA_LOSS} an upload counts without a claim");
         let response = client.call(0, &DescribeTieringRequest::default());
-        response.topics.first()?.partitions.first()?.error.as_ref().map(ToString::to_string)
+        let topic = response.topics.iter().find(|topic| topic.name.as_str() == "orders")?;
+        topic.partitions.first()?.error.as_ref().map(ToString::to_string)
     })
 }
 
