@@ -62,6 +62,7 @@ pub(super) async fn split(
         let ages = entries.iter().map(|entry| age(&entry.id));
         pages.extend(ages.clone().min().zip(ages.max()).map(|(oldest, newest)| (page.id, oldest..=newest)));
     }
+    used.extend(possible_copies(&used, &segments));
     let garbage: Vec<Object> = listed.iter().copied().filter(|object| !used.contains(object)).collect();
     segments.retain(|object| used.contains(object));
     let pages = pages.into_iter().map(|(id, ages)| (id, (ages.clone(), with_age(&segments, &ages).len()))).collect();
@@ -69,6 +70,15 @@ pub(super) async fn split(
     let has_duplicates = garbage.iter().any(|(kind, id)| *kind == Kind::Segment && Some(age(id)) >= oldest);
     let in_use = InUse { view, objects: listed.len() - garbage.len(), has_duplicates, pages };
     Ok((garbage, in_use))
+}
+
+/// The listed segment objects that may be the last copy of a missing one, because an upload was repeated.
+fn possible_copies(used: &HashSet<Object>, segments: &[Object]) -> Vec<Object> {
+    let needed = || used.iter().filter(|(kind, _)| *kind == Kind::Segment);
+    let listed: HashSet<&Object> = segments.iter().collect();
+    let is_complete = needed().all(|object| listed.contains(object));
+    let oldest = needed().map(|(_, id)| age(id)).min().filter(|_| !is_complete);
+    oldest.map_or_else(Vec::new, |oldest| with_age(segments, &(oldest..=(u32::MAX, u64::MAX))).to_vec())
 }
 
 fn object(segment: &SegmentRef) -> Object {

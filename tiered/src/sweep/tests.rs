@@ -228,3 +228,16 @@ async fn a_failed_request_does_not_discard_the_garbage_of_other_partitions() {
     assert_eq!(marked(&scan), [other], "[DATA_LOSS]");
     assert!(matches!(scan.unreadable, Some(Error::Unavailable { .. })));
 }
+
+#[tokio::test]
+async fn a_repeated_upload_is_kept_while_the_committed_object_is_missing() {
+    let bucket = Bucket::new();
+    bucket.checkpoint(10).await;
+    let (keys, view) = bucket.history(3).await;
+    let committed = Committed::Partition { leader_epoch: 5, generation: 3, view: Some(view) };
+    bucket.segment(1, 5, 1);
+    bucket.s3.set_object(&keys[1], None);
+    assert_eq!(bucket.sweep(committed).await, Swept::Deleted(0), "[DATA_LOSS]");
+    bucket.s3.set_object(&keys[1], Some(Bytes::new()));
+    assert_eq!(bucket.sweep(committed).await, Swept::Deleted(1));
+}
