@@ -68,7 +68,7 @@ fn describe_metrics_and_doctor_show_a_failing_store_and_then_the_uploaded_record
 }
 
 #[test]
-fn an_export_warns_that_it_lacks_the_remote_records() {
+fn an_export_warns_that_it_lacks_the_remote_records_and_can_be_imported() {
     let (bucket, kafka) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let cli = tiering_to(&format!("file://{}", bucket.path().display()), Options::new());
     cli.write(&["produce", "events"], "a\n");
@@ -79,6 +79,12 @@ fn an_export_warns_that_it_lacks_the_remote_records() {
     export.args(["log", "export", "--yes", "--data-dir"]).arg(broker.data_dir()).arg("--to").arg(kafka.path());
     let Ended { out, err, .. } = commands::run(&mut export, "").expect(0);
     assert!((out + &err).contains("the records of events that are only in tiered storage are not exported"), "{err}");
+
+    // Kafka's checkpoint omits most log start offsets.
+    std::fs::write(kafka.path().join("log-start-offset-checkpoint"), "0\n0\n").unwrap();
+    let (mut import, imported) = (Command::new(jackdaw_test_support::broker::binary()), TempDir::new().unwrap());
+    import.args(["log", "import", "--yes", "--unclean", "--from"]).arg(kafka.path());
+    commands::run(import.arg("--data-dir").arg(imported.path()), "").expect(0);
 }
 
 fn segment_objects(directory: PathBuf) -> Vec<PathBuf> {
