@@ -14,18 +14,21 @@ pub struct Position {
 
 impl Position {
     /// The position once the whole batches of `records` are appended. It reads only their headers, so that the next request
-    /// can be sent before they are checked.
+    /// can be sent before they are checked. Like [`check`], it leaves out a last batch that follows a gap.
     #[must_use]
     pub fn after(mut self, mut records: &[u8]) -> Position {
+        let (start, mut confirmed) = (self, self);
         while let Ok(header) = Header::parse(records)
             && let Some(rest) = records.get(header.size_in_bytes()..)
         {
             if header.last_offset() >= self.offset {
-                self = self.after_batch(&header);
+                let next = self.after_batch(&header);
+                confirmed = if self != start && header.base_offset() > self.offset { self } else { next };
+                self = next;
             }
             records = rest;
         }
-        self
+        confirmed
     }
 
     fn after_batch(self, header: &Header<'_>) -> Position {
@@ -94,7 +97,8 @@ pub struct Checked {
 }
 
 /// Checks the batches of `records` up to the first bad one. The checksum does not cover a base offset, so a wrong one shows only
-/// as a gap next to a batch that is out of order. No batch next to such a gap is used.
+/// as a gap next to a batch that is out of order. No batch next to such a gap is used. A last batch that follows a gap is left
+/// for the next fetch, which returns it with its successor, unless it is the only one.
 #[must_use]
 pub fn check(records: Bytes, bounds: &Bounds) -> Checked {
     let (mut checked, mut end) = (Checked::default(), bounds.end);
@@ -128,9 +132,15 @@ pub fn check(records: Bytes, bounds: &Bounds) -> Checked {
             }
             Err(rejected) => {
                 checked.rejected = Some(rejected);
-                return checked;
+                break;
             }
         }
+    }
+    if gap_at.is_some() && checked.batches.len() > 1 {
+        checked.batches.pop();
+    }
+    if checked.rejected.is_some() {
+        return checked;
     }
     checked.rejected = skipped.filter(|_| checked.batches.is_empty()).map(|last_offset| Rejected::Corrupt {
         offset: end.offset,

@@ -27,6 +27,8 @@ pub struct Watch {
     reading: Option<(i64, Option<i64>)>,
     has_met_gap: bool,
     has_passed_gap: bool,
+    /// The base offset and the record count of a batch that the response to an empty log has left for the next fetch.
+    deferred: Option<(i64, i32)>,
     trust: Trust,
 }
 
@@ -86,6 +88,21 @@ impl Watch {
     /// The log is empty or caught up.
     pub fn needs_nothing(&mut self) {
         self.trust = Trust::Intact(Needed::new());
+    }
+
+    /// Takes the batch that follows those appended to an empty log, in the same response. Its gap hides nothing either.
+    pub fn defer(&mut self, batch: Option<&Batch>) {
+        self.deferred = batch.map(|batch| (batch.header().base_offset(), batch.header().record_count()));
+    }
+
+    /// Whether `batches` begin with the one of [`Watch::defer`], and have no other gap.
+    pub fn is_gap_deferred(&self, batches: &[Batch]) -> bool {
+        let is_contiguous = |pair: &[Batch]| {
+            pair[1].header().last_offset() - pair[0].header().last_offset()
+                == i64::from(pair[1].header().record_count())
+        };
+        batches.first().is_some_and(|it| self.deferred == Some((it.header().base_offset(), it.header().record_count())))
+            && batches.windows(2).all(is_contiguous)
     }
 
     /// Takes the result of an audit, unless the watch was interrupted since its [`Verdict::Audit`].

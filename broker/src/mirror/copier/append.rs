@@ -58,7 +58,13 @@ fn apply(
         Reply::Records { records, high_watermark, log_start } => {
             let (end, is_empty) = (led.position(), led.partition.log().log_start_offset() >= from);
             let bounds = Bounds { end, is_empty, local_epoch: led.epoch, source_epoch, high_watermark };
-            let checked = batches::check(records, &bounds);
+            let mut checked = batches::check(records.clone(), &bounds);
+            if is_empty && checked.has_gap {
+                let deferred = Batch::split_all(records).nth(checked.batches.len()).and_then(Result::ok);
+                led.watch.lock().defer(deferred.as_ref().filter(|_| checked.rejected.is_none()));
+            } else if checked.has_gap {
+                checked.has_gap = !led.watch.lock().is_gap_deferred(&checked.batches);
+            }
             if let Some(Rejected::Overlaps { base_offset }) = checked.rejected {
                 return diverge(led, base_offset);
             }

@@ -299,3 +299,16 @@ fn a_topic_has_a_warning_until_its_gaps_are_rechecked_also_after_a_pause() {
     mirror.alter(&request("resume"));
     mirror.until("the recheck", || mirror.mirror_topic(TOPIC).filter(|topic| topic.reason.is_none()));
 }
+
+#[test]
+fn a_raised_base_offset_at_the_end_of_a_response_skips_no_records() {
+    let batches = vec![ten(0, 0), ten(10, 0), ten(20, 0), ten(30, 0)];
+    let raise: fn(&mut Vec<u8>) = |records| {
+        let size = records.len() / 4;
+        records.truncate(2 * size);
+        records[size + 7] = 20;
+    };
+    let source = Scripted::start(SourceLog { batches, damage: Some(raise), ..SourceLog::default() }, &[]);
+    let mirror = mirror_of(&source, 40);
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+}
