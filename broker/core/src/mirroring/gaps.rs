@@ -158,7 +158,7 @@ pub struct Span {
 }
 
 impl Span {
-    /// The batches with records that are neither markers nor aborted.
+    /// The batches with records that are not aborted, and the markers.
     fn into_visible(mut self) -> Vec<Batch> {
         self.aborted.sort_unstable();
         let (mut upcoming, mut aborting) = (self.aborted.into_iter().peekable(), HashSet::new());
@@ -169,7 +169,7 @@ impl Span {
             }
             if header.is_control() {
                 aborting.remove(&header.producer_id());
-                return false;
+                return true;
             }
             header.record_count() > 0 && !(header.is_transactional() && aborting.contains(&header.producer_id()))
         });
@@ -191,6 +191,11 @@ pub struct Audit {
     keys: HashMap<u64, i64>,
     /// The first offsets of such open transactions, by producer id.
     transactions: HashMap<i64, i64>,
+    /// The first offset and the producer epoch of each local transaction that this pass has seen begin but not end, and that
+    /// the source has not accounted for, by producer id.
+    begun: HashMap<i64, (i64, i16)>,
+    /// Those that were followed by a later transaction instead of their marker.
+    unmarked: HashMap<i64, (i64, i16)>,
     needed: Needed,
 }
 
@@ -204,6 +209,8 @@ impl Audit {
             max_entries: MAX_ENTRIES,
             keys: HashMap::new(),
             transactions,
+            begun: HashMap::new(),
+            unmarked: HashMap::new(),
             needed: Needed::new(),
         }
     }
@@ -216,6 +223,10 @@ impl Audit {
     /// Takes the next batches of the local log.
     pub fn add_local(&mut self, span: Span) -> Result<(), Finding> {
         for batch in span.into_visible() {
+            self.follow_transaction(&batch);
+            if batch.header().is_control() {
+                continue;
+            }
             each_keyed(&batch, |offset, key, record| {
                 let key = self.hasher.hash_one(key);
                 if record.value.is_none() || offset >= self.end {
@@ -227,6 +238,22 @@ impl Audit {
             })?;
         }
         Ok(())
+    }
+
+    /// The records of a transaction share a producer epoch, and its commit marker has at most the next one.
+    fn follow_transaction(&mut self, batch: &Batch) {
+        let header = batch.header();
+        let (producer, epoch) = (header.producer_id(), header.producer_epoch());
+        if let Some(&begun) = self.begun.get(&producer)
+            && epoch > begun.1.saturating_add(header.is_control().into())
+        {
+            self.unmarked.entry(producer).or_insert(begun);
+        }
+        if header.is_control() {
+            self.begun.remove(&producer);
+        } else if header.is_transactional() && header.base_offset() < self.end {
+            self.begun.entry(producer).or_insert((header.base_offset(), epoch));
+        }
     }
 
     /// Leaves half of the keys to later passes.
@@ -246,13 +273,22 @@ impl Audit {
         let is_intact = self.keys.is_empty() && self.transactions.is_empty();
         let Some(first) = self.hashes.end().checked_add(1).filter(|_| is_intact) else { return false };
         self.hashes = first..=u64::MAX;
+        self.begun.clear();
         true
     }
 
     /// Takes the next batches of the source.
     pub fn add_source(&mut self, span: Span) -> Result<(), Finding> {
-        for batch in span.into_visible() {
+        for batch in span.into_visible().into_iter().filter(|batch| !batch.header().is_control()) {
             let header = batch.header();
+            for local in [&mut self.begun, &mut self.unmarked] {
+                if let Some(&(first, epoch)) = local.get(&header.producer_id())
+                    && first <= header.last_offset()
+                    && epoch == header.producer_epoch()
+                {
+                    local.remove(&header.producer_id());
+                }
+            }
             let first = self.transactions.get(&header.producer_id());
             if first.is_some_and(|first| (*first..self.end).contains(&header.last_offset())) {
                 self.transactions.remove(&header.producer_id());
@@ -273,12 +309,13 @@ impl Audit {
 
     /// Whether the source's batches from `offset` on cannot change the result.
     pub fn is_decided(&self, offset: i64) -> bool {
-        offset >= self.end && (self.keys.is_empty() || !self.transactions.is_empty())
+        offset >= self.end && ((self.keys.is_empty() && self.begun.is_empty()) || !self.transactions.is_empty())
     }
 
     /// The result, once it is decided or both logs have ended.
     pub fn finish(self) -> Result<Needed, Finding> {
-        let transaction = self.transactions.into_values().min().map(Finding::OpenTransaction);
+        let unmarked = self.unmarked.into_values().map(|(first, _)| first);
+        let transaction = self.transactions.into_values().chain(unmarked).min().map(Finding::OpenTransaction);
         transaction.or(self.keys.into_values().min().map(Finding::DeletedKey)).map_or(Ok(self.needed), Err)
     }
 }

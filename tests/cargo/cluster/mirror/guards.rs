@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_protocol::messages::{DescribeConfigsRequest, FetchRequest, MetadataRequest, ResponseError};
+use jackdaw_protocol::records::EndTransactionMarker;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Broker, DATA_LOSS, requests};
 
@@ -311,4 +312,18 @@ fn a_raised_base_offset_at_the_end_of_a_response_skips_no_records() {
     let source = Scripted::start(SourceLog { batches, damage: Some(raise), ..SourceLog::default() }, &[]);
     let mirror = mirror_of(&source, 40);
     assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+}
+
+#[test]
+fn a_missing_abort_marker_fails_the_topic_although_the_key_was_rewritten() {
+    let record =
+        |epoch, offset| stored(&Batch::of(["value"]).key("a").producer(7, epoch, 0).transactional(), offset, 0);
+    let commit = EndTransactionMarker { committed: true, producer_id: 7, producer_epoch: 2, coordinator_epoch: 0 };
+    let mut commit = commit.to_batch(0).to_vec();
+    commit[..8].copy_from_slice(&3_i64.to_be_bytes());
+    let log = SourceLog { batches: vec![record(0, 0)], ..SourceLog::default() };
+    let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
+    let mirror = mirror_of(&source, 1);
+    source.change(|log| log.batches = vec![record(1, 2), commit.into()]);
+    assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("the transaction at offset 0"));
 }
