@@ -124,6 +124,9 @@ impl Leaders {
             })
         });
         let led: Vec<Led> = led.collect();
+        for led in &led {
+            led.partition.mirror().track(|tracker| tracker.carry_gaps_into(led.epoch));
+        }
         let copied = match state.state {
             MirrorState::Mirroring | MirrorState::Rewinding => led,
             MirrorState::Failed if state.needs_comparison() => {

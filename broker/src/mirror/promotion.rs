@@ -17,6 +17,7 @@ use jackdaw_protocol::messages::{DescribeMirrorsRequest, StrBytes};
 use uuid::Uuid;
 
 use super::discovery::{DELETION_SETTINGS, NO_SETTINGS, effective_settings, min_isr_warning, read_settings};
+use super::replica::UNCHECKED;
 use super::source::{Isolation, Source, SourceError, SourceMetadata, topic_name};
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
@@ -83,6 +84,8 @@ impl Findings {
     }
 }
 
+type Progress = HashMap<(Arc<str>, i32), DescribedMirrorPartition>;
+
 impl Promotion {
     /// Selects the named topics of a mirror, or all of them.
     pub(crate) fn new(image: Arc<Image>, name: &str, selected: &BTreeSet<&str>) -> Promotion {
@@ -108,7 +111,7 @@ impl Promotion {
         };
         let source = Source::of(&self.name, mirror)?;
         let (read, copied) = join(self.read_source(broker, &source), self.progress(broker)).await;
-        let ((ends, Findings { mut incomplete, warnings }), copied) = (read?, copied?);
+        let ((ends, Findings { mut incomplete, warnings }), (copied, unchecked)) = (read?, copied?);
         for (name, ends) in &ends {
             let mut lagging =
                 (0..).zip(ends).filter_map(|(index, end)| lag(index, *end, copied.get(&(name.clone(), index))));
@@ -123,6 +126,7 @@ impl Promotion {
         if !incomplete.is_empty() {
             return Err(NotReady::Topics(incomplete));
         }
+        self.require_rechecks(broker, &unchecked).await?;
         if !mirror.group_patterns.is_empty() && !self.topics.is_empty() {
             self.copy_offsets(broker).await?;
         }
@@ -240,19 +244,33 @@ impl Promotion {
         }
     }
 
-    /// What the local leaders report, by topic and index.
-    async fn progress(
-        &self,
-        broker: &Arc<Broker>,
-    ) -> Result<HashMap<(Arc<str>, i32), DescribedMirrorPartition>, NotReady> {
+    /// What the local leaders report, by topic and index, and the topics that are [`UNCHECKED`].
+    async fn progress(&self, broker: &Arc<Broker>) -> Result<(Progress, BTreeSet<Arc<str>>), NotReady> {
         let leaders = self.topics.iter().flat_map(|(topic, _)| &topic.partitions).map(|partition| partition.leader);
         let leaders: BTreeSet<i32> = leaders.filter(|leader| *leader >= 0).collect();
-        let mut progress = HashMap::new();
+        let (mut progress, mut unchecked) = (Progress::new(), BTreeSet::new());
         for topic in self.describe(broker, leaders, &[]).await?.into_iter().flat_map(|mirror| mirror.topics) {
             let name: Arc<str> = topic.name.as_str().into();
+            if topic.reason.as_deref() == Some(UNCHECKED) {
+                unchecked.insert(name.clone());
+            }
             progress.extend(topic.partitions.into_iter().map(|partition| ((name.clone(), partition.index), partition)));
         }
-        Ok(progress)
+        Ok((progress, unchecked))
+    }
+
+    /// Fails while a selected topic is among `unchecked`, and has its leaders compare it with the source. The request for
+    /// that also copies offsets, so all records must have arrived.
+    async fn require_rechecks(&self, broker: &Arc<Broker>, unchecked: &BTreeSet<Arc<str>>) -> Result<(), NotReady> {
+        let topics: Vec<_> = self.topics.iter().filter(|(topic, _)| unchecked.contains(&topic.name)).cloned().collect();
+        if topics.is_empty() {
+            return Ok(());
+        }
+        let leaders =
+            topics.iter().flat_map(|(topic, _)| &topic.partitions).map(|partition| partition.leader).collect();
+        self.describe(broker, leaders, &names(&topics)).await?;
+        let reason = "its keys are being compared with the source's, to check for missing tombstones";
+        Err(NotReady::Topics(topics.iter().map(|(topic, _)| (topic.name.to_string(), reason.to_owned())).collect()))
     }
 
     /// Has every coordinator copy the offsets of its groups.

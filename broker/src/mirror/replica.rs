@@ -15,6 +15,7 @@ use parking_lot::MutexGuard;
 use crate::partition::leader::Leader;
 use crate::partition::traffic::Flow;
 use crate::partition::{Partition, Records, UNKNOWN_BYTES, tend};
+use crate::topics::Registry;
 
 /// Why an operation of a mirror did not happen.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -181,10 +182,26 @@ impl<'a> MirrorLeader<'a> {
     }
 }
 
-/// A warning while the log has passed a gap, and was not compared with the source's since.
-pub(crate) fn recheck_warning(partition: &Partition) -> Option<&'static str> {
-    partition.mirror().track(|tracker| tracker.needs_recheck).then_some(
-        "the check for missing tombstones has not ended: if the source's delete.retention.ms was briefly lower during \
-         the copy, deleted keys and aborted records may be visible here",
-    )
+/// The reason of a topic with a partition that [`is_unchecked`]. A promotion recognizes it in the responses of other brokers.
+pub(crate) const UNCHECKED: &str = "the check for missing tombstones is pending, at the latest until `promote`: if the source's \
+                                    delete.retention.ms was briefly lower during the copy, deleted keys and aborted records may be visible here";
+
+/// Whether the log may have passed a gap, and was not compared with the source's since. After a restart or another leader,
+/// that holds for every compacted log.
+pub(crate) fn is_unchecked(partition: &Partition) -> bool {
+    let is_compacted = partition.with_config(|config| config.compact);
+    let (log, epoch) = (partition.log(), partition.leader_epoch());
+    let (may_have_gaps, leads) =
+        (is_compacted && log.log_start_offset() < log.log_end_offset(), partition.leads_in(epoch));
+    partition.mirror().track(|it| it.needs_recheck || (may_have_gaps && !(leads && it.carry_gaps_into(epoch))))
+}
+
+/// Has the unchecked partitions of `topics` that this broker leads compared with the source, for a promotion.
+pub(crate) fn request_rechecks<'a>(registry: &Registry, topics: impl Iterator<Item = &'a str>) {
+    let topics = topics.filter_map(|name| registry.topic_by_id(registry.image.topic(name)?.id));
+    for partition in topics.flat_map(|topic| topic.partitions()) {
+        if partition.is_leader() && is_unchecked(partition) {
+            partition.mirror().track(|tracker| tracker.is_recheck_requested = true);
+        }
+    }
 }

@@ -73,6 +73,12 @@ pub struct Tracker {
     /// The log has passed a gap, and was not compared with the source's since.
     #[doc(hidden)]
     pub needs_recheck: bool,
+    /// The last local leader epoch in which `needs_recheck` covered the whole log.
+    #[doc(hidden)]
+    pub gaps_known_in: Option<i32>,
+    /// A promotion waits for a recheck.
+    #[doc(hidden)]
+    pub is_recheck_requested: bool,
     error: Option<Arc<str>>,
     bytes: u64,
     records: u64,
@@ -95,6 +101,16 @@ impl Tracker {
         }
         self.bytes += copied.bytes;
         self.records += copied.records;
+    }
+
+    /// Whether `needs_recheck` covers the whole log, which this broker leads in `epoch`. It still does if no other leader
+    /// can have come between, and that is recorded.
+    #[doc(hidden)]
+    pub fn carry_gaps_into(&mut self, epoch: i32) -> bool {
+        if self.gaps_known_in == Some(epoch.saturating_sub(1)) {
+            self.gaps_known_in = Some(epoch);
+        }
+        self.gaps_known_in >= Some(epoch)
     }
 
     /// Later responses of its session no longer count for this partition.

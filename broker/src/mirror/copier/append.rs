@@ -78,6 +78,9 @@ fn apply(
         return conclude(led);
     }
     let Some((checked, bounds)) = fetched else { return restart(led, log_start) };
+    if bounds.is_empty {
+        led.partition.mirror().track(|tracker| tracker.gaps_known_in = Some(led.epoch));
+    }
     let progress = Copied { high_watermark: bounds.high_watermark, ..Copied::default() };
     let progress = &mut copied.insert((progress, log_start)).0;
     let next = if led.task == Task::Rewind {

@@ -327,3 +327,31 @@ fn a_missing_abort_marker_fails_the_topic_although_the_key_was_rewritten() {
     source.change(|log| log.batches = vec![record(1, 2), commit.into()]);
     assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("the transaction at offset 0"));
 }
+
+#[test]
+fn after_a_restart_a_compacted_topic_has_a_warning_until_a_promotion_has_compared_it() {
+    let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
+    let restarted = |key_after_gap| {
+        let log = SourceLog { batches: vec![record("a", 0)], high_watermark: Some(4), ..SourceLog::default() };
+        let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
+        let mut mirror = options().start();
+        mirror.alter(&create_request(source.proxy.address(), TOPIC).with_group_patterns(Some(Vec::new())));
+        mirror.wait_end(TOPIC, 0, 1);
+        assert_eq!(mirror.mirror_topic(TOPIC).unwrap().reason, None);
+        source.change(|log| log.batches = vec![record(key_after_gap, 2)]);
+        mirror.wait_end(TOPIC, 0, 3);
+        mirror.kill();
+        source.change(|log| log.batches.push(record("c", 3)));
+        mirror.start_again();
+        mirror.wait_end(TOPIC, 0, 4);
+        assert!(mirror.mirror_topic(TOPIC).unwrap().reason.expect(DATA_LOSS).contains("missing tombstones"));
+        mirror.until("the comparison", || {
+            let response = mirror.try_alter(&request("promote"));
+            response.topics.first()?.error_message.as_ref()?.contains("missing tombstones").then_some(())
+        });
+        (source, mirror)
+    };
+    let [(_first, intact), (_second, exposed)] = ["a", "b"].map(restarted);
+    intact.alter(&request("promote"));
+    assert!(exposed.wait_state(TOPIC, "failed").reason.unwrap().contains("deleted the key of offset 0"));
+}
