@@ -1,4 +1,4 @@
-//! Writes and reads the records of a sequence. A record's key is its number.
+//! Writes and reads the records of a sequence. A record's key is its number, and its value follows from that.
 
 use jackdaw_client::{Client, ClientError, Committed, EARLIEST, READ_COMMITTED, READ_UNCOMMITTED, topic_name};
 use jackdaw_protocol::messages::FetchRequest;
@@ -49,9 +49,10 @@ impl Write {
         first_key: u64,
     ) -> Result<Records, ClientError> {
         let Write { topic, partition, .. } = self;
-        let (keys, value) = (first_key..first_key + self.count, self.value_bytes.map(|bytes| vec![b'x'; bytes]));
+        let keys = first_key..first_key + self.count;
         let timestamp = jiff::Timestamp::now().as_millisecond() - self.age_ms;
         for key in keys.clone() {
+            let value = self.value_bytes.map(|bytes| value_of(key, bytes));
             builder.push(timestamp, Some(key.to_string().as_bytes()), value.as_deref(), &[]);
         }
         let target = Key { name: key_name(topic, partition), topic: topic.to_owned(), partition };
@@ -60,9 +61,13 @@ impl Write {
         ClientError::check(target.name, code, None)?;
         Ok(keys
             .zip(base..)
-            .map(|(key, offset)| Record { topic, partition, offset, key, is_tombstone: value.is_none() })
+            .map(|(key, offset)| Record { topic, partition, offset, key, is_tombstone: self.value_bytes.is_none() })
             .collect())
     }
+}
+
+fn value_of(key: u64, bytes: usize) -> Vec<u8> {
+    format!("{key}:{bytes} ").bytes().cycle().take(bytes).collect()
 }
 
 /// All committed records of those `topics` that exist.
@@ -125,11 +130,15 @@ async fn scan_partition(
     }
 }
 
+/// The records of a batch. One whose value has changed is left out, so that the ledger reports it as lost.
 pub(super) fn decode(topic: &'static str, partition: i32, batch: &Batch) -> Result<Records, ClientError> {
     let (decoded, mut found) = (records(batch, MAX_BYTES as usize).map_err(garbled)?, Records::new());
     for record in decoded.iter() {
         let record = record.map_err(garbled)?;
         let key = String::from_utf8_lossy(record.key.unwrap_or_default()).parse::<u64>().map_err(garbled)?;
+        if record.value.is_some_and(|value| value.is_empty() || value != value_of(key, value.len())) {
+            continue;
+        }
         found.insert(Record {
             topic,
             partition,
@@ -144,3 +153,6 @@ pub(super) fn decode(topic: &'static str, partition: i32, batch: &Batch) -> Resu
 fn garbled(reason: impl ToString) -> ClientError {
     ClientError::Garbled { address: "the leader".to_owned(), api: "Fetch", reason: reason.to_string() }
 }
+
+#[cfg(test)]
+mod tests;
