@@ -142,6 +142,12 @@ pub(super) fn restore(trial: &mut Trial, step: &Step) -> Outcome {
         output = trial.perform_offline(&Action::Restore.into(), &mut line)?;
     }
     if !output.is_ok {
+        let has_checkpoint = trial.store.keys().iter().any(|key| key.starts_with(&format!("{id}/checkpoints/")));
+        let has_records = !trial.uploaded.is_disjoint(trial.ledger.owed(site));
+        if has_checkpoint && has_records && trial.checkpoints[site] != Checkpoints::Unknown {
+            let message = format!("uploaded records cannot be restored: {}", output.stderr.trim());
+            return Err(Violation { kind: Kind::Lost, message }.into());
+        }
         trial.clusters[site].wipe(0)?;
         return start_empty(trial);
     }
