@@ -6,11 +6,22 @@
 //! A budget has two parts, so that idle state cannot block running applications: three quarters for *stored* state
 //! (offsets, transactional ids) and one quarter for *active* state (members, open transactions).
 //!
+//! In each part, a principal can take only its share (`budget/shares.rs`).
+//!
 //! Sizes are estimates of heap usage that include the overhead of maps and allocations.
 
+mod shares;
+
+use std::fmt;
 use std::ops::{Add, Sub};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+
+#[doc(hidden)]
+pub use shares::{Claim, Largest, Shares};
+
+/// A principal with less than this fraction of a part is not the reason why the part is full.
+const SMALL_HOLDER_DIVISOR: usize = 64;
 
 /// Estimated bytes in each part of a budget.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,19 +60,71 @@ impl Sub for Usage {
     }
 }
 
-/// A request needs more memory than its part of a budget has left.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{needed} more bytes do not fit: {used} of the {capacity} bytes that {setting} allows for {part} state are in use; \
-     raise {setting}"
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Part {
+    Stored,
+    Active,
+}
+
+impl Part {
+    const ALL: [Part; 2] = [Part::Stored, Part::Active];
+
+    fn of(self, usage: Usage) -> usize {
+        match self {
+            Part::Stored => usage.stored,
+            Part::Active => usage.active,
+        }
+    }
+}
+
+/// The limit that a request exceeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Exceeded {
+    Capacity,
+    PrincipalShare { held: usize },
+}
+
+/// A request needs more memory than its part of a budget has left, or more than its share of the part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OverBudget {
     setting: &'static str,
-    part: &'static str,
+    part: Part,
+    exceeded: Exceeded,
     needed: usize,
     used: usize,
     capacity: usize,
 }
+
+impl OverBudget {
+    /// Whether the requester holds too much itself, so that it should not retry. Otherwise others fill the budget, or
+    /// loaded state exceeds it.
+    #[doc(hidden)]
+    pub fn is_over_share(&self) -> bool {
+        self.exceeded != Exceeded::Capacity
+    }
+
+    /// The bytes of `usage` in the part that the request did not fit into.
+    #[doc(hidden)]
+    pub fn part_of(&self, usage: Usage) -> usize {
+        self.part.of(usage)
+    }
+}
+
+impl fmt::Display for OverBudget {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let OverBudget { setting, needed, used, capacity, .. } = self;
+        write!(f, "{needed} more bytes ")?;
+        match self.exceeded {
+            Exceeded::Capacity => write!(f, "do not fit")?,
+            Exceeded::PrincipalShare { held } => write!(f, "exceed the share of the principal, which holds {held}")?,
+        }
+        let part = if self.part == Part::Stored { "stored" } else { "active" };
+        write!(f, ": {used} of the {capacity} bytes that {setting} allows for {part} state are in use; ")?;
+        write!(f, "{}raise {setting}", if self.is_over_share() { "use less, or " } else { "" })
+    }
+}
+
+impl std::error::Error for OverBudget {}
 
 /// The limit of one coordinator, and the usage of all its accounts.
 #[derive(Debug)]
@@ -70,12 +133,20 @@ pub struct Budget {
     limit: AtomicUsize,
     stored: AtomicUsize,
     active: AtomicUsize,
+    /// Indexed by [`Part`].
+    shares: [Arc<Shares>; 2],
 }
 
 impl Budget {
     /// An unused budget of `limit` bytes. Errors name `setting` as the way to raise it.
     pub fn new(setting: &'static str, limit: usize) -> Arc<Budget> {
-        Arc::new(Budget { setting, limit: limit.into(), stored: 0.into(), active: 0.into() })
+        Arc::new(Budget {
+            setting,
+            limit: limit.into(),
+            stored: 0.into(),
+            active: 0.into(),
+            shares: Default::default(),
+        })
     }
 
     /// Changes the limit. State above a lowered limit stays.
@@ -91,13 +162,53 @@ impl Budget {
     /// Checks that `growth` fits. A part that does not grow is not checked. Nothing is reserved, so concurrent requests
     /// can exceed the limit by one request for each account.
     pub fn check(&self, growth: Usage) -> Result<(), OverBudget> {
-        let (limit, used) = (self.limit.load(Relaxed), self.usage());
-        let check = |part, needed: usize, used: usize, capacity| match needed == 0 || used + needed <= capacity {
-            true => Ok(()),
-            false => Err(OverBudget { setting: self.setting, part, needed, used, capacity }),
-        };
-        check("stored", growth.stored, used.stored, limit - limit / 4)?;
-        check("active", growth.active, used.active, limit / 4)
+        self.check_parts(growth, |_, needed, used, capacity| (used + needed > capacity).then_some(Exceeded::Capacity))
+    }
+
+    /// Checks that `growth` fits into the share of `principal`.
+    #[doc(hidden)]
+    pub fn check_share(&self, principal: &str, growth: Usage) -> Result<(), OverBudget> {
+        self.check_parts(growth, |part, needed, used, capacity| {
+            let shares = &self.shares[part as usize];
+            (!shares.allows(principal, needed, used, capacity)).then(|| {
+                let held = shares.held(principal);
+                let is_cause = used <= capacity && held + needed >= capacity / SMALL_HOLDER_DIVISOR;
+                if is_cause { Exceeded::PrincipalShare { held } } else { Exceeded::Capacity }
+            })
+        })
+    }
+
+    /// Calls `exceeds` with the needed bytes, the used bytes and the capacity of each part that grows.
+    fn check_parts(
+        &self,
+        growth: Usage,
+        exceeds: impl Fn(Part, usize, usize, usize) -> Option<Exceeded>,
+    ) -> Result<(), OverBudget> {
+        let (limit, usage) = (self.limit.load(Relaxed), self.usage());
+        let capacities = Usage { stored: limit - limit / 4, active: limit / 4 };
+        for part in Part::ALL {
+            let (needed, used, capacity) = (part.of(growth), part.of(usage), part.of(capacities));
+            if needed > 0
+                && let Some(exceeded) = exceeds(part, needed, used, capacity)
+            {
+                return Err(OverBudget { setting: self.setting, part, exceeded, needed, used, capacity });
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts `usage`, which an account has recorded, for `principal`.
+    #[doc(hidden)]
+    pub fn claim(&self, principal: &str, usage: Usage) -> Owner {
+        Owner(Part::ALL.map(|part| self.shares[part as usize].claim(principal, part.of(usage))))
+    }
+
+    /// Names the principals that hold the most of the part that `error` is about, for a throttled log line.
+    #[doc(hidden)]
+    pub fn holders(&self, error: &OverBudget) -> String {
+        let shares = &self.shares[error.part as usize];
+        let unclaimed = shares.unclaimed(error.part_of(self.usage()));
+        format!("largest principals in bytes: {}; {unclaimed} bytes have no known principal", shares.largest())
     }
 
     fn replace(&self, old: Usage, new: Usage) {
@@ -107,7 +218,26 @@ impl Budget {
     }
 }
 
-/// The share of one state machine in a budget. Dropping the account releases the share.
+/// The principal that an entry's usage counts for, until this is dropped.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Owner([Claim; 2]);
+
+impl Owner {
+    /// The principal's name.
+    pub fn principal(&self) -> &Arc<str> {
+        self.0[0].principal()
+    }
+
+    /// Records that the entry now uses `usage`.
+    pub fn set(&mut self, usage: Usage) {
+        for part in Part::ALL {
+            self.0[part as usize].set(part.of(usage));
+        }
+    }
+}
+
+/// The usage of one state machine in a budget. Dropping the account releases it.
 #[derive(Debug)]
 pub(crate) struct Account {
     budget: Arc<Budget>,
@@ -128,9 +258,13 @@ impl Account {
         *self = Account { budget: budget.clone(), usage: self.usage };
     }
 
+    pub(crate) fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
     /// See [`Budget::check`].
     pub(crate) fn check(&self, growth: Usage) -> Result<(), OverBudget> {
-        self.budget.check(growth)
+        self.budget().check(growth)
     }
 
     /// Records that an entry now uses `new`. The entry keeps its previous usage in `charged`.
