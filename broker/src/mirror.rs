@@ -29,6 +29,9 @@
 //!
 //! - Batches are stored unchanged. The exception is a batch without a leader epoch, which gets that of the batch before
 //!   it.
+//! - No open transaction continues past a gap unless the source still has one of its batches, or aborts it next. Otherwise
+//!   the leader puts an abort marker into the gap (`broker/core/src/mirroring/markers.rs`).
+//! - A gap at either end of a response is appended only after further fetches have confirmed it.
 //! - An append names the offset that it was fetched from and its leader epoch, and is rejected if either has changed.
 //! - Nothing from a response that identifies topics by name is used before Metadata has confirmed their ids.
 //! - A mirror is the only leader that truncates its log: for a rewind, and when the source's log starts beyond its end.

@@ -1,7 +1,9 @@
 //! The pure parts of copying a partition from another cluster.
 //!
 //! - `batches`: which bytes of a Fetch response may be appended.
-//! - `gaps`: whether compaction at the source has removed a tombstone or a marker that the log needs.
+//! - `gaps`: whether compaction at the source has removed a tombstone that the log needs.
+//! - `markers`: the same for transaction markers, which can be replaced.
+//! - `probes`: whether a gap is the result of a corrupt base offset.
 //! - `progress`: how far a partition is behind its source.
 //! - `fetch_size`: how much to request at once.
 
@@ -9,4 +11,8 @@ pub mod batches;
 pub mod fetch_size;
 #[doc(hidden)]
 pub mod gaps;
+#[doc(hidden)]
+pub mod markers;
+#[doc(hidden)]
+pub mod probes;
 pub mod progress;

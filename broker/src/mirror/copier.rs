@@ -7,17 +7,20 @@
 //! - `fetcher`: one connection and its fetch session.
 //! - `request`: one Fetch request, and what its response means for each partition.
 //! - `append`: applies that to the log.
-//! - `audit`: checks that a gap hides no tombstone or marker.
-//! - `recheck`: repeats that after the log has caught up.
+//! - `confirm`: checks that a gap is no corruption, and hides no transaction marker.
+//! - `audit`: checks that it hides no tombstone. Both fetch through a `reader`.
+//! - `recheck`: repeats the audit after the log has caught up.
 //! - `compare`: finds where the two logs diverge.
 //! - `outcome`: how a partition continues after any of these.
 
 mod append;
 mod audit;
 mod compare;
+mod confirm;
 mod fetcher;
 mod outcome;
 mod quota_limit;
+mod reader;
 mod recheck;
 mod request;
 
@@ -43,6 +46,7 @@ use append::Work;
 use audit::Auditor;
 use fetcher::{Fetcher, Finished};
 use outcome::{Next, Outcome};
+use reader::Reader;
 use recheck::Recheck;
 use request::{Reply, Response};
 
@@ -363,7 +367,7 @@ impl Copier {
             return;
         };
         let (led, source_epoch, end) = (led.clone(), *source_epoch, led.position());
-        let new = || Fetcher::new(source.connect(&place.0, place.1), now);
+        let new = || Fetcher::new(|| source.connect(&place.0, place.1), now);
         let fetcher = self.fetchers.entry(place.clone()).or_insert_with(new);
         if source_epoch < 0 || end.last_epoch <= source_epoch {
             fetcher.join(led, source_epoch, end);
@@ -454,7 +458,10 @@ impl Copier {
         }
     }
 
-    fn finish(&mut self, place: &Place, Finished { mut outcomes, received_ms }: Finished) {
+    fn finish(&mut self, place: &Place, Finished { mut outcomes, received_ms, probe_bytes }: Finished) {
+        if self.rate > 0 {
+            self.throttle.spend(probe_bytes);
+        }
         let Some(fetcher) = self.fetchers.get_mut(place) else { return };
         outcomes.retain(|it| self.entries.get(&it.led.key()).is_some_and(|entry| Arc::ptr_eq(&entry.led, &it.led)));
         fetcher.finish(&outcomes);
@@ -488,8 +495,9 @@ impl Copier {
     fn auditor(&self, key: Key) -> Option<Auditor> {
         let entry = self.entries.get(&key)?;
         let (place, source_epoch) = entry.route.as_ref()?;
-        let connection = self.source.as_ref().ok()?.connect(&place.0, place.1);
-        Some(Auditor { led: entry.led.clone(), connection, source_epoch: *source_epoch, rate: self.rate })
+        let connection = Arc::new(self.source.as_ref().ok()?.connect(&place.0, place.1));
+        let reader = Reader { led: entry.led.clone(), connection, source_epoch: *source_epoch };
+        Some(Auditor { reader, rate: self.rate })
     }
 
     fn start_audit(&mut self, led: &Arc<Led>, source_start: i64) {
@@ -498,7 +506,7 @@ impl Copier {
         self.tasks.spawn(spawn::boxed(async move {
             let _permit = audits.acquire().await;
             let next = auditor.run(source_start).await.err().unwrap_or(Next::Moved { lost: 0 });
-            Done::Audit(auditor.led, next)
+            Done::Audit(auditor.reader.led, next)
         }));
         led.partition.mirror().track(|tracker| tracker.set_error(Some(AUDIT_STATUS.into())));
         self.pause(led.key(), REVIEW_EVERY, Resume::AwaitAudit);

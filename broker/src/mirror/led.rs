@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use jackdaw_broker_core::metadata::mirrors::MirrorPartition;
 use jackdaw_broker_core::mirroring::batches::Position;
 use jackdaw_broker_core::mirroring::gaps::Watch;
+use jackdaw_broker_core::mirroring::markers::OpenTransaction;
 use jackdaw_broker_core::mirroring::progress::Tracker;
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -53,6 +54,18 @@ impl Led {
         let offset = diverged_at.unwrap_or_else(|| log.log_end_offset());
         let epoch = || if diverged_at.is_some() { log.epoch_at(offset - 1) } else { log.latest_epoch() };
         Position { offset, last_epoch: self.partition.read_locked(epoch).unwrap_or(-1) }
+    }
+
+    /// The transactions without a marker in the log. May wait for the disk.
+    pub(super) fn open_transactions(&self) -> Vec<OpenTransaction> {
+        let open = self.partition.log().producers().into_iter().filter_map(|it| {
+            Some(OpenTransaction {
+                producer_id: it.producer_id,
+                producer_epoch: it.epoch,
+                first_offset: it.txn_start_offset?,
+            })
+        });
+        open.collect()
     }
 
     /// Whether the log's records are known to be the source's.

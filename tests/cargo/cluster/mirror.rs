@@ -3,6 +3,7 @@
 mod connection;
 mod failback;
 mod following;
+mod gaps;
 mod guards;
 mod offsets;
 mod promotion;

@@ -14,21 +14,18 @@ pub struct Position {
 
 impl Position {
     /// The position once the whole batches of `records` are appended. It reads only their headers, so that the next request
-    /// can be sent before they are checked. Like [`check`], it leaves out a last batch that follows a gap.
+    /// can be sent before they are checked.
     #[must_use]
     pub fn after(mut self, mut records: &[u8]) -> Position {
-        let (start, mut confirmed) = (self, self);
         while let Ok(header) = Header::parse(records)
             && let Some(rest) = records.get(header.size_in_bytes()..)
         {
             if header.last_offset() >= self.offset {
-                let next = self.after_batch(&header);
-                confirmed = if self != start && header.base_offset() > self.offset { self } else { next };
-                self = next;
+                self = self.after_batch(&header);
             }
             records = rest;
         }
-        confirmed
+        self
     }
 
     fn after_batch(self, header: &Header<'_>) -> Position {
@@ -97,8 +94,7 @@ pub struct Checked {
 }
 
 /// Checks the batches of `records` up to the first bad one. The checksum does not cover a base offset, so a wrong one shows only
-/// as a gap next to a batch that is out of order. No batch next to such a gap is used. A last batch that follows a gap is left
-/// for the next fetch, which returns it with its successor, unless it is the only one.
+/// as a gap next to a batch that is out of order. No batch next to such a gap is used.
 #[must_use]
 pub fn check(records: Bytes, bounds: &Bounds) -> Checked {
     let (mut checked, mut end) = (Checked::default(), bounds.end);
@@ -132,15 +128,9 @@ pub fn check(records: Bytes, bounds: &Bounds) -> Checked {
             }
             Err(rejected) => {
                 checked.rejected = Some(rejected);
-                break;
+                return checked;
             }
         }
-    }
-    if gap_at.is_some() && checked.batches.len() > 1 {
-        checked.batches.pop();
-    }
-    if checked.rejected.is_some() {
-        return checked;
     }
     checked.rejected = skipped.filter(|_| checked.batches.is_empty()).map(|last_offset| Rejected::Corrupt {
         offset: end.offset,
@@ -164,7 +154,7 @@ fn check_one(
     let (base_offset, epoch) = (header.base_offset(), header.leader_epoch());
     // The checksum covers neither of the two. A new batch may be above the high watermark of its response, but not after a gap.
     let is_in_range = base_offset >= 0 && (base_offset..i64::MAX).contains(&header.last_offset());
-    if !is_in_range || (base_offset > end.offset && base_offset >= bounds.high_watermark) {
+    if !is_in_range || (base_offset > end.offset && header.last_offset() >= bounds.high_watermark) {
         return Err(corrupt(format!(
             "its base offset is {base_offset}, with high watermark {}",
             bounds.high_watermark

@@ -1,6 +1,6 @@
 //! Decides whether a mirror may append past a gap that the source's compaction has left.
 //!
-//! `delete.retention.ms` protects tombstones and markers only while the mirror watches it: at any other time it may have
+//! `delete.retention.ms` protects tombstones only while the mirror watches it: at any other time it may have
 //! been lower. A [`Watch`] knows whether there was such a time since the log was last caught up or empty. If so, an
 //! [`Audit`] compares the two logs first. A change between two readings goes unseen, so a log that has passed a gap is also
 //! *rechecked* by an audit once it has caught up, while it continues to copy.
@@ -10,6 +10,8 @@ use std::hash::{BuildHasher, RandomState};
 use std::ops::RangeInclusive;
 
 use jackdaw_protocol::records::{Batch, Record, records};
+
+use super::markers::OpenTransaction;
 
 /// A reading of the setting counts for this long. The leader repeats it every five seconds.
 const READING_VALID_MS: u64 = 15_000;
@@ -27,8 +29,6 @@ pub struct Watch {
     reading: Option<(i64, Option<i64>)>,
     has_met_gap: bool,
     has_passed_gap: bool,
-    /// The base offset and the record count of a batch that the response to an empty log has left for the next fetch.
-    deferred: Option<(i64, i32)>,
     trust: Trust,
 }
 
@@ -90,21 +90,6 @@ impl Watch {
         self.trust = Trust::Intact(Needed::new());
     }
 
-    /// Takes the batch that follows those appended to an empty log, in the same response. Its gap hides nothing either.
-    pub fn defer(&mut self, batch: Option<&Batch>) {
-        self.deferred = batch.map(|batch| (batch.header().base_offset(), batch.header().record_count()));
-    }
-
-    /// Whether `batches` begin with the one of [`Watch::defer`], and have no other gap.
-    pub fn is_gap_deferred(&self, batches: &[Batch]) -> bool {
-        let is_contiguous = |pair: &[Batch]| {
-            pair[1].header().last_offset() - pair[0].header().last_offset()
-                == i64::from(pair[1].header().record_count())
-        };
-        batches.first().is_some_and(|it| self.deferred == Some((it.header().base_offset(), it.header().record_count())))
-            && batches.windows(2).all(is_contiguous)
-    }
-
     /// Takes the result of an audit, unless the watch was interrupted since its [`Verdict::Audit`].
     pub fn audited(&mut self, needed: Needed) {
         if matches!(self.trust, Trust::Auditing) {
@@ -138,9 +123,6 @@ pub enum Finding {
     /// A tombstone is missing.
     #[error("the source has deleted the key of offset {0}, and no longer has the tombstone")]
     DeletedKey(i64),
-    /// A marker may be missing.
-    #[error("the source has removed the records of the transaction at offset {0}, and possibly its marker")]
-    OpenTransaction(i64),
     /// The comparison needs too much memory.
     #[error("too many keys were deleted to check for missing tombstones")]
     TooManyKeys,
@@ -158,7 +140,7 @@ pub struct Span {
 }
 
 impl Span {
-    /// The batches with records that are not aborted, and the markers.
+    /// The batches with records that are not aborted.
     fn into_visible(mut self) -> Vec<Batch> {
         self.aborted.sort_unstable();
         let (mut upcoming, mut aborting) = (self.aborted.into_iter().peekable(), HashSet::new());
@@ -169,7 +151,7 @@ impl Span {
             }
             if header.is_control() {
                 aborting.remove(&header.producer_id());
-                return true;
+                return false;
             }
             header.record_count() > 0 && !(header.is_transactional() && aborting.contains(&header.producer_id()))
         });
@@ -179,8 +161,8 @@ impl Span {
 
 /// Compares a log with the source's, from their start. Each range of offsets is given for the local log first.
 ///
-/// A cleaner removes a tombstone or a marker only after the records that it applies to. So none is missing if the source
-/// still has a record of each open transaction, and for each live key the same record or a later one.
+/// A cleaner removes a tombstone only after the values that it deletes. So none is missing if the source still has, for each
+/// live key, the same record or a later one.
 pub struct Audit {
     end: i64,
     hasher: RandomState,
@@ -189,28 +171,21 @@ pub struct Audit {
     max_entries: usize,
     /// The offsets of the local values that the source has not accounted for yet, by the hash of their key.
     keys: HashMap<u64, i64>,
-    /// The first offsets of such open transactions, by producer id.
-    transactions: HashMap<i64, i64>,
-    /// The first offset and the producer epoch of each local transaction that this pass has seen begin but not end, and that
-    /// the source has not accounted for, by producer id.
-    begun: HashMap<i64, (i64, i16)>,
-    /// Those that were followed by a later transaction instead of their marker.
-    unmarked: HashMap<i64, (i64, i16)>,
+    /// Their records may yet be aborted, so they are left to the recheck.
+    open: Vec<OpenTransaction>,
     needed: Needed,
 }
 
 impl Audit {
-    /// For a log that ends at `end`, with the first offsets of its open transactions by producer id.
-    pub fn new(end: i64, transactions: HashMap<i64, i64>) -> Audit {
+    /// For a log that ends at `end`, with its open transactions.
+    pub fn new(end: i64, open: Vec<OpenTransaction>) -> Audit {
         Audit {
             end,
             hasher: RandomState::new(),
             hashes: 0..=u64::MAX,
             max_entries: MAX_ENTRIES,
             keys: HashMap::new(),
-            transactions,
-            begun: HashMap::new(),
-            unmarked: HashMap::new(),
+            open,
             needed: Needed::new(),
         }
     }
@@ -221,12 +196,9 @@ impl Audit {
     }
 
     /// Takes the next batches of the local log.
-    pub fn add_local(&mut self, span: Span) -> Result<(), Finding> {
+    pub fn add_local(&mut self, mut span: Span) -> Result<(), Finding> {
+        span.aborted.extend(self.open.iter().map(|it| (it.first_offset, it.producer_id)));
         for batch in span.into_visible() {
-            self.follow_transaction(&batch);
-            if batch.header().is_control() {
-                continue;
-            }
             each_keyed(&batch, |offset, key, record| {
                 let key = self.hasher.hash_one(key);
                 if record.value.is_none() || offset >= self.end {
@@ -238,22 +210,6 @@ impl Audit {
             })?;
         }
         Ok(())
-    }
-
-    /// The records of a transaction share a producer epoch, and its commit marker has at most the next one.
-    fn follow_transaction(&mut self, batch: &Batch) {
-        let header = batch.header();
-        let (producer, epoch) = (header.producer_id(), header.producer_epoch());
-        if let Some(&begun) = self.begun.get(&producer)
-            && epoch > begun.1.saturating_add(header.is_control().into())
-        {
-            self.unmarked.entry(producer).or_insert(begun);
-        }
-        if header.is_control() {
-            self.begun.remove(&producer);
-        } else if header.is_transactional() && header.base_offset() < self.end {
-            self.begun.entry(producer).or_insert((header.base_offset(), epoch));
-        }
     }
 
     /// Leaves half of the keys to later passes.
@@ -270,29 +226,15 @@ impl Audit {
 
     /// Ends a pass. Returns whether both logs must be given again, for the keys that it has left out.
     pub fn next_pass(&mut self) -> bool {
-        let is_intact = self.keys.is_empty() && self.transactions.is_empty();
-        let Some(first) = self.hashes.end().checked_add(1).filter(|_| is_intact) else { return false };
+        let Some(first) = self.hashes.end().checked_add(1).filter(|_| self.keys.is_empty()) else { return false };
         self.hashes = first..=u64::MAX;
-        self.begun.clear();
         true
     }
 
     /// Takes the next batches of the source.
     pub fn add_source(&mut self, span: Span) -> Result<(), Finding> {
-        for batch in span.into_visible().into_iter().filter(|batch| !batch.header().is_control()) {
+        for batch in span.into_visible() {
             let header = batch.header();
-            for local in [&mut self.begun, &mut self.unmarked] {
-                if let Some(&(first, epoch)) = local.get(&header.producer_id())
-                    && first <= header.last_offset()
-                    && epoch == header.producer_epoch()
-                {
-                    local.remove(&header.producer_id());
-                }
-            }
-            let first = self.transactions.get(&header.producer_id());
-            if first.is_some_and(|first| (*first..self.end).contains(&header.last_offset())) {
-                self.transactions.remove(&header.producer_id());
-            }
             each_keyed(&batch, |offset, key, record| {
                 let key = self.hasher.hash_one(key);
                 if self.keys.get(&key).is_some_and(|local| *local <= offset) {
@@ -309,14 +251,12 @@ impl Audit {
 
     /// Whether the source's batches from `offset` on cannot change the result.
     pub fn is_decided(&self, offset: i64) -> bool {
-        offset >= self.end && ((self.keys.is_empty() && self.begun.is_empty()) || !self.transactions.is_empty())
+        offset >= self.end && self.keys.is_empty()
     }
 
     /// The result, once it is decided or both logs have ended.
     pub fn finish(self) -> Result<Needed, Finding> {
-        let unmarked = self.unmarked.into_values().map(|(first, _)| first);
-        let transaction = self.transactions.into_values().chain(unmarked).min().map(Finding::OpenTransaction);
-        transaction.or(self.keys.into_values().min().map(Finding::DeletedKey)).map_or(Ok(self.needed), Err)
+        self.keys.into_values().min().map(Finding::DeletedKey).map_or(Ok(self.needed), Err)
     }
 }
 

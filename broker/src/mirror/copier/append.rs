@@ -10,6 +10,7 @@ use jackdaw_protocol::records::Batch;
 use jackdaw_storage::AppendError;
 
 use super::compare::{check_adopted, conclude, diverge};
+use super::confirm::{Fetched, Unconfirmed};
 use super::outcome::{Next, Outcome};
 use super::request::Reply;
 use crate::mirror::led::{Led, Task};
@@ -23,27 +24,47 @@ const APPEND_BYTES: usize = 1 << 20;
 pub(super) enum Work {
     /// The reply to a fetch from offset `from`, in this leader epoch of the source.
     Apply { from: i64, source_epoch: i32, reply: Reply },
+    /// Append batches whose gaps the source has confirmed.
+    Append(Fetched),
     /// Advance the log start offset.
     Trim(i64),
 }
 
-pub(super) fn run(led: Arc<Led>, work: Work, now_ms: i64) -> Outcome {
-    let mut copied = None;
+/// What an [`apply`] leaves in addition to its [`Next`].
+#[derive(Default)]
+struct Effects {
+    /// Set only for a log that agrees with the source's, because the log start offset then follows the source's.
+    copied: Option<(Copied, i64)>,
+    unconfirmed: Option<Unconfirmed>,
+}
+
+/// The result of [`run`].
+pub(super) enum Step {
+    Done(Outcome),
+    /// Continues with [`Work::Append`].
+    Confirm(Arc<Led>, Unconfirmed),
+}
+
+pub(super) fn run(led: Arc<Led>, work: Work, now_ms: i64) -> Step {
+    let mut effects = Effects::default();
     let next = match work {
         Work::Trim(offset) => led.leader().follow_source_start(offset).map(|()| Next::Continue),
         Work::Apply { from, .. } if from != led.position().offset => Ok(Next::Superseded),
-        Work::Apply { from, source_epoch, reply } => apply(&led, from, source_epoch, reply, &mut copied, now_ms),
+        Work::Apply { from, source_epoch, reply } => apply(&led, from, source_epoch, reply, &mut effects, now_ms),
+        Work::Append(fetched) => copy(&led, fetched, &mut effects, now_ms),
     };
-    Outcome { led, copied, next: next.unwrap_or_else(Next::from) }
+    match effects.unconfirmed {
+        Some(unconfirmed) => Step::Confirm(led, unconfirmed),
+        None => Step::Done(Outcome { led, copied: effects.copied, next: next.unwrap_or_else(Next::from) }),
+    }
 }
 
-/// `copied` is set only for a log that agrees with the source's, because the log start offset then follows the source's.
 fn apply(
     led: &Led,
     from: i64,
     source_epoch: i32,
     reply: Reply,
-    copied: &mut Option<(Copied, i64)>,
+    effects: &mut Effects,
     now_ms: i64,
 ) -> Result<Next, MirrorError> {
     let (log_start, fetched) = match reply {
@@ -58,13 +79,7 @@ fn apply(
         Reply::Records { records, high_watermark, log_start } => {
             let (end, is_empty) = (led.position(), led.partition.log().log_start_offset() >= from);
             let bounds = Bounds { end, is_empty, local_epoch: led.epoch, source_epoch, high_watermark };
-            let mut checked = batches::check(records.clone(), &bounds);
-            if is_empty && checked.has_gap {
-                let deferred = Batch::split_all(records).nth(checked.batches.len()).and_then(Result::ok);
-                led.watch.lock().defer(deferred.as_ref().filter(|_| checked.rejected.is_none()));
-            } else if checked.has_gap {
-                checked.has_gap = !led.watch.lock().is_gap_deferred(&checked.batches);
-            }
+            let checked = batches::check(records, &bounds);
             if let Some(Rejected::Overlaps { base_offset }) = checked.rejected {
                 return diverge(led, base_offset);
             }
@@ -81,18 +96,33 @@ fn apply(
     if bounds.is_empty {
         led.partition.mirror().track(|tracker| tracker.gaps_known_in = Some(led.epoch));
     }
-    let progress = Copied { high_watermark: bounds.high_watermark, ..Copied::default() };
-    let progress = &mut copied.insert((progress, log_start)).0;
-    let next = if led.task == Task::Rewind {
-        Ok(Next::Rewound)
-    } else if checked.has_gap
-        && !bounds.is_empty
-        && let Some(next) = check_gap(led, &checked.batches, log_start, now_ms)
+    let unchanged = Copied { high_watermark: bounds.high_watermark, end_offset: from, ..Copied::default() };
+    effects.copied = Some((unchanged, log_start));
+    let fetched = Fetched { checked, bounds, log_start };
+    if led.task == Task::Rewind {
+        return Ok(Next::Rewound);
+    }
+    if !fetched.checked.has_gap || fetched.checked.batches.is_empty() {
+        return copy(led, fetched, effects, now_ms);
+    }
+    if !bounds.is_empty
+        && let Some(next) = check_gap(led, &fetched.checked.batches, log_start, now_ms)
     {
-        Ok(next)
-    } else {
-        append(led, checked, &bounds, progress, now_ms)
-    };
+        return Ok(next);
+    }
+    match Unconfirmed::new(led, fetched) {
+        Ok(unconfirmed) => effects.unconfirmed = Some(unconfirmed),
+        Err(next) => return Ok(next),
+    }
+    Ok(Next::Continue)
+}
+
+/// Appends the batches, and records the progress.
+fn copy(led: &Led, fetched: Fetched, effects: &mut Effects, now_ms: i64) -> Result<Next, MirrorError> {
+    let Fetched { checked, bounds, log_start } = fetched;
+    let progress = Copied { high_watermark: bounds.high_watermark, ..Copied::default() };
+    let progress = &mut effects.copied.insert((progress, log_start)).0;
+    let next = append(led, checked, &bounds, progress, now_ms);
     progress.end_offset = led.partition.log().log_end_offset();
     if bounds.is_empty || progress.end_offset >= bounds.high_watermark {
         led.watch.lock().needs_nothing();
@@ -158,7 +188,7 @@ fn append_in_steps(
     Ok(())
 }
 
-/// The source has compacted records that this log lacks. That is harmless unless a tombstone or a marker was among them.
+/// The source has compacted records that this log lacks. That is harmless unless a tombstone was among them.
 /// The gap shows compaction whatever the local `cleanup.policy` is.
 fn check_gap(led: &Led, batches: &[Batch], source_start: i64, now_ms: i64) -> Option<Next> {
     let (index, end) = (led.partition.index(), led.partition.log().log_end_offset());
@@ -169,19 +199,14 @@ fn check_gap(led: &Led, batches: &[Batch], source_start: i64, now_ms: i64) -> Op
         let retention_ms = local_ms.min(at_source_ms.unwrap_or(i64::MAX));
         (retention_ms, tracker.may_miss_tombstones(Some(stored_ms), retention_ms, now_ms))
     });
+    // Without the source's settings, the local value is only a default. The audit and the recheck do not need it.
+    let knows_retention = at_source_ms.is_some() || led.partition.with_config(|config| config.compact);
     let verdict = led.watch.lock().check(end, batches, now_ms);
     let reason = match verdict {
         Verdict::ReadSetting => return Some(Next::Retry("waiting for the source's delete.retention.ms".to_owned())),
-        // A recheck would be too late for a missing marker: the producer's next one would commit the aborted records.
-        _ if at_source_ms.is_none() && (is_late || led.partition.log().has_open_transaction_before(i64::MAX)) => {
-            format!(
-                "the source has compacted partition {index} with an unknown delete.retention.ms, so tombstones and transaction \
-             markers may be missing; grant DESCRIBE_CONFIGS on the topic at the source, then run `jackdaw mirror rewind`"
-            )
-        }
-        _ if is_late => format!(
+        _ if is_late && knows_retention => format!(
             "partition {index} lagged for longer than delete.retention.ms ({retention_ms}, or a lower value during the lag), \
-             and the source has compacted it, so tombstones and transaction markers may be missing; `jackdaw mirror rewind` \
+             and the source has compacted it, so tombstones may be missing; `jackdaw mirror rewind` \
              copies the topic again; if that takes longer than this setting, raise it at the source first"
         ),
         Verdict::Audit => return Some(Next::Audit { source_start }),

@@ -1,33 +1,26 @@
 //! Reads a partition from both clusters for an [`Audit`].
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use jackdaw_broker_core::metadata::mirrors::Cause;
 use jackdaw_broker_core::mirroring::gaps::{Audit, Finding, Span};
-use jackdaw_protocol::messages::FetchRequest;
-use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::records::Batch;
 
 use super::outcome::Next;
-use super::request::{BY_NAME_VERSION, FETCH_TIMEOUT};
+use super::reader::Reader;
 use crate::mirror::led::Led;
-use crate::mirror::source::{Isolation, SourceConnection, SourceError, topic_name};
+use crate::mirror::source::Isolation;
 use crate::spawn;
 
 /// The bytes of one read from either log.
-const READ_BYTES: i32 = 1 << 20;
-/// The time that the source has to load records from its remote tier.
-const MAX_WAIT_MS: i32 = 500;
+const READ_BYTES: usize = 1 << 20;
 
 /// The audit of one partition.
 pub(super) struct Auditor {
-    pub(super) led: Arc<Led>,
-    pub(super) connection: SourceConnection,
-    pub(super) source_epoch: i32,
+    pub(super) reader: Reader,
     /// Bytes per second; 0 for no limit.
     pub(super) rate: u64,
 }
@@ -35,10 +28,12 @@ pub(super) struct Auditor {
 impl Auditor {
     /// Compares the logs from the source's log start offset on. The error is how the partition continues otherwise.
     pub(super) async fn run(&self, source_start: i64) -> Result<(), Next> {
-        let led = self.led.clone();
-        let audit = spawn::blocking(move || begin(&led)).await.map_err(retry)?;
-        let needed = self.read(audit, source_start).await?.finish().map_err(|finding| failure(&self.led, &finding))?;
-        self.led.watch.lock().audited(needed);
+        let led = self.reader.led.clone();
+        let begin = move || Audit::new(led.position().offset, led.open_transactions());
+        let audit = spawn::blocking(begin).await.map_err(retry)?;
+        let needed =
+            self.read(audit, source_start).await?.finish().map_err(|finding| failure(&self.reader.led, &finding))?;
+        self.reader.led.watch.lock().audited(needed);
         Ok(())
     }
 
@@ -46,9 +41,9 @@ impl Auditor {
     pub(super) async fn recheck(&self, source_start: i64, end: i64) -> Result<(), Next> {
         let mut previous = None;
         loop {
-            match self.read(Audit::new(end, HashMap::new()), source_start).await?.finish() {
+            match self.read(Audit::new(end, Vec::new()), source_start).await?.finish() {
                 Ok(_) => return Ok(()),
-                Err(finding) if previous.as_ref() == Some(&finding) => return Err(failure(&self.led, &finding)),
+                Err(finding) if previous.as_ref() == Some(&finding) => return Err(failure(&self.reader.led, &finding)),
                 // The local cleaner may have removed the value and its tombstone between the reads of the two.
                 Err(finding) => previous = Some(finding),
             }
@@ -66,14 +61,10 @@ impl Auditor {
     }
 
     async fn pass(&self, mut audit: Audit, source_start: i64) -> Result<Audit, Next> {
-        let mut offset = self.led.partition.log().log_start_offset().max(source_start);
+        let mut offset = self.reader.led.partition.log().log_start_offset().max(source_start);
         while offset < i64::MAX && !audit.is_decided(offset) {
-            if !self.led.is_current() {
-                return Err(retry("the partition has changed"));
-            }
-            // A quota has emptied the response, and delays the next request.
-            let Some(data) = self.fetch(offset).await.map_err(retry)? else { continue };
-            let (led, bytes) = (self.led.clone(), data.records.as_ref().map_or(0, Bytes::len) as u64);
+            let data = self.reader.fetch(offset, READ_BYTES, Isolation::ReadCommitted).await.map_err(retry)?;
+            let (led, bytes) = (self.reader.led.clone(), data.records.as_ref().map_or(0, Bytes::len) as u64);
             let step = move || compare(&led, &mut audit, offset, data).map(|next| (audit, next));
             (audit, offset) = spawn::blocking(step).await.map_err(retry)??;
             if let Some(ms) = (bytes * 1000).checked_div(self.rate) {
@@ -82,36 +73,6 @@ impl Auditor {
         }
         Ok(audit)
     }
-
-    async fn fetch(&self, offset: i64) -> Result<Option<PartitionData>, SourceError> {
-        let Led { partition, source_id, .. } = &*self.led;
-        let wanted = FetchPartition::default()
-            .with_partition(partition.index())
-            .with_current_leader_epoch(self.source_epoch)
-            .with_fetch_offset(offset)
-            .with_partition_max_bytes(READ_BYTES);
-        let topic = FetchTopic::default().with_topic(topic_name(partition.topic())).with_topic_id(*source_id);
-        let request = FetchRequest::default()
-            .with_isolation_level(Isolation::ReadCommitted as i8)
-            .with_min_bytes(1)
-            .with_max_wait_ms(MAX_WAIT_MS)
-            .with_topics(vec![topic.with_partitions(vec![wanted])]);
-        let max_version = if source_id.is_nil() { BY_NAME_VERSION } else { i16::MAX };
-        let response = self.connection.call_in(&request, max_version, FETCH_TIMEOUT).await?;
-        SourceError::check("Fetch", response.error_code)?;
-        match response.responses.into_iter().flat_map(|topic| topic.partitions).next() {
-            Some(data) => SourceError::check("Fetch", data.error_code).map(|()| Some(data)),
-            None if response.throttle_time_ms > 0 => Ok(None),
-            None => Err(SourceError::Unavailable("the source's response omits the partition".to_owned())),
-        }
-    }
-}
-
-/// An audit of the whole log.
-fn begin(led: &Led) -> Audit {
-    let log = led.partition.log();
-    let open = log.producers().into_iter().filter_map(|it| Some((it.producer_id, it.txn_start_offset?)));
-    Audit::new(log.log_end_offset(), open.collect())
 }
 
 /// Adds the response to a fetch from `offset`, and the same offsets of the local log. Returns the next offset to fetch, or
@@ -128,7 +89,7 @@ fn compare(led: &Led, audit: &mut Audit, mut offset: i64, data: PartitionData) -
     };
     let log = Arc::clone(&led.partition.log());
     while offset < next.min(log.log_end_offset()) {
-        let batches = split(log.read_copy(offset, READ_BYTES as usize, next).map_err(retry)?)?;
+        let batches = split(log.read_copy(offset, READ_BYTES, next).map_err(retry)?)?;
         let Some(end) = end_of(&batches) else { break };
         let aborted = log.aborted_transactions(offset, end).map_err(retry)?;
         let aborted = aborted.iter().map(|it| (it.first_offset, it.producer_id)).collect();

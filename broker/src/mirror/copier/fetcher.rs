@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
+use futures_util::future::join_all;
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::mirroring::batches::Position;
 use jackdaw_broker_core::mirroring::fetch_size;
@@ -17,7 +18,7 @@ use jackdaw_protocol::messages::{FetchRequest, ResponseError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use uuid::Uuid;
 
-use super::append::{self, Work};
+use super::append::{self, Step, Work};
 use super::outcome::{Next, Outcome};
 use super::quota_limit::QuotaLimit;
 use super::request::{self, Reply, Response, SessionTopics};
@@ -37,6 +38,8 @@ const UNACKNOWLEDGED_BYTES: u64 = 32 << 20;
 const UNACKNOWLEDGED_JOBS: usize = 64;
 /// After this time, the job continues without the partitions that it waited for.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The partitions whose gaps a job confirms concurrently.
+const CONFIRMATIONS: usize = 16;
 
 /// A partition in the session.
 struct Member {
@@ -62,6 +65,8 @@ pub(super) struct Finished {
     pub(super) outcomes: Vec<Outcome>,
     /// When its response arrived, if that counts for the idle partitions.
     pub(super) received_ms: Option<i64>,
+    /// The bytes that it has requested to confirm gaps.
+    pub(super) probe_bytes: usize,
 }
 
 /// What one job has appended.
@@ -72,6 +77,8 @@ struct Appended {
 
 pub(super) struct Fetcher {
     connection: Arc<SourceConnection>,
+    /// Opened at the first gap, because the source may hold a request on the other one.
+    probe_connection: Arc<SourceConnection>,
     session: FetchSession<Key>,
     members: HashMap<Key, Member>,
     /// Partitions that have left since the last request, which must name them.
@@ -99,9 +106,10 @@ pub(super) struct Fetcher {
 }
 
 impl Fetcher {
-    pub(super) fn new(connection: SourceConnection, now: Duration) -> Fetcher {
+    pub(super) fn new(connect: impl Fn() -> SourceConnection, now: Duration) -> Fetcher {
         Fetcher {
-            connection: Arc::new(connection),
+            connection: Arc::new(connect()),
+            probe_connection: Arc::new(connect()),
             session: FetchSession::default(),
             members: HashMap::default(),
             left: HashMap::default(),
@@ -318,19 +326,11 @@ impl Fetcher {
         }
         let job = self.queued.pop_front()?;
         self.running = Some(job.returns_partitions);
-        let awaited = self.take_overdue();
+        let (awaited, connection) = (self.take_overdue(), self.probe_connection.clone());
         Some(async move {
             let (work, mut outcomes) = without_stalled(job.work, awaited).await;
-            if !work.is_empty() {
-                let leds: Vec<_> = work.iter().map(|(led, _)| led.clone()).collect();
-                let run =
-                    move || work.into_iter().map(|(led, work)| append::run(led, work, now_ms)).collect::<Vec<_>>();
-                // The panic hook has logged a panic.
-                let retry = |led| Outcome { led, copied: None, next: Next::Retry("internal error".to_owned()) };
-                let done = spawn::blocking(run).await;
-                outcomes.extend(done.unwrap_or_else(|_| leds.into_iter().map(retry).collect()));
-            }
-            Finished { outcomes, received_ms: job.received_ms }
+            let probe_bytes = run_all(work, &connection, &mut outcomes, now_ms).await;
+            Finished { outcomes, received_ms: job.received_ms, probe_bytes }
         })
     }
 
@@ -389,6 +389,44 @@ fn is_session_error(error: ResponseError) -> bool {
     matches!(error, FetchSessionIdNotFound | InvalidFetchSessionEpoch | FetchSessionTopicIdError)
 }
 
+/// Does the work of a job. Partitions with a gap follow the others, once it is confirmed. Returns the bytes requested for that.
+async fn run_all(
+    mut work: Vec<(Arc<Led>, Work)>,
+    connection: &Arc<SourceConnection>,
+    outcomes: &mut Vec<Outcome>,
+    now_ms: i64,
+) -> usize {
+    let (mut waiting, mut probe_bytes) = (Vec::new(), 0);
+    while !work.is_empty() || !waiting.is_empty() {
+        for step in run_blocking(std::mem::take(&mut work), now_ms).await {
+            match step {
+                Step::Done(outcome) => outcomes.push(outcome),
+                Step::Confirm(led, unconfirmed) => {
+                    probe_bytes += unconfirmed.probe_bytes();
+                    let confirmed = spawn::boxed(unconfirmed.confirm(led.clone(), connection.clone()));
+                    waiting.push(async move { (led, confirmed.await) });
+                }
+            }
+        }
+        let next = waiting.split_off(waiting.len().saturating_sub(CONFIRMATIONS));
+        for (led, confirmed) in join_all(next).await {
+            match confirmed {
+                Ok(fetched) => work.push((led, Work::Append(fetched))),
+                Err(next) => outcomes.push(Outcome { led, copied: None, next }),
+            }
+        }
+    }
+    probe_bytes
+}
+
+async fn run_blocking(work: Vec<(Arc<Led>, Work)>, now_ms: i64) -> Vec<Step> {
+    let leds: Vec<_> = work.iter().map(|(led, _)| led.clone()).collect();
+    let run = move || work.into_iter().map(|(led, work)| append::run(led, work, now_ms)).collect::<Vec<_>>();
+    // The panic hook has logged a panic.
+    let retry = |led| Step::Done(Outcome { led, copied: None, next: Next::Retry("internal error".to_owned()) });
+    spawn::blocking(run).await.unwrap_or_else(|_| leds.into_iter().map(retry).collect())
+}
+
 /// Waits until the `awaited` offsets are acknowledged. A partition where that fails gets an outcome instead of its work.
 async fn without_stalled(
     mut work: Vec<(Arc<Led>, Work)>,
@@ -399,7 +437,7 @@ async fn without_stalled(
     }
     let waits: Vec<_> = awaited.iter().map(|(led, end)| led.partition.durable(*end, led.epoch)).collect();
     // The results are checked below, also after a timeout.
-    let _ = tokio::time::timeout(ACKNOWLEDGEMENT_TIMEOUT, futures_util::future::join_all(waits)).await;
+    let _ = tokio::time::timeout(ACKNOWLEDGEMENT_TIMEOUT, join_all(waits)).await;
     let (mut stalled, mut outcomes) = (HashSet::default(), Vec::new());
     for (led, end) in awaited {
         if !led.partition.is_acknowledged(end, led.epoch) && stalled.insert(led.key()) {

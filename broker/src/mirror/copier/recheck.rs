@@ -66,13 +66,13 @@ impl Copier {
         let rechecks = self.rechecks.clone();
         self.tasks.spawn(spawn::boxed(async move {
             let _permit = rechecks.acquire().await;
-            let led = auditor.led.clone();
+            let led = auditor.reader.led.clone();
             // Until its marker is copied, an aborted record would count as a value that the source lacks.
             let result = match spawn::blocking(move || led.partition.log().has_open_transaction_before(end)).await {
                 Ok(false) => auditor.recheck(source_start, end).await.map(|()| end),
                 _ => Err(Next::Continue),
             };
-            Done::Recheck(auditor.led, result)
+            Done::Recheck(auditor.reader.led, result)
         }));
     }
 

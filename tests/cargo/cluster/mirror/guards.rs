@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use jackdaw_protocol::messages::{DescribeConfigsRequest, FetchRequest, MetadataRequest, ResponseError};
-use jackdaw_protocol::records::EndTransactionMarker;
+use jackdaw_protocol::messages::{FetchRequest, MetadataRequest};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Broker, DATA_LOSS, requests};
 
@@ -168,20 +167,6 @@ fn a_higher_delete_retention_counts_only_once_the_mirror_has_caught_up() {
 }
 
 #[test]
-fn without_the_settings_of_the_source_a_gap_in_an_open_transaction_fails_the_topic() {
-    let source = Scripted::with(&[stored(&Batch::of(["aborted"]).producer(7, 0, 0).transactional(), 0, 0)]);
-    source.proxy.edit::<DescribeConfigsRequest>(|_, response| {
-        response.results[0].error_code = ResponseError::TopicAuthorizationFailed.code();
-    });
-    let mirror = options().start();
-    let warning = mirror.create_mirror(source.proxy.address(), TOPIC).topics.remove(0).error_message.unwrap();
-    mirror.wait_end(TOPIC, 0, 1);
-    source.change(|log| log.batches = vec![ten(2, 0)]);
-    assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("grant DESCRIBE_CONFIGS"));
-    assert!(warning.contains("delete.retention.ms"), "{warning}");
-}
-
-#[test]
 fn a_delete_retention_that_was_lowered_during_a_pause_counts_for_the_first_fetch() {
     let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
     let log = SourceLog { batches: vec![record("deleted", 0)], ..SourceLog::default() };
@@ -196,12 +181,12 @@ fn a_delete_retention_that_was_lowered_during_a_pause_counts_for_the_first_fetch
 }
 
 #[test]
-fn a_gap_after_a_pause_is_passed_only_if_the_source_accounts_for_every_key_and_transaction() {
+fn a_gap_after_a_pause_is_passed_only_if_the_source_accounts_for_every_committed_key() {
     let value = |key| Batch::of(["value"]).key(key);
     let open = value("a").producer(7, 0, 0).transactional();
     for (first, is_kept, last, finding) in [
         (&value("a"), false, value("b"), Some("deleted the key of offset 0")),
-        (&open, false, value("a"), Some("the transaction at offset 0")),
+        (&open, false, value("b"), None),
         (&open, true, value("b"), None),
         (&value("a"), false, Batch::tombstone("a"), None),
     ] {
@@ -226,16 +211,17 @@ fn a_gap_after_a_pause_is_passed_only_if_the_source_accounts_for_every_key_and_t
 #[test]
 fn without_the_settings_of_the_source_a_gap_that_may_hide_a_tombstone_fails_the_topic() {
     let source = Scripted::with(&[stored(&Batch::of(["value"]).key("deleted"), 0, 0)]);
-    source.proxy.edit::<DescribeConfigsRequest>(|_, response| {
-        response.results[0].error_code = ResponseError::TopicAuthorizationFailed.code();
-    });
-    let mirror = mirror_of(&source, 1);
+    source.deny_settings();
+    let mirror = options().start();
+    let warning = mirror.create_mirror(source.proxy.address(), TOPIC).topics.remove(0).error_message.unwrap();
+    assert!(warning.contains("DescribeConfigs"), "{warning}");
+    mirror.wait_end(TOPIC, 0, 1);
     source.change(|log| log.batches = vec![ten(2, 0)]);
     assert!(failure_before(&mirror, 12).expect(DATA_LOSS).contains("deleted the key of offset 0"));
 }
 
 /// The reason why the topic fails, or `None` once it is copied up to `end`.
-fn failure_before(mirror: &Broker, end: i64) -> Option<String> {
+pub(crate) fn failure_before(mirror: &Broker, end: i64) -> Option<String> {
     let topic = mirror.until("a failure or the end", || {
         let topic = mirror.mirror_topic(TOPIC)?;
         (topic.cause.is_some() || topic.partitions.first()?.end_offset == end).then_some(topic)
@@ -267,9 +253,7 @@ fn a_mirror_resumes_after_the_source_has_compacted_values_that_it_has_and_lacks(
 fn without_the_settings_of_the_source_an_intact_compacted_topic_is_copied_and_promoted() {
     let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
     let source = Scripted::with(&[record("a", 0)]);
-    source.proxy.edit::<DescribeConfigsRequest>(|_, response| {
-        response.results[0].error_code = ResponseError::TopicAuthorizationFailed.code();
-    });
+    source.deny_settings();
     let mirror = mirror_of(&source, 1);
     source.change(|log| log.batches.push(record("b", 2)));
     assert_eq!(failure_before(&mirror, 3), None);
@@ -312,20 +296,6 @@ fn a_raised_base_offset_at_the_end_of_a_response_skips_no_records() {
     let source = Scripted::start(SourceLog { batches, damage: Some(raise), ..SourceLog::default() }, &[]);
     let mirror = mirror_of(&source, 40);
     assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
-}
-
-#[test]
-fn a_missing_abort_marker_fails_the_topic_although_the_key_was_rewritten() {
-    let record =
-        |epoch, offset| stored(&Batch::of(["value"]).key("a").producer(7, epoch, 0).transactional(), offset, 0);
-    let commit = EndTransactionMarker { committed: true, producer_id: 7, producer_epoch: 2, coordinator_epoch: 0 };
-    let mut commit = commit.to_batch(0).to_vec();
-    commit[..8].copy_from_slice(&3_i64.to_be_bytes());
-    let log = SourceLog { batches: vec![record(0, 0)], ..SourceLog::default() };
-    let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
-    let mirror = mirror_of(&source, 1);
-    source.change(|log| log.batches = vec![record(1, 2), commit.into()]);
-    assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("the transaction at offset 0"));
 }
 
 #[test]

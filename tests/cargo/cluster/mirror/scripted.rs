@@ -6,7 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use jackdaw_protocol::messages::fetch_request::FetchPartition;
 use jackdaw_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
-use jackdaw_protocol::messages::{FetchRequest, ListOffsetsRequest, MetadataRequest, ResponseError};
+use jackdaw_protocol::messages::{
+    DescribeConfigsRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, ResponseError,
+};
 use jackdaw_protocol::records::Header;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Broker, Client, requests};
@@ -25,6 +27,8 @@ pub(crate) struct SourceLog {
     pub(crate) leader_epoch: i32,
     /// The log end offset, unless it is set.
     pub(crate) high_watermark: Option<i64>,
+    /// The index of the first batch of a second segment. A response ends with its segment.
+    pub(crate) second_segment: Option<usize>,
     /// Applied to the records of the next response that has any.
     pub(crate) damage: Option<fn(&mut Vec<u8>)>,
 }
@@ -123,6 +127,13 @@ impl Scripted {
         Scripted::start(SourceLog::of(batches), &[])
     }
 
+    /// Responds as to a principal without DESCRIBE_CONFIGS.
+    pub(crate) fn deny_settings(&self) {
+        self.proxy.edit::<DescribeConfigsRequest>(|_, response| {
+            response.results[0].error_code = ResponseError::TopicAuthorizationFailed.code();
+        });
+    }
+
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut SourceLog) -> T) -> T {
         change(&mut self.log.lock().unwrap())
     }
@@ -170,8 +181,12 @@ impl SourceLog {
         if !(self.start..=self.end()).contains(&offset) {
             return error(ResponseError::OffsetOutOfRange);
         }
+        let (first, second) = self.batches.split_at(self.second_segment.unwrap_or(self.batches.len()));
+        let is_before = |batch: &Bytes| header(batch).last_offset() < offset;
+        let is_in_second = second.first().is_some_and(|batch| header(batch).base_offset() <= offset);
+        let segment = if is_in_second || first.iter().all(is_before) { second } else { first };
         let visible =
-            self.batches.iter().filter(|batch| (offset..high_watermark).contains(&header(batch).last_offset()));
+            segment.iter().skip_while(|it| is_before(it)).take_while(|it| header(it).last_offset() < high_watermark);
         let mut records: Vec<u8> = visible.flat_map(|batch| batch.to_vec()).collect();
         if let Some(damage) = self.damage.take_if(|_| !records.is_empty()) {
             damage(&mut records);

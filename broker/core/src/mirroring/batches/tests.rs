@@ -83,7 +83,9 @@ fn a_base_offset_that_is_slightly_wrong_is_not_taken_for_compaction() {
         assert_eq!(bytes_of(&found), batch(10, 3), "{wrong}");
         assert!(matches!(found.rejected, Some(Rejected::Corrupt { offset: 12, .. })), "{:?}", found.rejected);
     }
-    for records in [batch(2, 3), [batch(2, 3), batch(12, 3)].concat(), [batch(26, 3), batch(12, 3)].concat()] {
+    for records in
+        [batch(2, 3), batch(99, 3), [batch(2, 3), batch(12, 3)].concat(), [batch(26, 3), batch(12, 3)].concat()]
+    {
         let found = checked(&[&records], &BOUNDS);
         assert!(found.batches.is_empty());
         assert!(matches!(found.rejected, Some(Rejected::Corrupt { offset: 10, .. })), "{:?}", found.rejected);

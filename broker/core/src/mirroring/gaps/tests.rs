@@ -15,7 +15,7 @@ fn record(offset: i64, value: Option<&str>) -> Batch {
 
 /// Audits a log whose only record is at offset 0.
 fn audit(at_source: Batch, aborted: Vec<(i64, i64)>) -> Result<Needed, Finding> {
-    let mut audit = Audit::new(1, HashMap::new());
+    let mut audit = Audit::new(1, Vec::new());
     audit.add_local(Span { batches: vec![record(0, Some("old"))], aborted: Vec::new() })?;
     audit.add_source(Span { batches: vec![at_source], aborted })?;
     audit.finish()
@@ -59,7 +59,7 @@ fn more_keys_than_fit_in_memory_are_checked_in_several_passes() {
         Span { batches: vec![Batch::from_log(builder.build().to_vec().into()).unwrap()], aborted: Vec::new() }
     };
     for (at_source, expected) in [(100, Ok(Needed::new())), (99, Err(Finding::DeletedKey(99)))] {
-        let mut audit = Audit { max_entries: 10, ..Audit::new(100, HashMap::new()) };
+        let mut audit = Audit { max_entries: 10, ..Audit::new(100, Vec::new()) };
         loop {
             audit.add_local(span(100)).unwrap();
             assert!(audit.keys.len() < 20);

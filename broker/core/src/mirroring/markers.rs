@@ -1,0 +1,109 @@
+//! Ends the open transactions whose markers the source's compaction may have removed.
+//!
+//! Without its marker, a transaction would stay open, or take the result of its producer's next one. A cleaner removes a
+//! marker only after all batches of its transaction. So a response lacks no marker of a transaction that the source still has
+//! a batch of afterwards. Otherwise the copied records were aborted or replaced there. Aborting them here is right in both
+//! cases, and that marker takes an offset of the gap.
+
+use std::collections::HashMap;
+
+use jackdaw_protocol::records::{
+    Batch, ControlRecord, ControlType, EndTransactionMarker, PATCHED_LEN, patched_head, records,
+};
+
+/// The coordinator epoch of a marker that a mirror has put into a gap.
+const NO_COORDINATOR: i32 = -1;
+const MAX_MARKER_BYTES: usize = 1024;
+
+/// A transaction without a marker in the local log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenTransaction {
+    /// The id of its producer.
+    pub producer_id: i64,
+    /// The epoch of its producer.
+    pub producer_epoch: i16,
+    /// The offset of its first record.
+    pub first_offset: i64,
+}
+
+/// Those of `open` whose marker may be missing from `batches`, for a log that ends at `end`. They are in the order of their
+/// producers' next batches.
+pub fn at_risk(mut open: Vec<OpenTransaction>, mut end: i64, batches: &[Batch]) -> Vec<OpenTransaction> {
+    // The index of each producer's next batch, and whether its transaction is at risk.
+    let (mut next, mut follows_gap) = (HashMap::new(), false);
+    for (index, batch) in batches.iter().enumerate() {
+        let header = batch.header();
+        // An empty batch without a producer may bridge a gap.
+        follows_gap |= header.base_offset() > end || (header.record_count() == 0 && header.producer_id() < 0);
+        next.entry(header.producer_id())
+            .or_insert_with(|| (index, is_emptied_marker(batch) || (follows_gap && abort_epoch(batch).is_none())));
+        end = header.last_offset() + 1;
+    }
+    let next = |it: &OpenTransaction| next.get(&it.producer_id).copied().unwrap_or((batches.len(), follows_gap));
+    open.retain(|it| next(it).1);
+    open.sort_by_key(|it| next(it).0);
+    open
+}
+
+/// Adds an abort marker for each of `removed`, which are in the order of [`at_risk`], before its producer's next batch.
+///
+/// # Errors
+/// A transaction for whose marker the gaps have no offset left.
+pub fn abort(
+    mut removed: &[OpenTransaction],
+    mut end: i64,
+    batches: Vec<Batch>,
+) -> Result<Vec<Batch>, OpenTransaction> {
+    let mut result = Vec::with_capacity(batches.len() + removed.len());
+    for batch in batches {
+        let base_offset = batch.header().base_offset();
+        let free = usize::try_from(base_offset - end).unwrap_or(0);
+        let (fitting, rest) = removed.split_at(free.min(removed.len()));
+        let offsets = base_offset - fitting.len() as i64..;
+        result.extend(fitting.iter().zip(offsets).map(|(it, offset)| abort_marker(it, offset, &batch)));
+        (removed, end) = (rest, batch.header().last_offset() + 1);
+        match removed.split_first().filter(|(it, _)| it.producer_id == batch.header().producer_id()) {
+            Some((it, rest)) if is_emptied_marker(&batch) => {
+                result.push(abort_marker(it, end - 1, &batch));
+                removed = rest;
+            }
+            Some((it, _)) => return Err(*it),
+            None => result.push(batch),
+        }
+    }
+    removed.first().map_or(Ok(result), |it| Err(*it))
+}
+
+/// Whether [`abort`] may have added this batch.
+pub fn fills_gap(batch: &Batch) -> bool {
+    abort_epoch(batch) == Some(NO_COORDINATOR)
+}
+
+/// It has the leader epoch of the `next` batch: an earlier one may end below `offset` at the source, which is a divergence.
+fn abort_marker(transaction: &OpenTransaction, offset: i64, next: &Batch) -> Batch {
+    let OpenTransaction { producer_id, producer_epoch, .. } = *transaction;
+    let marker =
+        EndTransactionMarker { committed: false, producer_id, producer_epoch, coordinator_epoch: NO_COORDINATOR };
+    let marker = Batch::from_log(marker.to_batch(next.header().max_timestamp().max(0)));
+    let marker = marker.expect("the builder creates valid batches");
+    let head = patched_head(&marker.header(), offset, next.header().leader_epoch());
+    Batch::from_log([&head[..], &marker.bytes()[PATCHED_LEN..]].concat().into()).expect("no checksum covers the head")
+}
+
+/// A cleaner may keep the header of a marker that it removes.
+fn is_emptied_marker(batch: &Batch) -> bool {
+    batch.header().is_control() && batch.header().record_count() == 0
+}
+
+/// The coordinator epoch, if the batch is an abort marker.
+fn abort_epoch(batch: &Batch) -> Option<i32> {
+    if !batch.header().is_control() {
+        return None;
+    }
+    let decoded = records(batch, MAX_MARKER_BYTES).ok()?;
+    let record = decoded.iter().next()?.ok()?;
+    ControlRecord::parse(&record).ok().filter(|it| it.kind == Some(ControlType::Abort))?.coordinator_epoch().ok()
+}
+
+#[cfg(test)]
+mod tests;

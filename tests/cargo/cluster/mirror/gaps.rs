@@ -1,0 +1,117 @@
+//! A gap in the source's offsets neither exposes aborted records nor skips any.
+
+use bytes::Bytes;
+use jackdaw_protocol::records::{EndTransactionMarker, Header};
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::transactions::{self, COMMITTED};
+use jackdaw_test_support::{Broker, DATA_LOSS};
+
+use super::guards::failure_before;
+use super::records::mirror_of;
+use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, stored, ten};
+use super::support::{Destination, request};
+
+const PRODUCER: i64 = 7;
+
+fn record(key: &str, epoch: i16, offset: i64) -> Bytes {
+    stored(&Batch::of(["value"]).key(key).producer(PRODUCER, epoch, 0).transactional(), offset, 0)
+}
+
+fn commit(producer_epoch: i16, offset: i64) -> Bytes {
+    let marker = EndTransactionMarker { committed: true, producer_id: PRODUCER, producer_epoch, coordinator_epoch: 0 };
+    let mut bytes = marker.to_batch(0).to_vec();
+    bytes[..8].copy_from_slice(&offset.to_be_bytes());
+    bytes[12..16].fill(0);
+    bytes.into()
+}
+
+/// The header that a cleaner leaves of a batch.
+fn emptied(batch: &[u8]) -> Bytes {
+    Bytes::copy_from_slice(&Header::parse(batch).unwrap().emptied())
+}
+
+fn compacted(batches: Vec<Bytes>) -> Scripted {
+    Scripted::start(SourceLog { batches, ..SourceLog::default() }, &[("cleanup.policy", "compact")])
+}
+
+/// The last stable offset, and the first offsets of the aborted transactions that a consumer gets from `offset` on.
+fn decided(mirror: &Broker, offset: i64) -> (i64, Vec<i64>) {
+    let data = transactions::fetch(&mut mirror.client(), 12, TOPIC, COMMITTED, offset, 1 << 20);
+    (data.last_stable_offset, transactions::aborted(&data).into_iter().flatten().map(|(_, first)| first).collect())
+}
+
+#[test]
+fn a_transaction_whose_abort_marker_has_expired_stays_aborted() {
+    for after_compaction in [
+        vec![record("a", 0, 2), commit(0, 3)],
+        vec![record("a", 1, 2), commit(2, 3)],
+        vec![emptied(&commit(0, 1)), record("a", 0, 2), commit(0, 3)],
+        vec![stored(&Batch::of(["value"]).key("b"), 3, 0)],
+    ] {
+        let source = compacted(vec![record("a", 0, 0)]);
+        let mut mirror = mirror_of(&source, 1);
+        source.change(|log| log.batches = after_compaction);
+        assert_eq!(failure_before(&mirror, 4), None);
+        assert_eq!(decided(&mirror, 0), (4, vec![0]), "{DATA_LOSS}");
+        mirror.kill();
+        mirror.start_again();
+        mirror.wait_end(TOPIC, 0, 4);
+        assert_eq!([0, 3].map(|offset| decided(&mirror, offset)), [(4, vec![0]), (4, vec![])], "{DATA_LOSS}");
+    }
+}
+
+#[test]
+fn without_the_settings_of_the_source_a_transaction_is_committed_across_a_gap() {
+    let copied = vec![record("a", 0, 0), stored(&Batch::of(["value"]).key("b"), 1, 0), record("c", 0, 2)];
+    // The search for the transaction needs a second fetch.
+    let source = compacted(copied.clone());
+    source.deny_settings();
+    let mirror = mirror_of(&source, 3);
+    let rest = [record("a", 0, 4), commit(0, 5)];
+    source.change(|log| (log.batches, log.second_segment) = ([&copied[1..], &rest[..]].concat(), Some(1)));
+    assert_eq!(failure_before(&mirror, 6), None);
+    assert_eq!(batches_from(&mut mirror.client(), 0), [&copied[..], &rest[..]].concat(), "{DATA_LOSS}");
+    assert_eq!(decided(&mirror, 0), (6, vec![]), "{DATA_LOSS}");
+    mirror.alter(&request("promote"));
+}
+
+#[test]
+fn a_base_offset_that_is_raised_in_a_response_of_one_batch_skips_no_records() {
+    let source = Scripted::with(&[ten(0, 0)]);
+    let mirror = mirror_of(&source, 10);
+    // The first gap is only appended after a comparison, and so fetched twice.
+    source.change(|log| log.batches.push(ten(20, 0)));
+    mirror.wait_end(TOPIC, 0, 30);
+    mirror.until("the recheck", || mirror.mirror_topic(TOPIC).filter(|topic| topic.reason.is_none()));
+    source.change(|log| {
+        log.batches.extend([ten(30, 0), ten(40, 0), ten(50, 0)]);
+        log.damage = Some(|records| {
+            records.truncate(records.len() / 3);
+            records[7] = 40;
+        });
+    });
+    mirror.wait_end(TOPIC, 0, 60);
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+}
+
+/// The batch of offset 2 is the last of its segment, and is stored with another base offset.
+fn assert_fails_with_base_offset(wrong: i64) {
+    let batch = |(index, offset): (usize, i64)| stored(&Batch::of([index.to_string()]), offset, 0);
+    let batches: Vec<Bytes> = [0, 1, wrong, 3, 4, 5].into_iter().enumerate().map(batch).collect();
+    let source = Scripted::with(&batches[..2]);
+    let mirror = mirror_of(&source, 2);
+    source.change(|log| (log.batches, log.second_segment) = (batches.clone(), Some(3)));
+    let reason = failure_before(&mirror, 6).expect(DATA_LOSS);
+    assert!(reason.contains("offset 2 is corrupt"), "{reason}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), batches[..2]);
+}
+
+#[test]
+fn a_stored_base_offset_that_is_too_high_fails_the_topic() {
+    assert_fails_with_base_offset(4);
+}
+
+#[test]
+fn a_stored_base_offset_that_is_too_low_fails_the_topic() {
+    assert_fails_with_base_offset(0);
+}
