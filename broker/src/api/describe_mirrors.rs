@@ -20,7 +20,7 @@ use super::errors::Failure;
 use super::shared::group::wire;
 use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
-use crate::mirror::replica::{UNCHECKED, is_unchecked, mirror_progress, request_rechecks};
+use crate::mirror::replica::{UNCHECKED, is_unchecked, mirror_progress};
 use crate::partition::Partition;
 use crate::topics::Registry;
 use status::Gathered;
@@ -35,7 +35,6 @@ impl Handler for DescribeMirrorsRequest {
         {
             return Reply::Now(rejected(denied));
         }
-        request_rechecks(&ctx.broker.topics.registry(), self.copy_offsets_of.iter().map(|name| name.as_str()));
         let (broker, connection) = (ctx.broker.clone(), ctx.connection.clone());
         let (api_key, api_version) = (ctx.api_key, ctx.api_version);
         Reply::later(async move {
@@ -94,7 +93,7 @@ fn mirror(name: &str, mirror: &Mirror) -> DescribedMirror {
 fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorTopic {
     let hosted = registry.topic_by_id(image.id).into_iter().flat_map(|topic| topic.partitions());
     let led: Vec<_> = hosted.filter(|partition| partition.is_leader()).collect();
-    let warning = (!state.state.is_final() && led.iter().any(|led| is_unchecked(led))).then_some(UNCHECKED);
+    let warning = (!state.state.is_final() && led.iter().any(|led| is_unchecked(led, image))).then_some(UNCHECKED);
     DescribedMirrorTopic::default()
         .with_name(TopicName(wire(&image.name)))
         .with_source_topic_id(state.source_id)

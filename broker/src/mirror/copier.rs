@@ -477,8 +477,7 @@ impl Copier {
                 let Some(entry) = self.entries.get_mut(&key) else { continue };
                 if matches!((&next, is_member), (Next::Continue, true) | (Next::Rewound, _)) {
                     entry.failures = 0;
-                    let status = entry.recheck_status();
-                    led.partition.mirror().track(|tracker| tracker.set_error(status));
+                    led.partition.mirror().track(|tracker| tracker.set_error(None));
                 }
                 if copied.bytes > 0 {
                     entry.corrupt_batches = 0;

@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use super::copier::{self, Copier, Update};
 use super::led::{Key, Led, Task};
+use super::replica::begin_leadership;
 use super::reports::Reports;
 use super::source::Source;
 use super::stop;
@@ -125,7 +126,7 @@ impl Leaders {
         });
         let led: Vec<Led> = led.collect();
         for led in &led {
-            led.partition.mirror().track(|tracker| tracker.carry_gaps_into(led.epoch));
+            begin_leadership(&led.partition, &topic.image, led.epoch);
         }
         let copied = match state.state {
             MirrorState::Mirroring | MirrorState::Rewinding => led,

@@ -121,12 +121,14 @@ impl Promotion {
                     others => format!("{first}; {others} more partitions are incomplete"),
                 };
                 incomplete.insert(name.to_string(), reason);
+            } else if unchecked.contains(name) {
+                let reason = "its keys are being compared with the source's, to check for missing tombstones";
+                incomplete.entry(name.to_string()).or_insert_with(|| reason.to_owned());
             }
         }
         if !incomplete.is_empty() {
             return Err(NotReady::Topics(incomplete));
         }
-        self.require_rechecks(broker, &unchecked).await?;
         if !mirror.group_patterns.is_empty() && !self.topics.is_empty() {
             self.copy_offsets(broker).await?;
         }
@@ -257,20 +259,6 @@ impl Promotion {
             progress.extend(topic.partitions.into_iter().map(|partition| ((name.clone(), partition.index), partition)));
         }
         Ok((progress, unchecked))
-    }
-
-    /// Fails while a selected topic is among `unchecked`, and has its leaders compare it with the source. The request for
-    /// that also copies offsets, so all records must have arrived.
-    async fn require_rechecks(&self, broker: &Arc<Broker>, unchecked: &BTreeSet<Arc<str>>) -> Result<(), NotReady> {
-        let topics: Vec<_> = self.topics.iter().filter(|(topic, _)| unchecked.contains(&topic.name)).cloned().collect();
-        if topics.is_empty() {
-            return Ok(());
-        }
-        let leaders =
-            topics.iter().flat_map(|(topic, _)| &topic.partitions).map(|partition| partition.leader).collect();
-        self.describe(broker, leaders, &names(&topics)).await?;
-        let reason = "its keys are being compared with the source's, to check for missing tombstones";
-        Err(NotReady::Topics(topics.iter().map(|(topic, _)| (topic.name.to_string(), reason.to_owned())).collect()))
     }
 
     /// Has every coordinator copy the offsets of its groups.

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use jackdaw_broker_core::config::MirrorMode;
+use jackdaw_broker_core::metadata::image::TopicImage;
 use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 use jackdaw_protocol::records::{Batch, EndTransactionMarker, producer_reset};
 use jackdaw_storage::discard::Reason;
@@ -15,7 +16,6 @@ use parking_lot::MutexGuard;
 use crate::partition::leader::Leader;
 use crate::partition::traffic::Flow;
 use crate::partition::{Partition, Records, UNKNOWN_BYTES, tend};
-use crate::topics::Registry;
 
 /// Why an operation of a mirror did not happen.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -183,25 +183,25 @@ impl<'a> MirrorLeader<'a> {
 }
 
 /// The reason of a topic with a partition that [`is_unchecked`]. A promotion recognizes it in the responses of other brokers.
-pub(crate) const UNCHECKED: &str = "the check for missing tombstones is pending, at the latest until `promote`: if the source's \
-                                    delete.retention.ms was briefly lower during the copy, deleted keys and aborted records may be visible here";
+pub(crate) const UNCHECKED: &str = "the check for missing tombstones is pending: if the source has removed one before it \
+                                    was copied, the deleted key is still visible here";
 
-/// Whether the log may have passed a gap, and was not compared with the source's since. After a restart or another leader,
-/// that holds for every compacted log.
-pub(crate) fn is_unchecked(partition: &Partition) -> bool {
-    let is_compacted = partition.with_config(|config| config.compact);
-    let (log, epoch) = (partition.log(), partition.leader_epoch());
-    let (may_have_gaps, leads) =
-        (is_compacted && log.log_start_offset() < log.log_end_offset(), partition.leads_in(epoch));
-    partition.mirror().track(|it| it.needs_recheck || (may_have_gaps && !(leads && it.carry_gaps_into(epoch))))
+/// Records that this broker leads a partition of `topic` in `epoch`, before it appends in that epoch.
+pub(crate) fn begin_leadership(partition: &Partition, topic: &TopicImage, epoch: i32) {
+    // This setting is stored with every topic whose settings the source has reported.
+    let may_be_compacted =
+        partition.with_config(|config| config.compact) || !topic.configs.contains_key("delete.retention.ms");
+    let log = partition.log();
+    let end = Some(log.log_end_offset()).filter(|end| may_be_compacted && log.log_start_offset() < *end);
+    partition.mirror().track(|tracker| tracker.unchecked.lead(epoch, end));
 }
 
-/// Has the unchecked partitions of `topics` that this broker leads compared with the source, for a promotion.
-pub(crate) fn request_rechecks<'a>(registry: &Registry, topics: impl Iterator<Item = &'a str>) {
-    let topics = topics.filter_map(|name| registry.topic_by_id(registry.image.topic(name)?.id));
-    for partition in topics.flat_map(|topic| topic.partitions()) {
-        if partition.is_leader() && is_unchecked(partition) {
-            partition.mirror().track(|tracker| tracker.is_recheck_requested = true);
-        }
+/// Whether the log of a leader may have passed a gap, and was not compared with the source's since.
+pub(crate) fn is_unchecked(partition: &Partition, topic: &TopicImage) -> bool {
+    // The mirror's own task may not have seen this leader epoch yet.
+    let epoch = partition.leader_epoch();
+    if partition.leads_in(epoch) {
+        begin_leadership(partition, topic, epoch);
     }
+    partition.mirror().track(|tracker| tracker.unchecked.below().is_some())
 }

@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 
 use jackdaw_protocol::records::{Batch, Record, records};
 
-use super::markers::OpenTransaction;
+use super::markers::{self, OpenTransaction};
 
 /// A reading of the setting counts for this long. The leader repeats it every five seconds.
 const READING_VALID_MS: u64 = 15_000;
@@ -28,7 +28,6 @@ pub struct Watch {
     /// When it was last read, and its value unless the source denied it.
     reading: Option<(i64, Option<i64>)>,
     has_met_gap: bool,
-    has_passed_gap: bool,
     trust: Trust,
 }
 
@@ -56,16 +55,6 @@ impl Watch {
     /// Whether the setting is needed, whatever the local `cleanup.policy` is.
     pub fn has_met_gap(&self) -> bool {
         self.has_met_gap
-    }
-
-    /// Whether the log has passed a gap since [`Watch::take_passed_gap`].
-    pub fn has_passed_gap(&self) -> bool {
-        self.has_passed_gap
-    }
-
-    /// Returns and resets [`Watch::has_passed_gap`].
-    pub fn take_passed_gap(&mut self) -> bool {
-        std::mem::take(&mut self.has_passed_gap)
     }
 
     /// The value of the last reading.
@@ -109,12 +98,60 @@ impl Watch {
             found.is_ok_and(|index| batches[index].header().record_count() == *count)
         };
         if matches!(&self.trust, Trust::Intact(needed) if needed.range(end..next).all(has_arrived)) {
-            self.has_passed_gap = true;
             return Verdict::Append;
         }
         self.trust = Trust::Auditing;
         Verdict::Audit
     }
+}
+
+/// The part of a log that may have a gap which no recheck has covered. It is not stored, so after a restart or another
+/// leader it is the whole log.
+#[derive(Debug, Default)]
+pub struct Unchecked {
+    below: Option<i64>,
+    /// The last leader epoch in which this broker led the partition.
+    led_in: Option<i32>,
+}
+
+impl Unchecked {
+    /// The offset that a recheck has to reach, if one is needed.
+    pub fn below(&self) -> Option<i64> {
+        self.below
+    }
+
+    /// This broker leads in `epoch`. `end` is the log end offset, unless the log cannot have a gap.
+    pub fn lead(&mut self, epoch: i32, end: Option<i64>) {
+        if self.led_in < Some(epoch.saturating_sub(1)) {
+            self.below = self.below.max(end);
+        }
+        self.led_in = self.led_in.max(Some(epoch));
+    }
+
+    /// A log that ends at `end` is about to pass a gap.
+    pub fn pass_gap(&mut self, end: i64) {
+        self.below = self.below.max(Some(end + 1));
+    }
+
+    /// The log has caught up at `end`, which may be lower after a rewind. Returns [`Unchecked::below`].
+    pub fn caught_up(&mut self, end: i64) -> Option<i64> {
+        self.below = self.below.min(Some(end));
+        self.below
+    }
+
+    /// A recheck has found the log intact below `end`.
+    pub fn rechecked(&mut self, end: i64) {
+        self.below.take_if(|below| *below <= end);
+    }
+}
+
+/// The end of `batches`, unless they lack one of the source's records from `offset` on.
+pub fn end_without_gap(offset: i64, batches: &[Batch]) -> Option<i64> {
+    batches.iter().try_fold(offset, |end, batch| {
+        let header = batch.header();
+        let is_whole = header.record_count() > header.last_offset_delta() && !markers::fills_gap(batch);
+        (is_whole && header.base_offset() <= end).then(|| header.last_offset() + 1)
+    })
 }
 
 /// Why a log cannot be shown to lack nothing.

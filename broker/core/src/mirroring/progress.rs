@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
+use super::gaps::Unchecked;
+
 /// A partition that was caught up has no lag for this long after the last response. An idle source responds twice a second.
 const CONTACT_VALID_MS: i64 = 3_000;
 
@@ -70,15 +72,9 @@ pub struct Tracker {
     backdated_ms: Option<(i64, i64)>,
     /// The session whose responses repeat the last one for this partition.
     session: Option<Arc<Contact>>,
-    /// The log has passed a gap, and was not compared with the source's since.
+    /// The gaps that wait for a recheck. They outlast a leadership, so a pause does not cancel it.
     #[doc(hidden)]
-    pub needs_recheck: bool,
-    /// The last local leader epoch in which `needs_recheck` covered the whole log.
-    #[doc(hidden)]
-    pub gaps_known_in: Option<i32>,
-    /// A promotion waits for a recheck.
-    #[doc(hidden)]
-    pub is_recheck_requested: bool,
+    pub unchecked: Unchecked,
     error: Option<Arc<str>>,
     bytes: u64,
     records: u64,
@@ -101,16 +97,6 @@ impl Tracker {
         }
         self.bytes += copied.bytes;
         self.records += copied.records;
-    }
-
-    /// Whether `needs_recheck` covers the whole log, which this broker leads in `epoch`. It still does if no other leader
-    /// can have come between, and that is recorded.
-    #[doc(hidden)]
-    pub fn carry_gaps_into(&mut self, epoch: i32) -> bool {
-        if self.gaps_known_in == Some(epoch.saturating_sub(1)) {
-            self.gaps_known_in = Some(epoch);
-        }
-        self.gaps_known_in >= Some(epoch)
     }
 
     /// Later responses of its session no longer count for this partition.

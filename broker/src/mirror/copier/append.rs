@@ -93,9 +93,6 @@ fn apply(
         return conclude(led);
     }
     let Some((checked, bounds)) = fetched else { return restart(led, log_start) };
-    if bounds.is_empty {
-        led.partition.mirror().track(|tracker| tracker.gaps_known_in = Some(led.epoch));
-    }
     let unchanged = Copied { high_watermark: bounds.high_watermark, end_offset: from, ..Copied::default() };
     effects.copied = Some((unchanged, log_start));
     let fetched = Fetched { checked, bounds, log_start };
@@ -122,6 +119,9 @@ fn copy(led: &Led, fetched: Fetched, effects: &mut Effects, now_ms: i64) -> Resu
     let Fetched { checked, bounds, log_start } = fetched;
     let progress = Copied { high_watermark: bounds.high_watermark, ..Copied::default() };
     let progress = &mut effects.copied.insert((progress, log_start)).0;
+    if checked.has_gap && !bounds.is_empty {
+        led.partition.mirror().track(|tracker| tracker.unchecked.pass_gap(bounds.end.offset));
+    }
     let next = append(led, checked, &bounds, progress, now_ms);
     progress.end_offset = led.partition.log().log_end_offset();
     if bounds.is_empty || progress.end_offset >= bounds.high_watermark {
@@ -210,10 +210,7 @@ fn check_gap(led: &Led, batches: &[Batch], source_start: i64, now_ms: i64) -> Op
              copies the topic again; if that takes longer than this setting, raise it at the source first"
         ),
         Verdict::Audit => return Some(Next::Audit { source_start }),
-        Verdict::Append => {
-            led.partition.mirror().track(|tracker| tracker.needs_recheck = true);
-            return None;
-        }
+        Verdict::Append => return None,
     };
     Some(Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None })
 }

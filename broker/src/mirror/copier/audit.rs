@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jackdaw_broker_core::metadata::mirrors::Cause;
-use jackdaw_broker_core::mirroring::gaps::{Audit, Finding, Span};
+use jackdaw_broker_core::mirroring::gaps::{Audit, Finding, Span, end_without_gap};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::records::Batch;
 
@@ -39,6 +39,14 @@ impl Auditor {
 
     /// Checks the keys of a log that continues to copy, below `end`.
     pub(super) async fn recheck(&self, source_start: i64, end: i64) -> Result<(), Next> {
+        let led = self.reader.led.clone();
+        // Until its marker is copied, an aborted record would count as a value that the source lacks.
+        if spawn::blocking(move || led.partition.log().has_open_transaction_before(end)).await.map_err(retry)? {
+            return Err(Next::Continue);
+        }
+        if !self.has_local_gap(end).await? {
+            return Ok(());
+        }
         let mut previous = None;
         loop {
             match self.read(Audit::new(end, Vec::new()), source_start).await?.finish() {
@@ -48,6 +56,23 @@ impl Auditor {
                 Err(finding) => previous = Some(finding),
             }
         }
+    }
+
+    /// A log without a gap has every tombstone, so the source need not be read.
+    async fn has_local_gap(&self, end: i64) -> Result<bool, Next> {
+        let mut offset = 0;
+        while self.reader.led.is_current() {
+            let log = Arc::clone(&self.reader.led.partition.log());
+            offset = log.log_start_offset().max(offset);
+            if offset >= end {
+                return Ok(false);
+            }
+            let read = move || split(log.read_copy(offset, READ_BYTES, end).map_err(retry)?);
+            let batches = spawn::blocking(read).await.map_err(retry)??;
+            let Some(next) = end_without_gap(offset, &batches).filter(|next| *next > offset) else { return Ok(true) };
+            offset = next;
+        }
+        Err(Next::Superseded)
     }
 
     /// Runs all passes of an audit.

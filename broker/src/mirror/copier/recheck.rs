@@ -1,14 +1,10 @@
-//! Audits a log that has passed a gap, once it has caught up. The partition continues to copy meanwhile.
-//!
-//! The result is not stored. After a restart or another leader, a compacted log counts as unchecked until its next gap or a
-//! promotion starts a recheck.
+//! Audits a log that may have passed a gap, once it has caught up. The partition continues to copy meanwhile.
 
 use std::sync::Arc;
 
 use super::outcome::Next;
-use super::{AUDIT_STATUS, Copier, Done, Entry};
+use super::{Copier, Done, LOG_EVERY};
 use crate::mirror::led::{Key, Led, Task};
-use crate::mirror::replica::is_unchecked;
 use crate::spawn;
 
 /// The recheck of one partition.
@@ -16,43 +12,22 @@ use crate::spawn;
 pub(super) struct Recheck {
     /// The source's log start offset and the local log end offset, when the log caught up after its last gap.
     due: Option<(i64, i64)>,
-    /// The same offsets when it was last caught up.
-    caught_up: Option<(i64, i64)>,
     is_running: bool,
-}
-
-impl Entry {
-    /// The error of a partition that copies. Without the source's settings, only the recheck protects tombstones, so it
-    /// delays a promotion.
-    pub(super) fn recheck_status(&self) -> Option<Arc<str>> {
-        (self.recheck.due.is_some() && self.led.watch.lock().retention_ms().is_none()).then(|| AUDIT_STATUS.into())
-    }
 }
 
 impl Copier {
     /// Called when a log has caught up at `end`.
     pub(super) fn plan_recheck(&mut self, led: &Led, source_start: i64, end: i64) {
-        let has_passed_gap = led.watch.lock().take_passed_gap();
         let Some(entry) = self.entries.get_mut(&led.key()).filter(|_| led.task == Task::Copy) else { return };
-        entry.recheck.caught_up = Some((source_start, end));
-        // The tracker outlasts a leadership, so a pause does not cancel a recheck.
-        if led.partition.mirror().track(|tracker| tracker.needs_recheck)
-            && (has_passed_gap || entry.recheck.due.is_none())
-        {
+        let needed = led.partition.mirror().track(|tracker| tracker.unchecked.caught_up(end));
+        if needed > entry.recheck.due.map(|(_, planned)| planned) {
             entry.recheck.due = Some((source_start, end));
             self.start_recheck(led.key());
         }
     }
 
-    /// Starts the rechecks that had to wait, were interrupted, or were requested.
+    /// Starts the rechecks that had to wait or were interrupted.
     pub(super) fn retry_rechecks(&mut self) {
-        for Entry { led, recheck, .. } in self.entries.values_mut() {
-            let is_requested =
-                led.partition.mirror().track(|tracker| std::mem::take(&mut tracker.is_recheck_requested));
-            if is_requested && is_unchecked(&led.partition) {
-                recheck.due = recheck.due.or(recheck.caught_up);
-            }
-        }
         let due = self.entries.iter().filter(|(_, entry)| entry.recheck.due.is_some());
         for key in due.map(|(key, _)| *key).collect::<Vec<_>>() {
             self.start_recheck(key);
@@ -66,12 +41,7 @@ impl Copier {
         let rechecks = self.rechecks.clone();
         self.tasks.spawn(spawn::boxed(async move {
             let _permit = rechecks.acquire().await;
-            let led = auditor.reader.led.clone();
-            // Until its marker is copied, an aborted record would count as a value that the source lacks.
-            let result = match spawn::blocking(move || led.partition.log().has_open_transaction_before(end)).await {
-                Ok(false) => auditor.recheck(source_start, end).await.map(|()| end),
-                _ => Err(Next::Continue),
-            };
+            let result = auditor.recheck(source_start, end).await.map(|()| end);
             Done::Recheck(auditor.reader.led, result)
         }));
     }
@@ -82,16 +52,14 @@ impl Copier {
         entry.recheck.is_running = false;
         match result {
             Ok(checked) => {
-                if entry.recheck.due.take_if(|(_, end)| *end == checked).is_some() {
-                    led.partition.mirror().track(|tracker| {
-                        tracker.needs_recheck = led.watch.lock().has_passed_gap();
-                        tracker.gaps_known_in = tracker.gaps_known_in.max(Some(led.epoch));
-                    });
-                }
-                if entry.failures == 0 && entry.pause.is_none() {
-                    let status = entry.recheck_status();
-                    led.partition.mirror().track(|tracker| tracker.set_error(status));
-                }
+                entry.recheck.due.take_if(|(_, end)| *end == checked);
+                led.partition.mirror().track(|tracker| tracker.unchecked.rechecked(checked));
+                self.start_recheck(led.key());
+            }
+            Err(Next::Retry(reason)) if self.logged_at.is_none_or(|at| self.now() >= at + LOG_EVERY) => {
+                self.logged_at = Some(self.now());
+                let (mirror, topic, partition) = (&self.name, led.partition.topic(), led.partition.index());
+                tracing::warn!(%mirror, %topic, partition, reason, "cannot compare a mirror partition with its source; retrying");
             }
             Err(failure @ Next::Fail { .. }) => self.proceed(led, failure),
             Err(_) => {}

@@ -299,29 +299,57 @@ fn a_raised_base_offset_at_the_end_of_a_response_skips_no_records() {
 }
 
 #[test]
-fn after_a_restart_a_compacted_topic_has_a_warning_until_a_promotion_has_compared_it() {
+fn a_recheck_that_was_pending_at_a_restart_runs_once_the_topic_has_caught_up() {
     let record = |key, offset| stored(&Batch::of(["value"]).key(key), offset, 0);
-    let restarted = |key_after_gap| {
+    for (has_settings, is_intact) in [(false, false), (true, false), (true, true)] {
         let log = SourceLog { batches: vec![record("a", 0)], high_watermark: Some(4), ..SourceLog::default() };
         let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
-        let mut mirror = options().start();
-        mirror.alter(&create_request(source.proxy.address(), TOPIC).with_group_patterns(Some(Vec::new())));
-        mirror.wait_end(TOPIC, 0, 1);
-        assert_eq!(mirror.mirror_topic(TOPIC).unwrap().reason, None);
-        source.change(|log| log.batches = vec![record(key_after_gap, 2)]);
+        if !has_settings {
+            source.deny_settings();
+        }
+        let mut mirror = mirror_of(&source, 1);
+        let is_pending = |mirror: &Broker| {
+            mirror.mirror_topic(TOPIC).unwrap().reason.is_some_and(|it| it.contains("missing tombstones"))
+        };
+        assert!(!is_pending(&mirror));
+        source.change(|log| log.batches.push(record("b", 2)));
         mirror.wait_end(TOPIC, 0, 3);
         mirror.kill();
-        source.change(|log| log.batches.push(record("c", 3)));
         mirror.start_again();
-        mirror.wait_end(TOPIC, 0, 4);
-        assert!(mirror.mirror_topic(TOPIC).unwrap().reason.expect(DATA_LOSS).contains("missing tombstones"));
-        mirror.until("the comparison", || {
-            let response = mirror.try_alter(&request("promote"));
-            response.topics.first()?.error_message.as_ref()?.contains("missing tombstones").then_some(())
+        mirror.wait_end(TOPIC, 0, 3);
+        assert!(is_pending(&mirror), "{DATA_LOSS}");
+        source.change(|log| {
+            log.batches.drain(..usize::from(!is_intact));
+            log.batches.push(record("c", 3));
         });
-        (source, mirror)
-    };
-    let [(_first, intact), (_second, exposed)] = ["a", "b"].map(restarted);
-    intact.alter(&request("promote"));
-    assert!(exposed.wait_state(TOPIC, "failed").reason.unwrap().contains("deleted the key of offset 0"));
+        if is_intact {
+            mirror.alter(&request("promote"));
+        } else {
+            assert!(mirror.wait_state(TOPIC, "failed").reason.unwrap().contains("deleted the key of offset 0"));
+        }
+    }
+}
+
+#[test]
+fn a_promotion_waits_for_the_recheck_which_reads_the_source_only_for_a_log_with_a_gap() {
+    for (second, has_gap) in [(10, false), (20, true)] {
+        let log = SourceLog { batches: vec![ten(0, 0), ten(second, 0)], ..SourceLog::default() };
+        let source = Scripted::start(log, &[("cleanup.policy", "compact")]);
+        let mut mirror = mirror_of(&source, second + 10);
+        mirror.kill();
+        // A recheck cannot read this batch.
+        let mut corrupt = ten(0, 0).to_vec();
+        corrupt[70] ^= 1;
+        source.change(|log| log.batches[0] = corrupt.into());
+        mirror.start_again();
+        if has_gap {
+            mirror.wait_for_log("cannot compare a mirror partition with its source");
+            mirror.until("the rejection", || {
+                let response = mirror.try_alter(&request("promote"));
+                response.topics.first()?.error_message.as_ref()?.contains("missing tombstones").then_some(())
+            });
+        } else {
+            mirror.alter(&request("promote"));
+        }
+    }
 }

@@ -71,3 +71,17 @@ fn more_keys_than_fit_in_memory_are_checked_in_several_passes() {
         assert_eq!(audit.finish(), expected);
     }
 }
+
+#[test]
+fn a_recheck_covers_neither_a_later_gap_nor_the_appends_of_another_leader() {
+    let mut unchecked = Unchecked::default();
+    unchecked.lead(5, Some(10));
+    unchecked.pass_gap(10);
+    unchecked.rechecked(10);
+    assert_eq!(unchecked.caught_up(20), Some(11));
+    unchecked.rechecked(20);
+    unchecked.lead(6, Some(20));
+    assert_eq!(unchecked.caught_up(20), None);
+    unchecked.lead(8, Some(30));
+    assert_eq!(unchecked.below(), Some(30));
+}
