@@ -1,10 +1,11 @@
 //! Transport that the servers and the clients share.
 //!
 //! - `bind`, `stream`, `tls`: sockets and TLS.
-//! - `buffers`, `outgoing`, `request_budget`, `unsent`: memory for requests and responses.
+//! - `buffers`, `outgoing`, `request_budget`, `unsent`, `backlogs`: memory for requests and responses.
 //! - `response_queue`: the order of the responses on a connection.
 //! - `connections`, `hosts`: connection limits, and the host names in them.
 
+pub(crate) mod backlogs;
 pub(crate) mod bind;
 pub(crate) mod buffers;
 pub(crate) mod connections;
@@ -21,7 +22,7 @@ pub use hosts::{is_at, is_known};
 pub use outgoing::Outgoing;
 pub use request_budget::RequestBudget;
 pub use tls::{Dial, NoTls, Tls};
-pub(crate) use unsent::{counted, unsent_below, unsent_bytes};
+pub(crate) use unsent::counted;
 
 #[doc(hidden)]
 pub use crate::compat::net::*;

@@ -25,7 +25,7 @@ use super::shared::{handler, throttle};
 use super::{ConnectionInfo, Context, Handler, Reply, Served};
 use crate::broker::Broker;
 use crate::clients::monitor::{self, Monitor};
-use crate::net::{Outgoing, unsent_below, unsent_bytes};
+use crate::net::Outgoing;
 use crate::spawn;
 use crate::topics::Caller;
 use listing::Listing;
@@ -78,7 +78,7 @@ fn try_serve(
     out: &mut Outgoing,
 ) -> Result<Served, String> {
     let version = ctx.api_version;
-    let has_memory = has_memory(ctx.broker);
+    let has_memory = has_memory(ctx.broker, ctx.connection);
     if !has_memory && !may_wait {
         return Err(NO_MEMORY.to_owned());
     }
@@ -113,8 +113,9 @@ fn budget(broker: &Broker) -> usize {
     broker.config().memory.response_bytes.saturating_mul(UNSENT_RESPONSES)
 }
 
-fn has_memory(broker: &Broker) -> bool {
-    unsent_bytes() < budget(broker)
+fn has_memory(broker: &Broker, connection: &ConnectionInfo) -> bool {
+    let budget = budget(broker);
+    broker.connections.unsent_bytes(connection.id, budget) < budget
 }
 
 /// A request whose response is built on a blocking thread.
@@ -180,9 +181,9 @@ impl Deferred {
     async fn builder_with_memory(&self) -> OwnedSemaphorePermit {
         let wait = async {
             loop {
-                unsent_below(budget(&self.broker)).await;
+                self.broker.connections.unsent_below(self.connection.id, budget(&self.broker)).await;
                 let permit = self.broker.metadata_cache.builder().await;
-                if has_memory(&self.broker) {
+                if has_memory(&self.broker, &self.connection) {
                     return permit;
                 }
             }
@@ -207,7 +208,7 @@ impl Deferred {
             Step::List | Step::WaitForMemory => Listing::of(&self.request, &ctx),
         };
         let pieces = Pieces::of(&listing, &ctx)?;
-        if !has_waited && !has_memory(broker) && pieces.bytes() > LARGE_RESPONSE_BYTES {
+        if !has_waited && !has_memory(broker, connection) && pieces.bytes() > LARGE_RESPONSE_BYTES {
             return Ok(None);
         }
         let mut out = Outgoing::default();

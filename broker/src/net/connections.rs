@@ -1,5 +1,7 @@
 //! The registry of open connections: enforces the connection limits, and closes idle and stalled connections.
 
+mod unread;
+
 use std::collections::{BTreeSet, HashMap};
 use std::future::poll_fn;
 use std::hash::Hash;
@@ -13,11 +15,14 @@ use futures_util::task::AtomicWaker;
 use jackdaw_broker_core::limits;
 use parking_lot::Mutex;
 
+use super::backlogs::{Backlogs, Client, PROGRESS_MS};
 use crate::clients::activity::Activity;
 use crate::metrics::scrape::{Labels, Scrape};
 
 /// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
 pub(crate) const HELD_UP: u64 = u64::MAX;
+/// [`Vitals::active_ms`] of a connection whose requests are being handled. However long that takes, it is not the client's fault.
+pub(crate) const BUSY: u64 = HELD_UP - 1;
 
 /// The client library of a connection, as its first ApiVersions request of version 3 or later named it (KIP-511).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +51,12 @@ pub(crate) struct Vitals {
     pub(crate) active_ms: AtomicU64,
     /// It holds memory that others may wait for: that of a large frame, which is not complete.
     pub(crate) holds_memory: AtomicBool,
+    /// When that frame last got memory or made progress.
+    pub(crate) frame_progress_ms: AtomicU64,
+    /// That frame waits for more memory.
+    pub(crate) waits_for_memory: AtomicBool,
+    /// It must drop its responses at once, because their memory is needed.
+    pub(crate) is_evicted: AtomicBool,
     /// It is not read for a while: its client has used more than its quota.
     pub(crate) is_paused: AtomicBool,
     /// Since when the peer takes nothing although answers wait.
@@ -87,19 +98,40 @@ impl Vitals {
         let _ = self.stalled_since_ms.compare_exchange(0, now_ms.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
+    /// The client that its memory is charged to.
+    pub(crate) fn client(&self) -> Client {
+        self.activity.identity().map_or_else(Client::default, |identity| Client {
+            principal: identity.principal.clone(),
+            address: Some(identity.address.ip()),
+        })
+    }
+
+    /// Whether the broker waits for the rest of a large frame.
+    fn owes_bytes(&self) -> bool {
+        self.active_ms.load(Ordering::Relaxed) < BUSY
+            && self.holds_memory.load(Ordering::Relaxed)
+            && !self.is_paused.load(Ordering::Relaxed)
+    }
+
+    fn sends_slowly(&self, now_ms: u64) -> bool {
+        self.owes_bytes() && now_ms.saturating_sub(self.frame_progress_ms.load(Ordering::Relaxed)) > PROGRESS_MS
+    }
+
     fn quiet_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.active_ms.load(Ordering::Relaxed))
     }
 
     /// The deadline this connection has missed, if any.
     fn overdue(&self, now_ms: u64, idle_ms: u64) -> Option<&'static str> {
+        if self.active_ms.load(Ordering::Relaxed) == BUSY {
+            return None;
+        }
         let stalled_ms = match self.stalled_since_ms.load(Ordering::Relaxed) {
             0 => 0,
             since => now_ms.saturating_sub(since),
         };
         let quiet_ms = self.quiet_ms(now_ms);
-        let owes_bytes = self.holds_memory.load(Ordering::Relaxed) && !self.is_paused.load(Ordering::Relaxed);
-        if owes_bytes && quiet_ms > limits::FRAME_PAUSE.as_millis() as u64 {
+        if self.owes_bytes() && quiet_ms > limits::FRAME_PAUSE.as_millis() as u64 {
             Some("the client stalled while sending a large request")
         } else if stalled_ms > limits::WRITE_DEADLINE.as_millis() as u64 {
             Some("the client is not reading its responses")
@@ -177,6 +209,7 @@ struct Connections {
     on_trial: BTreeSet<u64>,
     per_listener: HashMap<Arc<str>, usize>,
     per_address: HashMap<IpAddr, usize>,
+    backlogs: Backlogs,
     stopping: bool,
 }
 
@@ -337,6 +370,7 @@ impl Registry {
     pub(crate) fn leave(&self, id: u64) {
         let mut connections = self.connections.lock();
         let Some(Known { origin, .. }) = connections.by_id.remove(&id) else { return };
+        connections.backlogs.remove(id);
         if !connections.on_trial.remove(&id) {
             give_back(&mut connections.per_listener, &origin.listener);
             give_back(&mut connections.per_address, &origin.address);
@@ -351,9 +385,12 @@ impl Registry {
     /// Closes the connections that have missed a deadline.
     pub fn check(&self, now_ms: u64, idle_ms: u64) {
         let connections = self.connections.lock();
+        let is_memory_short = connections.by_id.values().any(|it| it.vitals.waits_for_memory.load(Ordering::Relaxed));
         for (id, Known { vitals, .. }) in &connections.by_id {
             if let Some(reason) = vitals.overdue(now_ms, idle_ms) {
                 vitals.close(reason);
+            } else if is_memory_short && vitals.sends_slowly(now_ms) {
+                vitals.close("the client stalled in a large request while others wait for queued.max.request.bytes");
             } else if connections.on_trial.contains(id) && vitals.quiet_ms(now_ms) > limits::TRIAL.as_millis() as u64 {
                 vitals.close(NOT_A_NODE);
             }

@@ -7,17 +7,25 @@ use std::io::IoSlice;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::limits;
 
+use super::backlogs::UNCOUNTED_BYTES;
 use super::unsent;
 use crate::metrics::requests::ErrorCounts;
 
 /// An idle connection keeps at most this much of its answer buffer.
 const KEPT_BYTES: usize = 1024;
 
+struct Part {
+    bytes: Bytes,
+    /// The memory that is released when its last byte is written.
+    memory: usize,
+}
+
 /// Bytes to be written to one connection, in order: the parts, then the tail.
 #[derive(Default)]
 pub struct Outgoing {
-    parts: VecDeque<Bytes>,
+    parts: VecDeque<Part>,
     parts_len: usize,
+    parts_memory: usize,
     tail: BytesMut,
     broken: Option<String>,
     /// For so many milliseconds its client is not to be read.
@@ -52,6 +60,11 @@ impl Outgoing {
         self.parts_len + self.tail.len()
     }
 
+    /// The memory that it holds. A buffer counts in full until all of it is written, and mapped records do not count.
+    pub(crate) fn memory(&self) -> usize {
+        self.parts_memory + self.tail.len()
+    }
+
     /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -75,11 +88,18 @@ impl Outgoing {
         }
         let length = (self.tail.len() - start - 4) as u32;
         self.tail[start..start + 4].copy_from_slice(&length.to_be_bytes());
-        if length as usize > limits::LARGE_RESPONSE_BYTES {
-            let buffer = std::mem::take(&mut self.tail);
-            self.push(unsent::counted(buffer));
+        if self.tail.len() > UNCOUNTED_BYTES {
+            self.detach_tail();
         }
         Ok(())
+    }
+
+    /// Makes a part of the tail with its whole buffer, which an idle connection could otherwise keep.
+    #[cold]
+    fn detach_tail(&mut self) {
+        let buffer = std::mem::take(&mut self.tail);
+        let len = buffer.len();
+        self.push(if len > limits::LARGE_RESPONSE_BYTES { unsent::counted(buffer) } else { buffer.freeze() }, len);
     }
 
     /// Appends the answer to a SASL token that came without a request around it.
@@ -88,7 +108,8 @@ impl Outgoing {
         self.tail.put_slice(token);
     }
 
-    /// Appends one answer whose body is given in parts, none of which is copied.
+    /// Appends one answer whose body is given in parts, none of which is copied. Encoded fields and records alternate:
+    /// every second part is taken for a slice of a map or cache, which holds no memory of its own.
     pub fn frame_of_parts(
         &mut self,
         correlation_id: i32,
@@ -103,8 +124,15 @@ impl Outgoing {
             self.tail.put_u8(0);
         }
         self.seal_tail();
-        for part in body {
-            self.push(part);
+        let mut memory = 0;
+        for (position, part) in body.into_iter().enumerate() {
+            memory += if position % 2 == 0 { part.len() } else { 0 };
+            self.push(part, 0);
+        }
+        // The fields may share one buffer.
+        if let Some(last) = self.parts.back_mut() {
+            last.memory += memory;
+            self.parts_memory += memory;
         }
     }
 
@@ -113,11 +141,15 @@ impl Outgoing {
         self.pause(other.pause_ms);
         if other.parts.is_empty() && other.tail.len() <= 4096 {
             self.tail.extend_from_slice(&other.tail);
+            if self.tail.len() > UNCOUNTED_BYTES {
+                self.detach_tail();
+            }
             return;
         }
         self.seal_tail();
         other.seal_tail();
         self.parts_len += other.parts_len;
+        self.parts_memory += other.parts_memory;
         self.parts.append(&mut other.parts);
     }
 
@@ -127,24 +159,27 @@ impl Outgoing {
         if self.parts.len() == 1
             && let Some(only) = self.parts.pop_front()
         {
-            return only;
+            return only.bytes;
         }
         let mut all = BytesMut::with_capacity(self.parts_len);
-        self.parts.iter().for_each(|part| all.extend_from_slice(part));
+        self.parts.iter().for_each(|part| all.extend_from_slice(&part.bytes));
         all.freeze()
     }
 
-    fn push(&mut self, part: Bytes) {
-        if !part.is_empty() {
-            self.parts_len += part.len();
-            self.parts.push_back(part);
+    #[inline]
+    fn push(&mut self, bytes: Bytes, memory: usize) {
+        if !bytes.is_empty() {
+            self.parts_len += bytes.len();
+            self.parts_memory += memory;
+            self.parts.push_back(Part { bytes, memory });
         }
     }
 
     fn seal_tail(&mut self) {
         if !self.tail.is_empty() {
             let tail = self.tail.split().freeze();
-            self.push(tail);
+            let memory = tail.len();
+            self.push(tail, memory);
         }
     }
 
@@ -156,7 +191,7 @@ impl Outgoing {
     /// Fills `slices` with the next bytes to write; returns how many slices are set.
     pub fn slices<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
         let mut count = 0;
-        let waiting = self.parts.iter().map(|part| &part[..]).chain(std::iter::once(&self.tail[..]));
+        let waiting = self.parts.iter().map(|part| &part.bytes[..]).chain(std::iter::once(&self.tail[..]));
         for (slot, part) in slices.iter_mut().zip(waiting.filter(|part| !part.is_empty())) {
             *slot = IoSlice::new(part);
             count += 1;
@@ -166,7 +201,7 @@ impl Outgoing {
 
     /// Drops the first `written` bytes.
     pub fn advance(&mut self, mut written: usize) {
-        while let Some(first) = self.parts.front_mut() {
+        while let Some(Part { bytes: first, memory }) = self.parts.front_mut() {
             if written < first.len() {
                 first.advance(written);
                 self.parts_len -= written;
@@ -174,6 +209,7 @@ impl Outgoing {
             }
             written -= first.len();
             self.parts_len -= first.len();
+            self.parts_memory -= *memory;
             self.parts.pop_front();
         }
         self.tail.advance(written);

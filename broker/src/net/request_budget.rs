@@ -3,36 +3,90 @@
 //! A frame reserves memory as its bytes arrive, never by its declared length. Incomplete frames can therefore exhaust
 //! the budget. One of them is then allowed to exceed it, complete, and release its memory, so total use is at most the
 //! budget plus one frame.
+//!
+//! One client could hold all of that with frames that it never completes. So a frame that finds the budget exhausted may use a
+//! reserve, of which each client gets only a part. Frames that are too large for it wait until the stalled connections are
+//! closed (`connections.rs`).
 
+use std::collections::HashMap;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::backlogs::Client;
 
 /// One permit is so much; a semaphore counts no further than 32 bits in one go.
 const PERMIT_BYTES: usize = 1024;
+/// The reserve is this fraction of the budget, in addition to it.
+const RESERVE_DIVISOR: usize = 16;
+/// The number of clients that it takes to exhaust the reserve.
+const RESERVE_CLIENTS: usize = 4;
+
+fn permits_for(bytes: usize) -> u32 {
+    u32::try_from(bytes.div_ceil(PERMIT_BYTES)).unwrap_or(u32::MAX)
+}
+
+struct Reserve {
+    total: Arc<Semaphore>,
+    permits_per_client: usize,
+    clients: Mutex<HashMap<Client, Weak<Semaphore>>>,
+}
+
+impl Reserve {
+    /// Reserves a whole frame, so that it needs nothing else to complete. `None` if it is too large.
+    async fn take(&self, client: Client, permits: u32) -> Option<Taken> {
+        if permits as usize > self.permits_per_client {
+            return None;
+        }
+        let of_client = self.part_of(client).acquire_many_owned(permits).await.ok()?;
+        let total = self.total.clone().acquire_many_owned(permits).await.ok()?;
+        Some(Taken::Beyond([Some(total), Some(of_client)]))
+    }
+
+    fn part_of(&self, client: Client) -> Arc<Semaphore> {
+        let mut clients = self.clients.lock();
+        if let Some(part) = clients.get(&client).and_then(Weak::upgrade) {
+            return part;
+        }
+        if clients.len() == clients.capacity() {
+            clients.retain(|_, part| part.strong_count() > 0);
+        }
+        let part = Arc::new(Semaphore::new(self.permits_per_client));
+        clients.insert(client, Arc::downgrade(&part));
+        part
+    }
+}
 
 /// What there is.
 #[derive(Clone)]
 pub struct RequestBudget {
     within: Arc<Semaphore>,
     beyond: Arc<Semaphore>,
+    reserve: Arc<Reserve>,
 }
 
 impl RequestBudget {
     /// So many bytes for all.
     pub fn new(bytes: usize) -> RequestBudget {
         let permits = bytes.div_ceil(PERMIT_BYTES).min(Semaphore::MAX_PERMITS);
-        RequestBudget { within: Arc::new(Semaphore::new(permits)), beyond: Arc::new(Semaphore::new(1)) }
+        let reserve = Arc::new(Reserve {
+            total: Arc::new(Semaphore::new(permits / RESERVE_DIVISOR)),
+            permits_per_client: permits / RESERVE_DIVISOR / RESERVE_CLIENTS,
+            clients: Mutex::default(),
+        });
+        RequestBudget { within: Arc::new(Semaphore::new(permits)), beyond: Arc::new(Semaphore::new(1)), reserve }
     }
 
-    async fn take(self, permits: u32) -> Option<Taken> {
-        // Neither is ever closed.
+    async fn take(self, permits: u32, client: Client, frame_bytes: usize) -> Option<Taken> {
+        // None is ever closed.
         tokio::select! {
             biased;
             permit = self.within.acquire_many_owned(permits) => permit.ok().map(Taken::Within),
-            permit = self.beyond.acquire_owned() => permit.ok().map(Taken::Beyond),
+            permit = self.beyond.acquire_owned() => permit.ok().map(|permit| Taken::Beyond([Some(permit), None])),
+            Some(taken) = self.reserve.take(client, permits_for(frame_bytes)) => Some(taken),
         }
     }
 }
@@ -40,8 +94,11 @@ impl RequestBudget {
 enum Taken {
     Within(OwnedSemaphorePermit),
     /// All that the frame still needs.
-    Beyond(OwnedSemaphorePermit),
+    Beyond(Excess),
 }
+
+/// The permit to exceed the budget, or those of the reserve and of the client's part of it.
+type Excess = [Option<OwnedSemaphorePermit>; 2];
 
 type Waiting = Pin<Box<dyn Future<Output = Option<Taken>> + Send>>;
 
@@ -49,7 +106,7 @@ type Waiting = Pin<Box<dyn Future<Output = Option<Taken>> + Send>>;
 #[derive(Default)]
 pub(crate) struct Share {
     within: Option<OwnedSemaphorePermit>,
-    beyond: Option<OwnedSemaphorePermit>,
+    beyond: Option<Excess>,
     waiting: Option<Waiting>,
 }
 
@@ -59,8 +116,14 @@ impl Share {
         self.within.is_none() && self.beyond.is_none() && self.waiting.is_none()
     }
 
-    /// Ready once the frame may have `bytes` in all.
-    pub(crate) fn poll_cover(&mut self, cx: &mut Context<'_>, budget: &RequestBudget, bytes: usize) -> Poll<()> {
+    /// Ready once the frame may have `bytes` in all. If it has to wait, `frame` returns its client and its whole size.
+    pub(crate) fn poll_cover(
+        &mut self,
+        cx: &mut Context<'_>,
+        budget: &RequestBudget,
+        bytes: usize,
+        frame: impl FnOnce() -> (Client, usize),
+    ) -> Poll<()> {
         if self.waiting.is_none() {
             let held = self.within.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
             let missing = bytes.div_ceil(PERMIT_BYTES).saturating_sub(held);
@@ -72,7 +135,8 @@ impl Share {
                 self.add(permit);
                 return Poll::Ready(());
             }
-            self.waiting = Some(Box::pin(budget.clone().take(missing)));
+            let (client, frame_bytes) = frame();
+            self.waiting = Some(Box::pin(budget.clone().take(missing, client, frame_bytes)));
         }
         if let Some(waiting) = &mut self.waiting {
             match ready!(waiting.as_mut().poll(cx)) {

@@ -5,6 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use jackdaw_broker_core::limits;
+
 use crate::metrics::requests::{ErrorCounts, InFlight, RequestMetrics};
 use crate::net::outgoing::Outgoing;
 
@@ -15,13 +17,24 @@ enum Slot {
     Ready(Outgoing),
     /// With the bytes of the request that it holds, and the request that ends with it.
     Later(LaterAnswer, usize, Option<InFlight>),
+    /// The same, but polled before its turn: see [`Answers::later_eager`].
+    Eager(LaterAnswer, usize, Option<InFlight>),
 }
 
 impl Slot {
     fn bytes(&self) -> usize {
         match self {
             Slot::Ready(out) => out.len(),
-            Slot::Later(_, held, _) => *held,
+            Slot::Later(_, held, _) | Slot::Eager(_, held, _) => *held,
+        }
+    }
+
+    /// A waiting request counts only if it is very large, because the client cannot shorten the wait by reading.
+    fn memory(&self) -> usize {
+        match self {
+            Slot::Ready(out) => out.memory(),
+            Slot::Later(_, held, Some(_)) | Slot::Eager(_, held, _) if *held > limits::OUTGOING_BYTES => *held,
+            Slot::Later(..) | Slot::Eager(..) => 0,
         }
     }
 }
@@ -35,6 +48,8 @@ pub struct Answers {
     settled: usize,
     /// The last slot is that of an exclusive request.
     is_exclusive: bool,
+    /// A slot may be [`Slot::Eager`].
+    has_eager: bool,
     metrics: Option<Arc<RequestMetrics>>,
 }
 
@@ -94,6 +109,44 @@ impl Answers {
         self.is_exclusive = true;
     }
 
+    /// Queues a response whose future may hold a large result. Its size is unknown until it is encoded, so that must not
+    /// wait for earlier responses, which a client can delay for as long as it likes.
+    pub(crate) fn later_eager(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
+        self.push(Slot::Eager(answer, request_bytes, request));
+        self.has_eager = true;
+    }
+
+    /// Encodes one of those responses, if one is ready. Returns whether it did.
+    pub(crate) fn poll_eager(&mut self, cx: &mut Context<'_>) -> bool {
+        if !std::mem::take(&mut self.has_eager) {
+            return false;
+        }
+        let count = self.slots.len();
+        for (position, slot) in self.slots.iter_mut().enumerate() {
+            let Slot::Eager(future, held, request) = slot else { continue };
+            self.has_eager = true;
+            let Poll::Ready(mut out) = future.as_mut().poll(cx) else { continue };
+            end(self.metrics.as_deref(), *request, out.len(), &mut out.errors);
+            if position + 1 < count {
+                self.settled = self.settled - *held + out.len();
+            }
+            *slot = Slot::Ready(out);
+            return true;
+        }
+        false
+    }
+
+    /// Whether it may hold more than `bytes` of memory. This does not visit the slots.
+    #[inline]
+    pub(crate) fn may_exceed(&self, bytes: usize) -> bool {
+        self.has_eager || self.out.memory() + self.settled + self.slots.back().map_or(0, Slot::bytes) > bytes
+    }
+
+    /// The memory that it holds, without mapped records.
+    pub(crate) fn memory(&self) -> usize {
+        self.out.memory() + self.slots.iter().map(Slot::memory).sum::<usize>()
+    }
+
     /// Whether an exclusive request is unfinished. Later requests would overtake it, and must wait.
     pub(crate) fn blocks_requests(&self) -> bool {
         self.is_exclusive && !self.slots.is_empty()
@@ -143,7 +196,7 @@ impl Answers {
             let bytes = slot.bytes();
             let (mut ready, request) = match slot {
                 Slot::Ready(out) => (std::mem::take(out), None),
-                Slot::Later(future, _, request) => match future.as_mut().poll(cx) {
+                Slot::Later(future, _, request) | Slot::Eager(future, _, request) => match future.as_mut().poll(cx) {
                     Poll::Ready(out) => (out, *request),
                     Poll::Pending => return Ok(true),
                 },

@@ -9,15 +9,15 @@ static UNSENT_BYTES: AtomicUsize = AtomicUsize::new(0);
 static RELEASED: Notify = Notify::const_new();
 
 /// The bytes of all buffers from [`counted`] that still exist.
-pub(crate) fn unsent_bytes() -> usize {
+pub(super) fn bytes() -> usize {
     UNSENT_BYTES.load(Ordering::Relaxed)
 }
 
-/// Waits until [`unsent_bytes`] is below `limit`.
-pub(crate) async fn unsent_below(limit: usize) {
+/// Waits until `is_enough`, which is checked whenever a buffer is released.
+pub(super) async fn until(is_enough: impl Fn() -> bool) {
     loop {
         let released = RELEASED.notified();
-        if unsent_bytes() < limit {
+        if is_enough() {
             return;
         }
         released.await;

@@ -16,6 +16,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::clock::Stopwatch;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
+use jackdaw_protocol::messages::{self, Request};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -28,8 +29,9 @@ use crate::authentication::{Barred, Login};
 use crate::authorizer;
 use crate::broker::{Broker, Serving};
 use crate::metrics::requests::{ErrorCounts, InFlight};
+use crate::net::backlogs::{PROGRESS_BYTES, UNCOUNTED_BYTES};
 use crate::net::buffers;
-use crate::net::connections::{HELD_UP, Refused, Vitals};
+use crate::net::connections::{BUSY, HELD_UP, Refused, Vitals};
 use crate::net::request_budget::Share;
 use crate::net::response_queue::Answers;
 use crate::net::stream::Stream;
@@ -82,16 +84,39 @@ struct Connection {
     frame_bytes: usize,
     /// The memory of a frame larger than a read buffer, while it arrives and is worked on.
     share: Share,
+    /// The bytes of that frame that had arrived when it last made progress.
+    frame_mark: usize,
+    /// The size of that frame's buffer.
+    share_bytes: usize,
     /// Frames are left in `input` because there was no room to work on them.
     held_back: bool,
     run: ProduceRun,
     /// The request after a run that waits for a disk. It is handled once that run is appended.
     postponed: Option<Box<(&'static api::Row, Frame, InFlight)>>,
     answers: Answers,
+    /// The memory of unread responses that the registry has counted.
+    backlog: usize,
     /// On a listener that speaks SASL, until somebody has logged in.
     entry: Option<Entry>,
     /// Until then nothing is read, and no frame worked on: its client has used more than its quota.
     pause: Option<Pin<Box<Sleep>>>,
+}
+
+/// Whether the pending response of this API holds a copy of stored state, which can be far larger than its request. Other
+/// pending responses grow only with their requests, or read their data when it is their turn.
+fn returns_stored_state(api_key: i16) -> bool {
+    matches!(
+        api_key,
+        messages::OffsetFetchRequest::KEY
+            | messages::JoinGroupRequest::KEY
+            | messages::SyncGroupRequest::KEY
+            | messages::DescribeGroupsRequest::KEY
+            | messages::DescribeTransactionsRequest::KEY
+            | messages::ConsumerGroupHeartbeatRequest::KEY
+            | messages::ShareGroupHeartbeatRequest::KEY
+            | messages::StreamsGroupHeartbeatRequest::KEY
+            | messages::DescribeShareGroupOffsetsRequest::KEY
+    )
 }
 
 /// Serves a connection until either side closes it. Where somebody has to log in, that is done by the `deadline`.
@@ -120,6 +145,9 @@ pub(crate) async fn run(
         input: BytesMut::new(),
         frame_bytes: 0,
         share: Share::default(),
+        frame_mark: 0,
+        share_bytes: 0,
+        backlog: 0,
         held_back: false,
         run: ProduceRun::default(),
         postponed: None,
@@ -174,6 +202,7 @@ impl Connection {
     /// more has come than was read, which is the rule behind a request that nobody can read.
     fn may_owe_answers(&self, closing: &Closing) -> bool {
         match closing {
+            _ if self.vitals.is_evicted.load(Ordering::Relaxed) => false,
             Closing::ByPeer | Closing::Io(_) => false,
             Closing::Frame(_) | Closing::Request(_) => true,
             _ => !self.answers.is_empty() || self.vitals.stalled_since_ms.load(Ordering::Relaxed) != 0,
@@ -212,14 +241,33 @@ impl Connection {
 
     /// Works on every complete frame, as far as the bounds allow.
     fn work(&mut self) -> Result<(), Closing> {
+        self.vitals.active_ms.store(BUSY, Ordering::Relaxed);
         let outcome = self.work_on_frames();
         self.finish_run()?;
-        // A large frame is read to its own end only: the rest would be the frame itself.
-        if self.input.is_empty() && !self.share.is_empty() && !self.run.waits_for_disk() {
-            self.share = Share::default();
-            self.vitals.holds_memory.store(false, Ordering::Relaxed);
+        if !self.share.is_empty() {
+            self.follow_large_frame();
         }
         outcome
+    }
+
+    /// Notes the progress of a large frame, or releases its memory once it is handled.
+    fn follow_large_frame(&mut self) {
+        // A large frame is read to its own end only: the rest would be the frame itself.
+        if self.input.is_empty() && !self.run.waits_for_disk() {
+            if self.share_bytes > limits::POOLED_BUFFER_BYTES {
+                // The first byte of another frame would keep this buffer, outside the budget.
+                self.input = BytesMut::new();
+            }
+            self.share = Share::default();
+            self.vitals.holds_memory.store(false, Ordering::Relaxed);
+        } else if self.input.len().abs_diff(self.frame_mark) >= PROGRESS_BYTES {
+            self.note_frame_progress();
+        }
+    }
+
+    fn note_frame_progress(&mut self) {
+        self.frame_mark = self.input.len();
+        self.vitals.frame_progress_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
     }
 
     fn work_on_frames(&mut self) -> Result<(), Closing> {
@@ -317,6 +365,9 @@ impl Connection {
             Served::Silent => self.answers.end_silent(request, ErrorCounts::default()),
             Served::Later(answer) if row.is_exclusive_in(frame.api_version) => {
                 self.answers.later_exclusive(request, answer, frame.size)
+            }
+            Served::Later(answer) if self.answers.waiting() > 0 && returns_stored_state(frame.api_key) => {
+                self.answers.later_eager(request, answer, frame.size)
             }
             Served::Later(answer) => self.answers.later_for(request, answer, frame.size),
             Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
@@ -438,6 +489,7 @@ impl Connection {
             self.pause = None;
             // Only from now on can anything come of it.
             self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
+            self.note_frame_progress();
             self.vitals.is_paused.store(false, Ordering::Relaxed);
         }
         if self.run.waits_for_disk() && self.run.poll_disk(cx).is_ready() {
@@ -450,6 +502,8 @@ impl Connection {
                 // A client that has to wait for longer than it may be idle is disconnected: it may have left long ago.
                 if self.pause.is_none() {
                     self.vitals.active_ms.store(HELD_UP, Ordering::Relaxed);
+                } else if self.vitals.active_ms.load(Ordering::Relaxed) == BUSY {
+                    self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
                 }
                 Poll::Pending
             }
@@ -463,8 +517,28 @@ impl Connection {
             self.take_pause();
             self.poll_write(cx)?;
             if is_all || !self.answers.out().is_empty() {
-                return Ok(());
+                let has_backlog =
+                    self.backlog > 0 || !self.answers.is_empty() && self.answers.may_exceed(UNCOUNTED_BYTES);
+                if !has_backlog || !self.poll_backlog(cx)? {
+                    return Ok(());
+                }
             }
+        }
+    }
+
+    /// Reports the memory of the responses that cannot be written now. Returns whether another response became ready.
+    #[cold]
+    fn poll_backlog(&mut self, cx: &mut TaskContext<'_>) -> Result<bool, Closing> {
+        let backlog = Some(self.answers.memory()).filter(|bytes| *bytes > UNCOUNTED_BYTES).unwrap_or(0);
+        if std::mem::replace(&mut self.backlog, backlog) != backlog {
+            let (response_bytes, now_ms) = (self.broker.config().memory.response_bytes, self.broker.clock.coarse_ms());
+            self.broker.connections.set_backlog(self.info.id, backlog, response_bytes, now_ms);
+        }
+        // A connection that is already closing can be evicted too.
+        self.vitals.waker.register(cx.waker());
+        match self.vitals.closing() {
+            Some(reason) if self.vitals.is_evicted.load(Ordering::Relaxed) => Err(Closing::Watch(reason)),
+            _ => Ok(self.answers.poll_eager(cx)),
         }
     }
 
@@ -504,7 +578,7 @@ impl Connection {
         if let Some(size) = buffers::next_size(&self.input, self.frame_bytes) {
             ready!(self.poll_memory(cx, size));
         }
-        if self.vitals.active_ms.load(Ordering::Relaxed) == HELD_UP {
+        if self.vitals.active_ms.load(Ordering::Relaxed) >= BUSY {
             self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
         }
         let at_most = match self.entry {
@@ -523,7 +597,6 @@ impl Connection {
             Poll::Ready(Ok(0)) => Poll::Ready(Err(Closing::ByPeer)),
             Poll::Ready(Ok(_)) => {
                 self.since_read = self.broker.clock.stopwatch();
-                self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
                 Poll::Ready(Ok(()))
             }
         }
@@ -534,8 +607,12 @@ impl Connection {
         if size <= limits::READ_BUFFER_BYTES {
             return Poll::Ready(());
         }
+        self.share_bytes = size;
+        self.note_frame_progress();
         self.vitals.holds_memory.store(true, Ordering::Relaxed);
-        let covered = self.share.poll_cover(cx, &self.broker.request_budget, size);
+        let frame = || (self.vitals.client(), self.frame_bytes);
+        let covered = self.share.poll_cover(cx, &self.broker.request_budget, size, frame);
+        self.vitals.waits_for_memory.store(covered.is_pending(), Ordering::Relaxed);
         if covered.is_pending() {
             self.vitals.active_ms.store(HELD_UP, Ordering::Relaxed);
         }

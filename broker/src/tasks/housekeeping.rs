@@ -29,6 +29,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         broker.clock.tick();
         let idle_ms = broker.config().connections_max_idle_ms.unwrap_or(u64::MAX);
         broker.connections.check(broker.clock.coarse_ms(), idle_ms);
+        broker.connections.check_backlogs(broker.config().memory.response_bytes, broker.clock.coarse_ms());
         broker.quotas.sweep(broker.clock.coarse_ms());
         let idle_sets = broker.retained_fetches.take_idle(broker.clock.coarse_ms());
         if !idle_sets.is_empty() {

@@ -9,6 +9,7 @@ mod counts;
 mod memory;
 mod message_sets;
 mod metadata_limits;
+mod slow_clients;
 mod state_limits;
 
 use jackdaw_test_support::Broker;

@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::response::{Encoder, Response};
 use super::{Fetch, decode};
 use crate::api::{Context, Served};
-use crate::net::{Outgoing, counted, unsent_below, unsent_bytes};
+use crate::net::{Outgoing, counted};
 use crate::partition::down_conversion::{self, Format};
 use crate::partition::fetch_set::Round;
 use crate::partition::fetch_wait::{self, Progress, Wakeup};
@@ -107,10 +107,11 @@ async fn complete_round(fetch: &Fetch, deadline: Duration) -> Round {
 /// that do not read cannot block the responses of other APIs.
 async fn converter(fetch: &Fetch) -> Option<SemaphorePermit<'static>> {
     let budget = fetch.broker.config().memory.response_bytes;
+    let (connections, id) = (&fetch.broker.connections, fetch.connection.id);
     loop {
-        tokio::time::timeout(MEMORY_WAIT, unsent_below(budget)).await.ok()?;
+        tokio::time::timeout(MEMORY_WAIT, connections.unsent_below(id, budget)).await.ok()?;
         let permit = CONVERTERS.acquire().await.ok()?;
-        if unsent_bytes() < budget {
+        if connections.unsent_bytes(id, budget) < budget {
             return Some(permit);
         }
     }
@@ -134,7 +135,8 @@ fn convert(fetch: &Fetch, mut round: Round, deadline: Duration) -> Option<Respon
         return None;
     }
     let mut response = encode(fetch, round);
-    response.parts = response.parts.into_iter().map(|part| counted(part.into())).collect();
+    // Every second part is for mapped records, and converted records are not mapped.
+    response.parts = response.parts.into_iter().flat_map(|part| [counted(part.into()), Bytes::new()]).collect();
     Some(response)
 }
 

@@ -127,3 +127,29 @@ fn who_is_not_read_for_his_quota_owes_nothing_of_his_frame_meanwhile() {
     vitals.is_paused.store(false, Ordering::Relaxed);
     assert!(vitals.overdue(long, u64::MAX).is_some());
 }
+
+#[test]
+fn a_slow_handler_does_not_make_its_client_miss_a_deadline() {
+    let vitals = Vitals::default();
+    vitals.holds_memory.store(true, Ordering::Relaxed);
+    vitals.stall(1);
+    vitals.active_ms.store(BUSY, Ordering::Relaxed);
+    assert_eq!(vitals.overdue(1 << 40, 1_000), None);
+    assert!(!vitals.sends_slowly(1 << 40));
+}
+
+#[test]
+fn a_frame_that_trickles_is_closed_once_another_waits_for_memory() {
+    let (registry, now_ms) = (Registry::default(), 2 * PROGRESS_MS);
+    let clients = full(&registry, &from(10, 10, 10));
+    for (vitals, (active_ms, progress_ms)) in clients.iter().zip([(now_ms, 0), (now_ms, now_ms), (HELD_UP, 0)]) {
+        vitals.holds_memory.store(true, Ordering::Relaxed);
+        vitals.active_ms.store(active_ms, Ordering::Relaxed);
+        vitals.frame_progress_ms.store(progress_ms, Ordering::Relaxed);
+    }
+    registry.check(now_ms, u64::MAX);
+    assert_eq!(closing(&clients), [false; 3]);
+    clients[2].waits_for_memory.store(true, Ordering::Relaxed);
+    registry.check(now_ms, u64::MAX);
+    assert_eq!(closing(&clients), [true, false, false]);
+}

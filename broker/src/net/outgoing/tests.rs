@@ -55,3 +55,23 @@ fn a_prepared_answer_is_appended_behind_the_others() {
     twice.extend(drain(sample(), 7));
     assert_eq!(drain(out, 5), twice);
 }
+
+#[test]
+fn a_buffer_counts_until_its_last_byte_is_written_and_records_never_count() {
+    let (mut out, large) = (Outgoing::default(), Bytes::from(vec![0; 100_000]));
+    let body = |tail: &mut BytesMut| {
+        tail.put_slice(&large);
+        Ok::<_, String>(())
+    };
+    out.frame(1, false, body).unwrap();
+    out.advance(100_007);
+    assert_eq!((out.len(), out.memory()), (1, 100_008));
+    out.advance(1);
+    assert!(out.memory() == 0 && !out.tail.try_reclaim(UNCOUNTED_BYTES), "an idle connection keeps no large buffer");
+
+    out.frame_of_parts(2, false, [large.slice(..30), large.clone(), large.slice(..2)], 100_032);
+    out.advance(100_000);
+    assert_eq!(out.memory(), 32);
+    out.advance(40);
+    assert_eq!(out.memory(), 0);
+}

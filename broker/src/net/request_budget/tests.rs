@@ -6,7 +6,22 @@ use crate::testing::TestBroker;
 const MIB: usize = 1024 * 1024;
 
 fn covers(share: &mut Share, budget: &RequestBudget, bytes: usize) -> bool {
-    share.poll_cover(&mut Context::from_waker(Waker::noop()), budget, bytes).is_ready()
+    covers_for("client", share, budget, bytes)
+}
+
+fn covers_for(principal: &str, share: &mut Share, budget: &RequestBudget, bytes: usize) -> bool {
+    let frame = || (Client { principal: principal.into(), address: None }, bytes);
+    share.poll_cover(&mut Context::from_waker(Waker::noop()), budget, bytes, frame).is_ready()
+}
+
+#[test]
+fn one_client_cannot_take_the_whole_reserve() {
+    let budget = RequestBudget::new(64 * MIB);
+    let mut shares: Vec<Share> = (0..100).map(|_| Share::default()).collect();
+    let covered = shares.iter_mut().map(|share| usize::from(covers_for("greedy", share, &budget, MIB)));
+    assert_eq!(covered.sum::<usize>(), 64 + 1 + 1, "the budget, one frame beyond it, and its part of the reserve");
+    assert!((0..10).all(|_| covers_for("neighbor", &mut Share::default(), &budget, MIB)));
+    assert!(!covers_for("neighbor", &mut Share::default(), &budget, 2 * MIB));
 }
 
 #[test]

@@ -86,3 +86,26 @@ fn an_answer_that_breaks_closes_the_connection() {
     assert_eq!(poll(&mut answers), Err("why".to_owned()));
     assert!(answers.is_empty(), "none may take its place");
 }
+
+#[test]
+fn an_eager_response_is_counted_before_its_turn_and_sent_in_order() {
+    let response = |id| {
+        let mut out = Outgoing::default();
+        put(&mut out, id);
+        out
+    };
+    let mut answers = Answers::default();
+    let (done, waits) = oneshot::channel::<Outgoing>();
+    answers.later(Box::pin(async move { waits.await.unwrap() }));
+    for id in [2, 3] {
+        answers.later_eager(None, Box::pin(std::future::ready(response(id))), 100);
+    }
+    while answers.poll_eager(&mut Context::from_waker(&noop_waker())) {}
+    put(answers.place(), 4);
+    assert_eq!((answers.memory(), answers.bytes(), answers.out().len()), (27, 27, 0));
+    assert!(done.send(response(1)).is_ok());
+    poll(&mut answers).unwrap();
+    let sent = std::mem::take(answers.out()).into_bytes();
+    assert_eq!(sent.chunks(9).map(|frame| frame[7]).collect::<Vec<_>>(), [1, 2, 3, 4]);
+    assert_eq!(answers.bytes(), 0);
+}

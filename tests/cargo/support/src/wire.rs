@@ -35,11 +35,23 @@ impl Client {
 
     /// None if nobody listens.
     pub fn try_connect(address: SocketAddr) -> Option<Client> {
-        let stream = TcpStream::connect(address).ok()?;
+        TcpStream::connect(address).ok().map(Client::connected)
+    }
+
+    /// Connects from another loopback address, so that the broker sees another client.
+    pub fn connect_from(source: std::net::Ipv4Addr, address: SocketAddr) -> Client {
+        use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, connect, socket_with};
+        let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None).unwrap();
+        bind(&socket, &SocketAddr::from((source, 0))).unwrap();
+        connect(&socket, &address).expect("the broker accepts connections");
+        Client::connected(socket.into())
+    }
+
+    fn connected(stream: TcpStream) -> Client {
         stream.set_nodelay(true).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
         stream.set_write_timeout(Some(PATIENCE)).unwrap();
-        Some(Client { stream, next_correlation_id: 1, shared: None })
+        Client { stream, next_correlation_id: 1, shared: None }
     }
 
     /// The other end of a connection, for who answers. It waits for requests as long as there may be any.

@@ -177,8 +177,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(65_536, 2_000_000_000),
         Low,
         ClusterWide,
-        "Jackdaw only. The largest response to a list or describe request. Large responses that clients have not \
-         read yet can use twice as much in total.",
+        "Jackdaw only. The largest response to a list or describe request. Unread responses of all APIs can use \
+         three times as much in total; above that, the client that holds the most loses connections.",
     ),
     row(
         "group.state.max.bytes",

@@ -9,7 +9,6 @@ use jackdaw_protocol::messages::{Encodable, ResponseError};
 
 use crate::api::Context;
 use crate::errors::Failure;
-use crate::net::unsent_bytes;
 
 /// Several of these responses have no field for a message, so the log has the reason.
 static LOG: LogThrottle = LogThrottle::new();
@@ -36,7 +35,8 @@ pub(crate) struct TooLarge {
 impl ResponseLimit {
     pub(crate) fn new(ctx: &Context<'_>) -> ResponseLimit {
         let configured = ctx.broker.config().memory.response_bytes;
-        let free = configured.saturating_mul(UNSENT_RESPONSES).saturating_sub(unsent_bytes());
+        let unsent = ctx.broker.connections.unsent_bytes(ctx.connection.id, configured);
+        let free = configured.saturating_mul(UNSENT_RESPONSES).saturating_sub(unsent);
         let left = configured.min(free.max(LARGE_RESPONSE_BYTES));
         let (version, now_ms) = (ctx.api_version, ctx.broker.clock.coarse_ms());
         ResponseLimit { left: Some(left), configured, is_lowered: left < configured, version, now_ms }

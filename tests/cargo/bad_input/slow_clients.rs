@@ -1,0 +1,125 @@
+//! A client that does not read its responses, or does not complete its requests, loses its own connections and delays no other client.
+
+use std::net::Ipv4Addr;
+
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::messages::join_group_request::JoinGroupRequestProtocol;
+use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use jackdaw_test_support::messages::sync_group_request::SyncGroupRequestAssignment;
+use jackdaw_test_support::messages::*;
+use jackdaw_test_support::requests::{self, FETCH, text};
+use jackdaw_test_support::{Broker, Client, Options};
+
+use crate::memory::settled_kib;
+use crate::serves;
+use crate::state_limits::{MIB, long_name, start_capped};
+
+const CLOSING: &str = "closing connections of a client that is not reading its responses";
+
+/// A connection of another client than those of [`Broker::client`].
+fn slow_client(broker: &Broker) -> Client {
+    Client::connect_from(Ipv4Addr::new(127, 0, 0, 2), broker.address())
+}
+
+/// Such a connection, on which all responses wait for a Fetch that never ends. So no socket buffer takes them.
+fn blocked_client(broker: &Broker) -> Client {
+    let mut client = slow_client(broker);
+    client.send(FETCH, &requests::fetch_request("empty", 0, 0, i32::MAX, 1));
+    client
+}
+
+fn start() -> (Broker, Client) {
+    let options = Options::new()
+        .set("admin.response.max.bytes", 10_000_000)
+        .set("offset.metadata.max.bytes", 30_000)
+        .set("offsets.topic.num.partitions", 1)
+        .set("group.initial.rebalance.delay.ms", 0)
+        .set("log.write.caching", true);
+    let broker = start_capped(options);
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "empty", 1);
+    requests::coordinator(&mut client, "g");
+    (broker, client)
+}
+
+/// Forms a group. Returns a small request whose response has an assignment of just under 1 MiB.
+fn repeatable_sync(client: &mut Client) -> SyncGroupRequest {
+    let join = JoinGroupRequest::default()
+        .with_group_id(GroupId(text("g")))
+        .with_session_timeout_ms(600_000)
+        .with_rebalance_timeout_ms(600_000)
+        .with_protocol_type(text("other"))
+        .with_protocols(vec![JoinGroupRequestProtocol::default().with_name(text("p"))]);
+    let joined = client.call(3, &join);
+    let own = SyncGroupRequestAssignment::default().with_member_id(joined.member_id.clone());
+    let sync = SyncGroupRequest::default().with_group_id(join.group_id).with_generation_id(joined.generation_id);
+    let sync = sync.with_member_id(joined.member_id);
+    let first = sync.clone().with_assignments(vec![own.with_assignment(vec![1; 1_000_000].into())]);
+    assert_eq!(client.call(2, &first).error_code, 0);
+    sync
+}
+
+#[test]
+fn unread_responses_of_any_size_are_bounded_over_all_connections() {
+    for connect in [slow_client, blocked_client] {
+        let (mut broker, mut client) = start();
+        let sync = repeatable_sync(&mut client);
+        let mut not_reading: Vec<Client> = (0..80).map(|_| connect(&broker)).collect();
+        // A few at a time: requests that wait for the group's lock get threads, whose memory counts against the cap too.
+        for clients in not_reading.chunks_mut(10) {
+            for client in clients {
+                for _ in 0..10 {
+                    client.try_send(2, &sync);
+                }
+            }
+            settled_kib(&broker);
+        }
+        serves(&mut broker);
+        broker.wait_for_log(CLOSING);
+        assert!(broker.said().lines().any(|line| line.contains(CLOSING) && line.contains("127.0.0.2")));
+        assert_eq!(client.call(2, &sync).assignment.len(), 1_000_000);
+    }
+}
+
+#[test]
+fn a_client_that_does_not_read_leaves_large_responses_to_its_neighbor() {
+    let (broker, mut client) = start();
+    let group = |number: usize| {
+        assert_eq!(requests::commit(&mut client, &number.to_string(), "empty", 7, &long_name(0)), 0);
+        OffsetFetchRequestGroup::default().with_topics(None).with_group_id(GroupId(text(&number.to_string())))
+    };
+    // Four of these responses fill the budget.
+    let offsets = OffsetFetchRequest::default().with_groups((0..200).map(group).collect());
+    let mut not_reading: Vec<Client> = (0..6).map(|_| blocked_client(&broker)).collect();
+    for client in &mut not_reading {
+        client.send(8, &offsets);
+    }
+    settled_kib(&broker);
+    assert!(client.call(8, &offsets).groups.iter().all(|group| group.error_code == 0));
+
+    // A neighbor with the same principal and address is served once the stalled connections are closed.
+    let is_served = || slow_client(&broker).call(8, &offsets).groups.iter().all(|group| group.error_code == 0);
+    broker.wait_for_log(CLOSING);
+    broker.wait_for("all offsets", is_served);
+}
+
+#[test]
+fn incomplete_requests_do_not_keep_their_budget_from_a_neighbor() {
+    let options = Options::new().set("socket.request.max.bytes", 16 * MIB).set("queued.max.request.bytes", 16 * MIB);
+    let broker = options.start();
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "large", 1);
+    // One has the whole budget, and the other the permit to exceed it.
+    let _stalled = [(); 2].map(|()| {
+        let mut client = slow_client(&broker);
+        client.send_bytes(&u32::try_from(16 * MIB - 4).unwrap().to_be_bytes());
+        client.send_bytes(&vec![0; 15 * MIB]);
+        settled_kib(&broker);
+        client
+    });
+    let closed = "while others wait for queued.max.request.bytes";
+    assert_eq!(requests::produce(&mut client, "large", 0, &Batch::of(["x".repeat(200_000)])), 0);
+    assert!(!broker.said().contains(closed), "this request fits into the reserve");
+    assert_eq!(requests::produce(&mut client, "large", 0, &Batch::of(["x".repeat(900_000)])), 1);
+    broker.wait_for_log(closed);
+}
