@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jackdaw_broker_core::group::GroupError;
-use jackdaw_broker_core::group::streams::heartbeat::{EndpointPartitions, Heartbeat, Response};
+use jackdaw_broker_core::group::streams::heartbeat::{EndpointList, EndpointPartitions, Heartbeat, Response};
 use jackdaw_broker_core::group::streams::layout::StatusCode;
 use jackdaw_broker_core::group::streams::records::Endpoint;
 use jackdaw_broker_core::group::streams::tasks::{self, Task, Tasks};
@@ -23,6 +23,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::errors::{self, Failure};
 use super::shared::group::{ensure_open, owned, owned_or_none, reply, wire};
 use super::shared::misuse;
+use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 
 /// Larger requests are rejected before they are converted and validated on a request worker.
@@ -37,25 +38,33 @@ impl Handler for StreamsGroupHeartbeatRequest {
             Err(failure) => return Reply::Now(failed(failure)),
         };
         let (group, member_id) = (self.group_id.as_str(), wire(&self.member_id));
-        let outcome =
-            ctx.broker.groups.member_step(group, |shard, step| shard.streams_heartbeat(group, heartbeat, step));
+        let outcome = ctx
+            .broker
+            .groups
+            .member_step(group, |shard, step| shard.streams_heartbeat_with_list(group, heartbeat, step));
         if self.member_epoch == 0 {
             misuse::joined(ctx.broker, group);
         }
         let (broker, connection, client_id) = (ctx.broker.clone(), ctx.connection.clone(), ctx.client_id.cloned());
         let (api_key, api_version) = (ctx.api_key, ctx.api_version);
         reply(outcome, move |result| {
-            let mut response = match result {
+            let (mut response, endpoints) = match result {
                 Ok(response) => response,
                 Err(error) => return failed(failure(error)),
             };
+            let client_id = client_id.as_ref();
+            let ctx = Context { broker: &broker, connection: &connection, client_id, api_key, api_version };
             // Every heartbeat starts this again, so nothing is lost if the connection closes first.
             if let Some(status) = response.statuses.iter_mut().find(|it| it.code == StatusCode::MissingInternalTopics) {
-                let client_id = client_id.as_ref();
-                let ctx = Context { broker: &broker, connection: &connection, client_id, api_key, api_version };
                 status.detail += &internal_topics::create(&response.missing_topics, &ctx);
             }
-            to_message(response).with_member_id(member_id)
+            let mut message = to_message(response).with_member_id(member_id);
+            match endpoints.map(|list| list_endpoints(&list, &ctx)) {
+                // The member still gets its tasks. With an old epoch, its next heartbeat requests the list again.
+                Some(None) => message.endpoint_information_epoch = message.endpoint_information_epoch.wrapping_sub(1),
+                listed => message.partitions_by_user_endpoint = listed.flatten(),
+            }
+            message
         })
     }
 }
@@ -102,6 +111,8 @@ fn from_message(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Re
         (None, None, None) => None,
         _ => return Err(GroupError::InvalidRequest("If one task-type is non-null, all must be non-null.".into())),
     };
+    // Before they are converted, which multiplies their size.
+    Heartbeat::check_tag_count(request.client_tags.as_ref().map_or(0, Vec::len))?;
     let endpoint = |it: &request::Endpoint| Endpoint::default().with_host(owned(&it.host)).with_port(it.port);
     Ok(Heartbeat {
         member_id: owned(&request.member_id),
@@ -196,12 +207,26 @@ fn to_message(result: Response) -> StreamsGroupHeartbeatResponse {
         .with_standby_tasks(assignment.map(|tasks| task_ids(&tasks.standby)))
         .with_warmup_tasks(assignment.map(|_| Vec::new()))
         .with_endpoint_information_epoch(result.endpoint_epoch)
-        .with_partitions_by_user_endpoint(result.endpoints.map(|all| all.iter().map(endpoint_partitions).collect()))
 }
 
 fn task_ids(tasks: &BTreeSet<Task>) -> Vec<response::TaskIds> {
     let lists = tasks::by_subtopology(tasks).into_iter();
     lists.map(|(id, list)| response::TaskIds::default().with_subtopology_id(wire(id)).with_partitions(list)).collect()
+}
+
+/// `None` if the list exceeds the limit on responses. It repeats the topic names for each endpoint.
+fn list_endpoints(list: &EndpointList, ctx: &Context<'_>) -> Option<Vec<response::EndpointToPartitions>> {
+    let (mut limit, mut listed) = (ResponseLimit::new(ctx), Vec::new());
+    for entry in list.entries() {
+        // The message takes more memory than its encoding.
+        let mut bytes = size_of::<response::EndpointToPartitions>() + entry.endpoint.host.len();
+        for (topic, partitions) in entry.active.iter().chain(&entry.standby) {
+            bytes += size_of::<response::TopicPartition>() + topic.len() + size_of_val(partitions.as_slice());
+        }
+        limit.take(bytes).ok()?;
+        listed.push(endpoint_partitions(&entry));
+    }
+    Some(listed)
 }
 
 fn endpoint_partitions(of: &EndpointPartitions) -> response::EndpointToPartitions {

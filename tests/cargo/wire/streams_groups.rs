@@ -150,6 +150,8 @@ fn invalid_joins_are_rejected_and_create_no_group() {
         (valid().with_instance_id(Some(text("static"))), 42, "Static membership"),
         (valid().with_standby_tasks(None), 42, "all must be non-null"),
         (valid().with_active_tasks(Some(vec![TaskIds::default().with_partitions(vec![0; 200_000])])), 42, "200000"),
+        (valid().with_client_tags(Some(vec![KeyValue::default(); 30_000])), 42, "30000 client.tag"),
+        (valid().with_user_endpoint(Some(Endpoint::default().with_host(text(&"h".repeat(256))))), 42, "256 bytes"),
         (beat(&group, 5), 69, "does not exist"),
     ];
     for (request, code, cause) in cases {
@@ -196,4 +198,25 @@ fn topics_need_describe_and_internal_topics_need_create() {
     assert_eq!(client.call(0, &request).error_code, 29);
     let hidden = describe(&mut client, "app");
     assert_eq!((hidden.error_code, hidden.topology, hidden.members.len()), (29, None, 0));
+}
+
+#[test]
+fn endpoints_above_the_response_limit_are_omitted_until_they_fit() {
+    let options = Options::new().set("admin.response.max.bytes", 65_536).set("offsets.topic.num.partitions", 1);
+    let broker = options.set("log.write.caching", true).start();
+    let mut client = broker.client();
+    requests::coordinator(&mut client, "app");
+    let request = join("app", vec![table("app")]);
+    for port in 0..260_u16 {
+        let endpoint = Endpoint::default().with_host(text(&"h".repeat(255))).with_port(port);
+        let other = request.clone().with_member_id(text(&port.to_string())).with_user_endpoint(Some(endpoint));
+        assert_eq!(client.call(0, &other).error_code, 0);
+    }
+    let joined = client.call(0, &request);
+    assert!(joined.error_code == 0 && joined.active_tasks.is_some() && joined.partitions_by_user_endpoint.is_none());
+
+    let raise = requests::alter_request(4, "", "admin.response.max.bytes", 0, Some("1000000"));
+    assert_eq!(requests::alter(&mut client, &raise).0, 0);
+    let next = beat("app", joined.member_epoch).with_endpoint_information_epoch(joined.endpoint_information_epoch);
+    assert_eq!(client.call(0, &next).partitions_by_user_endpoint.unwrap().len(), 261);
 }

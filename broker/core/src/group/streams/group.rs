@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::assignor::{self, Candidate};
+use super::endpoints::Endpoints;
 use super::layout::Layout;
 use super::reconcile::{Current, State};
-use super::records::{Basis, CurrentValue, Endpoint, MetadataValue, Profile, TargetValue};
+use super::records::{Basis, CurrentValue, MetadataValue, Profile, TargetValue};
 use super::tasks::{Role, Task, Tasks};
 use super::topology::Topology;
 use crate::config::group::StreamsGroupConfig;
@@ -34,17 +35,6 @@ impl modern::Member for Member {
     }
 }
 
-/// The partitions that the members with one endpoint serve, by topic.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EndpointPartitions {
-    /// The members' endpoint.
-    pub endpoint: Endpoint,
-    /// The inputs of their active tasks.
-    pub active: Vec<(Arc<str>, Vec<i32>)>,
-    /// The inputs of their standby tasks.
-    pub standby: Vec<(Arc<str>, Vec<i32>)>,
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct StreamsGroup {
     pub(super) epochs: Epochs,
@@ -66,8 +56,7 @@ pub(crate) struct StreamsGroup {
     /// Whether `targets` may be a mix of two assignments, because the loaded log can end in the middle of one.
     is_target_partial: bool,
     pub(super) shutdown_requested_by: Option<MemberId>,
-    pub(super) endpoint_epoch: i32,
-    endpoints: Option<Arc<[EndpointPartitions]>>,
+    pub(super) endpoints: Endpoints,
 }
 
 impl StreamsGroup {
@@ -80,8 +69,9 @@ impl StreamsGroup {
                 self.readers.entry(topic.clone()).or_default().push(subtopology.id.clone());
             }
         }
+        self.readers.values_mut().for_each(Vec::shrink_to_fit);
         // Members remember the epoch of another coordinator, which this one must not repeat.
-        self.endpoint_epoch = cx.now_ms() as i32;
+        self.endpoints.epoch = cx.now_ms() as i32;
         self.topics.refresh(cx.image());
         self.fit_layout(cx);
     }
@@ -97,7 +87,7 @@ impl StreamsGroup {
         let Some(topology) = &self.topology else { return };
         let max_bytes = cx.step.config.max_record_bytes.saturating_sub(cx.group().len() + 1024);
         self.layout = Layout::new(topology, &|name| self.topics.get(name).map(|(_, count)| count), max_bytes);
-        self.endpoints_changed();
+        self.endpoints.layout_changed();
     }
 
     /// Stores a member's new profile. That, or a change of the topics or settings, starts a new group epoch.
@@ -115,9 +105,8 @@ impl StreamsGroup {
         cx.write([metadata].into_iter().chain(profile))?;
         (self.epochs.group, self.epochs.metadata_hash, self.basis) = (epoch, hash, basis);
         if let Some((id, profile)) = member {
-            if self.members.get(id).and_then(|member| member.profile.endpoint.as_ref()) != profile.endpoint.as_ref() {
-                self.endpoints_changed();
-            }
+            let old = self.members.get(id).and_then(|member| member.profile.endpoint.as_ref());
+            self.endpoints.move_member(id, old, profile.endpoint.as_ref());
             self.members.upsert(id, |member| member.profile = profile);
         }
         Ok(())
@@ -195,14 +184,15 @@ impl StreamsGroup {
         let target = self.targets.get(id).map_or(&none, Arc::as_ref);
         let Some(next) = member.current.next(self.epochs.target, target, owned, is_free) else { return Ok(false) };
         cx.write([Change::put(Part::Current(id.clone()), &CurrentValue::from(&next))])?;
-        let (is_changed, has_endpoint) = (next.assigned != member.current.assigned, member.profile.endpoint.is_some());
+        let is_changed = next.assigned != member.current.assigned;
+        if is_changed && let Some(endpoint) = &member.profile.endpoint {
+            self.endpoints.tasks_changed(endpoint);
+        }
         time_revocation(id, &member.profile, &next, cx);
         release(&mut self.holders, id, &member.current);
         hold(&mut self.holders, id, &next);
         self.members.upsert(id, |member| member.current = next);
-        if is_changed && has_endpoint {
-            self.endpoints_changed();
-        }
+        trim(&mut self.holders);
         Ok(is_changed)
     }
 
@@ -215,39 +205,13 @@ impl StreamsGroup {
         cx.forget_member(id);
         self.targets.remove(id);
         release(&mut self.holders, id, &member.current);
-        if member.profile.endpoint.is_some() {
-            self.endpoints_changed();
-        }
+        trim(&mut self.holders);
+        self.endpoints.move_member(id, member.profile.endpoint.as_ref(), None);
         if self.members.is_empty() {
             (self.shutdown_requested_by, self.delayed_until_ms) = (None, None);
             self.holders = HashMap::new();
             cx.cancel_timer(TimerKind::Join);
         }
-    }
-
-    fn endpoints_changed(&mut self) {
-        self.endpoint_epoch = self.endpoint_epoch.wrapping_add(1);
-        self.endpoints = None;
-    }
-
-    /// Where interactive queries find each partition. The threads of an instance share one entry, because the Java client up to
-    /// 4.3 keeps only the last entry of an endpoint (KAFKA-20782).
-    pub(super) fn endpoints(&mut self) -> Arc<[EndpointPartitions]> {
-        let all = || {
-            let mut by_endpoint = BTreeMap::<_, (&Endpoint, Vec<&Tasks>)>::new();
-            for (_, Member { profile, current }) in self.members.iter() {
-                let Some(endpoint) = &profile.endpoint else { continue };
-                let entry = by_endpoint.entry((&endpoint.host, endpoint.port)).or_insert((endpoint, Vec::new()));
-                entry.1.push(&current.assigned);
-            }
-            let entries = by_endpoint.into_values().map(|(endpoint, members)| EndpointPartitions {
-                endpoint: endpoint.clone(),
-                active: self.layout.partitions(members.iter().flat_map(|tasks| &tasks.active)),
-                standby: self.layout.partitions(members.iter().flat_map(|tasks| &tasks.standby)),
-            });
-            entries.collect()
-        };
-        self.endpoints.get_or_insert_with(all).clone()
     }
 }
 
@@ -269,6 +233,13 @@ fn release(holders: &mut HashMap<Task, Vec<(MemberId, Role)>>, id: &MemberId, cu
         if of_task.is_empty() {
             holders.remove(task);
         }
+    }
+}
+
+/// Released tasks are no longer charged, so the map must not keep their capacity.
+fn trim(holders: &mut HashMap<Task, Vec<(MemberId, Role)>>) {
+    if holders.len() < holders.capacity() / 4 {
+        holders.shrink_to_fit();
     }
 }
 
@@ -319,6 +290,7 @@ impl Protocol for StreamsGroup {
         self.index_topology(cx);
         for (id, member) in self.members.iter() {
             hold(&mut self.holders, id, &member.current);
+            self.endpoints.move_member(id, None, member.profile.endpoint.as_ref());
             cx.extend_session(id);
             time_revocation(id, &member.profile, &member.current, cx);
         }

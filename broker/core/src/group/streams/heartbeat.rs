@@ -1,20 +1,27 @@
 //! StreamsGroupHeartbeat: a member joins, reports its tasks, gets new ones, or leaves.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
-pub use super::group::EndpointPartitions;
+#[doc(hidden)]
+pub use super::endpoints::EndpointList;
+pub use super::endpoints::EndpointPartitions;
 use super::group::{StreamsGroup, config};
 use super::layout::{Status, StatusCode};
 use super::reconcile::State;
 use super::records::{Endpoint, Profile};
 use super::tasks::{Task, Tasks};
-use super::topology::{InternalTopic, KeyValue, Topology};
+use super::topology::{InternalTopic, KeyValue, Topology, repeated_key};
 use crate::group::modern::{self, Change, Context, Part};
 use crate::group::shard::Shard;
 use crate::group::{GroupError, MemberId, Step, TimerKind};
 
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
+/// Bytes of an endpoint's host, as in DNS. Every member receives the hosts of all others.
+const MAX_HOST: usize = 255;
+/// Client tags of one member. A tag takes far more memory than record bytes, so the fixed charge of a member covers them.
+const MAX_TAGS: usize = 16;
 
 /// A heartbeat. `None` means unchanged since the member's last one.
 #[derive(Clone, Debug, Default)]
@@ -79,6 +86,7 @@ impl Heartbeat {
     pub fn validate(&self, group: &str) -> Result<(), GroupError> {
         modern::check_member_id(&self.member_id)?;
         modern::check_names([group])?;
+        self.check_sizes()?;
         let problem = match self.member_epoch {
             _ if group.trim().is_empty() => "GroupId can't be empty.",
             _ if self.rack_id.as_ref().is_some_and(|rack| rack.trim().is_empty()) => "RackId can't be empty.",
@@ -97,6 +105,35 @@ impl Heartbeat {
             _ => return Ok(()),
         };
         Err(invalid(problem))
+    }
+
+    /// Checks the number of a member's client tags.
+    #[doc(hidden)]
+    pub fn check_tag_count(count: usize) -> Result<(), GroupError> {
+        if count > MAX_TAGS {
+            return Err(invalid(format!("The member has {count} client.tag settings; the limit is {MAX_TAGS}.")));
+        }
+        Ok(())
+    }
+
+    fn check_sizes(&self) -> Result<(), GroupError> {
+        if let Some(bytes) = self.endpoint.as_ref().map(|it| it.host.len()).filter(|bytes| *bytes > MAX_HOST) {
+            return Err(invalid(format!("The host of application.server has {bytes} bytes; the limit is {MAX_HOST}.")));
+        }
+        let Some(tags) = &self.client_tags else { return Ok(()) };
+        Heartbeat::check_tag_count(tags.len())?;
+        repeated_key(tags).map_or(Ok(()), |key| Err(invalid(format!("Client tag {key:.255} appears more than once."))))
+    }
+
+    /// Whether [`Heartbeat::profile`] would differ from `old`.
+    fn changes(&self, old: &Profile) -> bool {
+        (&self.client_id, &self.client_host) != (&old.client_id, &old.client_host)
+            || self.rack_id.is_some() && self.rack_id != old.rack_id
+            || self.rebalance_timeout_ms.is_some_and(|timeout| timeout != old.rebalance_timeout_ms)
+            || self.topology.as_ref().is_some_and(|topology| topology.epoch != old.topology_epoch)
+            || self.process_id.as_ref().is_some_and(|process| *process != old.process_id)
+            || (self.endpoint.is_some() || self.is_join()) && self.endpoint != old.endpoint
+            || self.client_tags.as_ref().is_some_and(|tags| *tags != old.client_tags)
     }
 
     fn profile(&self, old: &Profile) -> Profile {
@@ -122,14 +159,36 @@ impl Shard {
         request: Heartbeat,
         step: &mut Step,
     ) -> Result<Response, GroupError> {
-        self.update(group, request.is_join(), step, |group: &mut StreamsGroup, cx| match request.member_epoch {
-            LEAVE_EPOCH => group.leave(request, cx),
-            _ => group.heartbeat(request, cx),
+        let (response, list) = self.streams_heartbeat_with_list(group, request, step)?;
+        Ok(Response { endpoints: list.map(|list| list.entries().map(Cow::into_owned).collect()), ..response })
+    }
+
+    /// Like [`Shard::streams_heartbeat`], but returns the endpoints separately, without copying them.
+    #[doc(hidden)]
+    pub fn streams_heartbeat_with_list(
+        &mut self,
+        group: &str,
+        request: Heartbeat,
+        step: &mut Step,
+    ) -> Result<(Response, Option<EndpointList>), GroupError> {
+        self.update(group, request.is_join(), step, |group: &mut StreamsGroup, cx| {
+            if request.member_epoch == LEAVE_EPOCH {
+                return Ok((group.leave(request, cx)?, None));
+            }
+            let known_epoch = (!request.is_join()).then_some(request.endpoint_epoch);
+            let response = group.heartbeat(request, cx)?;
+            let list = (known_epoch != Some(response.endpoint_epoch)).then(|| group.endpoint_list());
+            Ok((response, list))
         })
     }
 }
 
 impl StreamsGroup {
+    fn endpoint_list(&mut self) -> EndpointList {
+        let members = &self.members;
+        self.endpoints.list(&self.layout, |id| members.get(id).map(|member| &member.current.assigned))
+    }
+
     fn leave(&mut self, request: Heartbeat, cx: &mut Context) -> Result<Response, GroupError> {
         self.members.find(&request.member_id)?;
         self.note_shutdown(&request);
@@ -142,8 +201,13 @@ impl StreamsGroup {
         self.admit(&request, cx)?;
         let known = self.members.entry(&request.member_id);
         let id = known.map_or(&request.member_id, |(id, _)| id).clone();
+        let is_known = known.is_some();
+        if is_known {
+            // The member is alive even if a write of this step fails.
+            cx.extend_session(&id);
+        }
         let changed_profile = match known {
-            Some((_, member)) => Some(request.profile(&member.profile)).filter(|new| *new != member.profile),
+            Some((_, member)) => request.changes(&member.profile).then(|| request.profile(&member.profile)),
             None => Some(request.profile(&Profile::default())),
         };
         if let Some(topology) = request.topology.take() {
@@ -151,7 +215,9 @@ impl StreamsGroup {
         }
         let was_empty = self.members.is_empty();
         self.advance(changed_profile.map(|profile| (&id, profile)), cx)?;
-        cx.extend_session(&id);
+        if !is_known {
+            cx.extend_session(&id);
+        }
         self.note_shutdown(&request);
         let delay_ms = config(cx).initial_rebalance_delay_ms;
         if was_empty && delay_ms > 0 {
@@ -208,9 +274,7 @@ impl StreamsGroup {
         }
     }
 
-    fn respond(&mut self, request: &Heartbeat, is_changed: bool, cx: &Context) -> Result<Response, GroupError> {
-        let needs_endpoints = request.is_join() || request.endpoint_epoch != self.endpoint_epoch;
-        let endpoints = needs_endpoints.then(|| self.endpoints());
+    fn respond(&self, request: &Heartbeat, is_changed: bool, cx: &Context) -> Result<Response, GroupError> {
         let (_, member) = self.members.find(&request.member_id)?;
         let current = &member.current;
         // After a lost response, the member repeats the tasks that it has.
@@ -222,8 +286,8 @@ impl StreamsGroup {
             heartbeat_interval_ms: self.heartbeat_interval_ms(is_settled, cx),
             statuses: self.statuses(member.profile.topology_epoch),
             assignment: needs_assignment.then(|| current.assigned.clone()),
-            endpoint_epoch: self.endpoint_epoch,
-            endpoints,
+            endpoint_epoch: self.endpoints.epoch,
+            endpoints: None,
             missing_topics: self.layout.missing.clone(),
         })
     }

@@ -50,8 +50,40 @@ fn incorrect(detail: String) -> Status {
 pub(super) struct TaskRange {
     pub(super) count: i32,
     pub(super) is_stateful: bool,
-    /// Its input topics with their partition counts.
-    pub(super) inputs: BTreeMap<Arc<str>, i32>,
+    inputs: Inputs,
+}
+
+/// The input topics of a subtopology with their partition counts.
+type Inputs = Arc<[(Arc<str>, i32)]>;
+
+/// What some tasks consume: for each subtopology, its inputs and the tasks' sorted partitions.
+#[derive(Debug)]
+pub(super) struct Consumed(Vec<(Inputs, Vec<i32>)>);
+
+impl Consumed {
+    /// The most input topics that one of the tasks has.
+    pub(super) fn most_inputs(&self) -> usize {
+        self.0.iter().map(|(inputs, _)| inputs.len()).max().unwrap_or(0)
+    }
+
+    /// The partitions, sorted, with one entry for each topic.
+    pub(super) fn by_topic(&self) -> Vec<(Arc<str>, Vec<i32>)> {
+        let mut topics = BTreeMap::<&Arc<str>, Vec<i32>>::new();
+        for (inputs, partitions) in &self.0 {
+            for (topic, count) in inputs.iter() {
+                let existing = &partitions[..partitions.partition_point(|partition| partition < count)];
+                if !existing.is_empty() {
+                    topics.entry(topic).or_default().extend(existing);
+                }
+            }
+        }
+        for partitions in topics.values_mut() {
+            partitions.sort_unstable();
+            partitions.dedup();
+            partitions.shrink_to_fit();
+        }
+        topics.into_iter().map(|(topic, partitions)| (topic.clone(), partitions)).collect()
+    }
 }
 
 /// A topology for one state of the cluster's topics.
@@ -96,7 +128,8 @@ impl Layout {
                 *needed = count.max(*needed);
             }
             let is_stateful = !subtopology.changelog_topics.is_empty();
-            ranges.insert(subtopology.id.clone(), TaskRange { count, is_stateful, inputs });
+            ranges
+                .insert(subtopology.id.clone(), TaskRange { count, is_stateful, inputs: inputs.into_iter().collect() });
         }
         let mut missing = BTreeMap::new();
         // A source topic that serves as a changelog belongs to the user.
@@ -124,8 +157,8 @@ impl Layout {
         let tasks = self.task_count();
         // A task has a partition and an epoch, and a subtopology may appear in four lists.
         let bytes = 8 * tasks + self.ranges.keys().map(|id| 4 * (id.len() + 16)).sum::<usize>();
-        let inputs = self.ranges.values().flat_map(|range| range.inputs.values());
-        let partitions: usize = inputs.map(|count| *count as usize).sum();
+        let inputs = self.ranges.values().flat_map(|range| range.inputs.iter());
+        let partitions: usize = inputs.map(|(_, count)| *count as usize).sum();
         if tasks <= MAX_TASKS && bytes <= max_bytes && partitions <= MAX_INPUT_PARTITIONS {
             return Ok(self);
         }
@@ -156,20 +189,13 @@ impl Layout {
         tasks.collect()
     }
 
-    /// The partitions that these tasks consume, sorted, with one entry for each topic.
-    pub(super) fn partitions<'a>(&self, tasks: impl IntoIterator<Item = &'a Task>) -> Vec<(Arc<str>, Vec<i32>)> {
-        let mut topics = BTreeMap::<_, BTreeSet<i32>>::new();
+    /// What these tasks consume.
+    pub(super) fn consumed<'a>(&self, tasks: impl IntoIterator<Item = &'a Task>) -> Consumed {
         // The tasks of several members need not be sorted as a whole.
-        let tasks: BTreeSet<&Task> = tasks.into_iter().collect();
-        for (id, partitions) in tasks::by_subtopology(tasks) {
-            for (topic, count) in self.ranges.get(id).into_iter().flat_map(|range| &range.inputs) {
-                let existing = &partitions[..partitions.partition_point(|partition| partition < count)];
-                if !existing.is_empty() {
-                    topics.entry(topic).or_default().extend(existing);
-                }
-            }
-        }
-        topics.into_iter().map(|(topic, partitions)| (topic.clone(), partitions.into_iter().collect())).collect()
+        let mut tasks: Vec<&Task> = tasks.into_iter().collect();
+        tasks.sort();
+        let lists = tasks::by_subtopology(tasks).into_iter();
+        Consumed(lists.filter_map(|(id, partitions)| Some((self.ranges.get(id)?.inputs.clone(), partitions))).collect())
     }
 }
 

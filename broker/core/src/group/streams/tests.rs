@@ -1,5 +1,6 @@
 //! Fixtures for the tests of Streams groups.
 
+mod limits;
 mod members;
 mod model;
 mod offsets;

@@ -80,6 +80,9 @@ impl Subtopology {
                 topic.name, topic.partitions
             ));
         }
+        if let Some((topic, key)) = self.internal_topics().find_map(|it| Some((&it.name, repeated_key(&it.configs)?))) {
+            return Err(format!("Topic {topic} has the config {key:.255} more than once."));
+        }
         let within =
             |indexes: &[i16], len: usize| indexes.iter().all(|&at| usize::try_from(at).is_ok_and(|at| at < len));
         let is_valid = |group: &CopartitionGroup| {
@@ -204,6 +207,12 @@ impl Topology {
         }
         Ok(counts)
     }
+}
+
+/// The first key that appears twice.
+pub(super) fn repeated_key(pairs: &[KeyValue]) -> Option<&str> {
+    let mut seen = HashSet::new();
+    pairs.iter().map(|pair| &*pair.key).find(|key| !seen.insert(*key))
 }
 
 /// Lists the first three topics and counts the rest, as Kafka's statuses do.

@@ -85,7 +85,7 @@ fn an_internal_topic_with_another_partition_count_is_reported() {
 fn a_task_consumes_only_the_partitions_that_exist() {
     let layout = layout(&topology(vec![subtopology("0", &["a", "b"], &[], &[], &[])]), &[("a", 1), ("b", 3)]);
     let tasks: Vec<Task> = tasks::of_subtopology("0".into(), [0, 2]).collect();
-    assert_eq!(layout.partitions(&tasks), [("a".into(), vec![0]), ("b".into(), vec![0, 2])]);
+    assert_eq!(layout.consumed(&tasks).by_topic(), [("a".into(), vec![0]), ("b".into(), vec![0, 2])]);
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_topic_that_several_subtopologies_consume_is_listed_once() {
     let layout = layout(&topology(readers.into()), &[("a", 3)]);
     let tasks: Vec<Task> =
         tasks::of_subtopology("1".into(), [0, 2]).chain(tasks::of_subtopology("0".into(), [2])).collect();
-    assert_eq!(layout.partitions(&tasks), [("a".into(), vec![0, 2])]);
+    assert_eq!(layout.consumed(&tasks).by_topic(), [("a".into(), vec![0, 2])]);
 }
 
 #[test]
