@@ -1,4 +1,4 @@
-//! The metrics of a node's cleaner, quotas, connections and certificates.
+//! The metrics of a node's cleaner, memory budgets, quotas, connections and certificates.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -18,6 +18,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker) {
     let node = Labels::new(&[("cluster_id", &broker.cluster_id()), ("node_id", &broker.node_id()), ("roles", &roles)]);
     scrape.gauges("jackdaw_node_info", "The cluster, id and roles of this node; always 1").add(&node, 1);
     collect_cleaner(scrape, &broker.cleaner.stats);
+    collect_budgets(scrape, broker);
     collect_quotas(scrape, broker);
     collect_connections(scrape, broker);
 }
@@ -30,6 +31,19 @@ fn collect_cleaner(scrape: &mut Scrape, stats: &CleanerStats) {
     scrape.gauge("jackdaw_cleaner_uncleanable_partitions", help, read(&stats.uncleanable_partitions));
     let help = "Highest dirty ratio of any compacted log at the last check, in percent";
     scrape.gauge("jackdaw_cleaner_max_dirty_percent", help, read(&stats.max_dirty_percent));
+}
+
+fn collect_budgets(scrape: &mut Scrape, broker: &Broker) {
+    let budgets = [
+        ("group.state.max.bytes", broker.groups.budget().usage()),
+        ("transaction.state.max.bytes", broker.transactions.shards.outside.full.budget.usage()),
+    ];
+    let mut series = scrape.gauges("jackdaw_state_used_bytes", "Estimated memory that counts towards the setting");
+    for (setting, usage) in budgets {
+        for (part, bytes) in [("stored", usage.stored), ("active", usage.active)] {
+            series.add(&Labels::new(&[("setting", &setting), ("part", &part)]), bytes);
+        }
+    }
 }
 
 /// Covers the clients that have a quota and were active recently.
