@@ -70,6 +70,7 @@ pub(crate) mod verification_state;
 mod tests;
 
 pub use committed::{CommittedOffset, CommittedOffsets, FetchedOffsets};
+pub(crate) use groups::NO_PRINCIPAL;
 pub use groups::{Groups, TransactionalError, TransactionalProducer, Verdicts};
 pub use outcome::Outcome;
 pub use placement::partition_for;

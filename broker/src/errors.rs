@@ -419,9 +419,9 @@ pub fn delete_records(error: &DeleteRecordsError) -> Failure {
 pub fn group(error: &GroupError) -> Failure {
     let code = match error {
         GroupError::LoadInProgress => ResponseError::CoordinatorLoadInProgress,
-        GroupError::NotAvailable(_) | GroupError::TooManyGroups | GroupError::OverBudget(_) => {
-            ResponseError::CoordinatorNotAvailable
-        }
+        GroupError::TooManyGroups => ResponseError::GroupMaxSizeReached,
+        GroupError::OverBudget(error) if error.is_over_share() => ResponseError::GroupMaxSizeReached,
+        GroupError::NotAvailable(_) | GroupError::OverBudget(_) => ResponseError::CoordinatorNotAvailable,
         GroupError::NotCoordinator => ResponseError::NotCoordinator,
         GroupError::InvalidGroupId => ResponseError::InvalidGroupId,
         GroupError::InvalidSessionTimeout { .. } => ResponseError::InvalidSessionTimeout,

@@ -6,7 +6,7 @@
 //! A budget has two parts, so that idle state cannot block running applications: three quarters for *stored* state
 //! (offsets, transactional ids) and one quarter for *active* state (members, open transactions).
 //!
-//! In each part, a principal can take only its share (`budget/shares.rs`).
+//! In each part, a principal can take only its share (`budget/shares.rs`), and a group only half of what its principal can.
 //!
 //! Sizes are estimates of heap usage that include the overhead of maps and allocations.
 
@@ -20,8 +20,12 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 #[doc(hidden)]
 pub use shares::{Claim, Largest, Shares};
 
-/// A principal with less than this fraction of a part is not the reason why the part is full.
+/// A principal or group with less than this fraction of a part is not the reason why the part is full.
 const SMALL_HOLDER_DIVISOR: usize = 64;
+/// Overdrafts can use what the largest share leaves free, divided by this.
+const OVERDRAFT_DIVISOR: usize = 4;
+/// What overdrafts can add to loaded state that exceeds the limit.
+const OVERDRAFT_ABOVE_LIMIT: usize = 16 << 20;
 
 /// Estimated bytes in each part of a budget.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,6 +45,10 @@ impl Usage {
     /// Active state only.
     pub fn active(active: usize) -> Usage {
         Usage { stored: 0, active }
+    }
+
+    pub(crate) fn saturating_sub(self, other: Usage) -> Usage {
+        Usage { stored: self.stored.saturating_sub(other.stored), active: self.active.saturating_sub(other.active) }
     }
 }
 
@@ -82,6 +90,18 @@ impl Part {
 enum Exceeded {
     Capacity,
     PrincipalShare { held: usize },
+    GroupShare { held: usize },
+}
+
+impl Exceeded {
+    fn by_principal(held: usize, needed: usize, used: usize, capacity: usize) -> Exceeded {
+        if is_cause(held + needed, used, capacity) { Exceeded::PrincipalShare { held } } else { Exceeded::Capacity }
+    }
+}
+
+/// Whether a holder that wants `wanted` bytes in all is the reason why they do not fit. Only loaded state exceeds the capacity.
+fn is_cause(wanted: usize, used: usize, capacity: usize) -> bool {
+    used <= capacity && wanted >= capacity / SMALL_HOLDER_DIVISOR
 }
 
 /// A request needs more memory than its part of a budget has left, or more than its share of the part.
@@ -117,6 +137,7 @@ impl fmt::Display for OverBudget {
         match self.exceeded {
             Exceeded::Capacity => write!(f, "do not fit")?,
             Exceeded::PrincipalShare { held } => write!(f, "exceed the share of the principal, which holds {held}")?,
+            Exceeded::GroupShare { held } => write!(f, "exceed the share of the group, which holds {held}")?,
         }
         let part = if self.part == Part::Stored { "stored" } else { "active" };
         write!(f, ": {used} of the {capacity} bytes that {setting} allows for {part} state are in use; ")?;
@@ -133,6 +154,8 @@ pub struct Budget {
     limit: AtomicUsize,
     stored: AtomicUsize,
     active: AtomicUsize,
+    /// The active bytes after the last load or change of the limit, which no check has admitted.
+    loaded_active: AtomicUsize,
     /// Indexed by [`Part`].
     shares: [Arc<Shares>; 2],
 }
@@ -145,13 +168,26 @@ impl Budget {
             limit: limit.into(),
             stored: 0.into(),
             active: 0.into(),
+            loaded_active: 0.into(),
             shares: Default::default(),
         })
     }
 
     /// Changes the limit. State above a lowered limit stays.
     pub fn set_limit(&self, limit: usize) {
-        self.limit.store(limit, Relaxed);
+        if self.limit.swap(limit, Relaxed) != limit {
+            self.mark_loaded();
+        }
+    }
+
+    /// Records that the current usage may exceed the shares without any client's fault.
+    pub(crate) fn mark_loaded(&self) {
+        self.loaded_active.store(self.usage().active, Relaxed);
+    }
+
+    fn capacities(&self) -> Usage {
+        let limit = self.limit.load(Relaxed);
+        Usage { stored: limit - limit / 4, active: limit / 4 }
     }
 
     /// The usage of all accounts.
@@ -170,12 +206,43 @@ impl Budget {
     pub fn check_share(&self, principal: &str, growth: Usage) -> Result<(), OverBudget> {
         self.check_parts(growth, |part, needed, used, capacity| {
             let shares = &self.shares[part as usize];
-            (!shares.allows(principal, needed, used, capacity)).then(|| {
-                let held = shares.held(principal);
-                let is_cause = used <= capacity && held + needed >= capacity / SMALL_HOLDER_DIVISOR;
-                if is_cause { Exceeded::PrincipalShare { held } } else { Exceeded::Capacity }
-            })
+            (!shares.allows(principal, needed, used, capacity))
+                .then(|| Exceeded::by_principal(shares.held(principal), needed, used, capacity))
         })
+    }
+
+    /// Checks that a group which holds `held` may grow: afterwards, its principal must be able to take the group's size again.
+    /// So a large group leaves capacity for smaller ones, even of the same principal.
+    pub(crate) fn check_group(&self, principal: &str, held: Usage, growth: Usage) -> Result<(), OverBudget> {
+        self.check_parts(growth, |part, needed, used, capacity| {
+            let (shares, held) = (&self.shares[part as usize], part.of(held));
+            // Share state is claimed before a share coordinator records it.
+            let used = used.max(shares.claimed());
+            if !shares.allows(principal, held + 2 * needed, used, capacity) {
+                return Some(if is_cause(held + needed, used, capacity) {
+                    Exceeded::GroupShare { held }
+                } else {
+                    Exceeded::by_principal(shares.held(principal), needed, used, capacity)
+                });
+            }
+            if part == Part::Active && self.loaded_active.load(Relaxed) > used {
+                self.mark_loaded();
+            }
+            None
+        })
+    }
+
+    /// Whether so little is stored that `needed` more bytes fit into the share of any group.
+    pub(crate) fn fits_any_group(&self, needed: usize) -> bool {
+        self.stored.load(Relaxed) + needed <= self.limit.load(Relaxed) / 4
+    }
+
+    /// Whether running applications may take `needed` active bytes beyond their shares. That never fills the budget.
+    pub(crate) fn allows_overdraft(&self, needed: usize) -> bool {
+        let capacity = self.capacities().active;
+        let base = self.loaded_active.load(Relaxed).max(shares::largest_share(capacity));
+        let overdraft = capacity.checked_sub(base).map_or(OVERDRAFT_ABOVE_LIMIT, |free| free / OVERDRAFT_DIVISOR);
+        self.usage().active + needed <= base + overdraft
     }
 
     /// Calls `exceeds` with the needed bytes, the used bytes and the capacity of each part that grows.
@@ -184,8 +251,7 @@ impl Budget {
         growth: Usage,
         exceeds: impl Fn(Part, usize, usize, usize) -> Option<Exceeded>,
     ) -> Result<(), OverBudget> {
-        let (limit, usage) = (self.limit.load(Relaxed), self.usage());
-        let capacities = Usage { stored: limit - limit / 4, active: limit / 4 };
+        let (capacities, usage) = (self.capacities(), self.usage());
         for part in Part::ALL {
             let (needed, used, capacity) = (part.of(growth), part.of(usage), part.of(capacities));
             if needed > 0

@@ -13,6 +13,7 @@
 //! 5. [`records`]: the bytes of `__consumer_offsets`, which are Kafka's.
 
 pub mod assignors;
+mod charge;
 pub mod classic;
 mod commit;
 pub mod consumer;
@@ -96,6 +97,7 @@ pub mod limits {
     /// member ids that live for a session timeout each.
     pub const MAX_MEMBERS: usize = 50_000;
     /// Groups of one `__consumer_offsets` partition. Without it, every made-up group name costs memory for good.
+    /// One principal can have only a share of them.
     pub const MAX_GROUPS_PER_SHARD: usize = 20_000;
     /// Bytes of protocol metadata that the members of one group may hold together.
     pub const MAX_GROUP_METADATA_BYTES: usize = 64 << 20;

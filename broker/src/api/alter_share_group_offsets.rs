@@ -43,7 +43,8 @@ impl Handler for AlterShareGroupOffsetsRequest {
         if offsets.is_empty() {
             return Reply::Now(AlterShareGroupOffsetsResponse::default().with_responses(topics));
         }
-        let altered = jobs::alter(ctx.broker.clone(), owned(&self.group_id), offsets);
+        let altered =
+            jobs::alter(ctx.broker.clone(), ctx.connection.principal().name.clone(), owned(&self.group_id), offsets);
         Reply::later(async move {
             let report = match altered.await {
                 Ok(report) => report,

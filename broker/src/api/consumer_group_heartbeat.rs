@@ -78,7 +78,9 @@ fn run(
         let viewer = ctx.viewer();
         Box::new(move |topic| viewer.sees_topic(topic))
     };
-    Ok(ctx.broker.groups.member_step(group, |shard, step| shard.consumer_heartbeat(group, &heartbeat, &filter, step)))
+    Ok(ctx.broker.groups.member_step(&ctx.connection.principal().name, group, |shard, step| {
+        shard.consumer_heartbeat(group, &heartbeat, &filter, step)
+    }))
 }
 
 /// librdkafka times a ConsumerGroupHeartbeat out after one interval, even if it is queued after a slow commit, and then fails

@@ -52,7 +52,7 @@ impl Handler for OffsetCommitRequest {
             offsets,
         };
         let api = if version >= MEMBER_EPOCH_SINCE { CommitApi::MemberEpochs } else { CommitApi::Generations };
-        reply(ctx.broker.groups.commit_by(api, commit), move |answer| {
+        reply(ctx.broker.groups.commit_by(&ctx.connection.principal().name, api, commit), move |answer| {
             let verdicts = answer.unwrap_or_else(|error| vec![Err(error); places.len()]);
             with_verdicts(response, &places, &verdicts, version)
         })
@@ -144,6 +144,7 @@ fn code(error: &GroupError, version: i16) -> i16 {
     let error = match error {
         GroupError::GroupIdNotFound if version < UNKNOWN_GROUP_SINCE => ResponseError::IllegalGeneration,
         GroupError::RecordTooLarge { .. } => ResponseError::InvalidCommitOffsetSize,
+        other if other.is_over_share() => ResponseError::InvalidCommitOffsetSize,
         other => errors::group(other).error,
     };
     match version {

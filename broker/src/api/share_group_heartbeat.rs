@@ -22,10 +22,14 @@ impl Handler for ShareGroupHeartbeatRequest {
         };
         let (broker, token, member_id) = (ctx.broker, heartbeat.token, wire(&heartbeat.member_id));
         let start_job = || drop(spawn::task(jobs::initialize(broker.clone(), owned(&self.group_id), token)));
-        reply(broker.groups.share_heartbeat(&self.group_id, heartbeat, start_job), move |result| match result {
-            Ok(result) => accepted(member_id, result),
-            Err(error) => rejected(&errors::group(&error)),
-        })
+        let principal = &ctx.connection.principal().name;
+        reply(
+            broker.groups.share_heartbeat(principal, &self.group_id, heartbeat, start_job),
+            move |result| match result {
+                Ok(result) => accepted(member_id, result),
+                Err(error) => rejected(&errors::group(&error)),
+            },
+        )
     }
 }
 

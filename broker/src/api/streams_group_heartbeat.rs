@@ -38,10 +38,9 @@ impl Handler for StreamsGroupHeartbeatRequest {
             Err(failure) => return Reply::Now(failed(failure)),
         };
         let (group, member_id) = (self.group_id.as_str(), wire(&self.member_id));
-        let outcome = ctx
-            .broker
-            .groups
-            .member_step(group, |shard, step| shard.streams_heartbeat_with_list(group, heartbeat, step));
+        let outcome = ctx.broker.groups.member_step(&ctx.connection.principal().name, group, |shard, step| {
+            shard.streams_heartbeat_with_list(group, heartbeat, step)
+        });
         if self.member_epoch == 0 {
             misuse::joined(ctx.broker, group);
         }

@@ -59,9 +59,9 @@ impl Handler for TxnOffsetCommitRequest {
             epoch: self.producer_epoch,
             adds: version >= ADDS_SINCE,
         };
-        let (broker, topics) = (ctx.broker.clone(), self.topics);
+        let (broker, connection, topics) = (ctx.broker.clone(), ctx.connection.clone(), self.topics);
         Reply::later(async move {
-            match commit_in_transaction(&broker, commit, &producer).await {
+            match commit_in_transaction(&broker, &connection.principal().name, commit, &producer).await {
                 Ok(verdicts) => {
                     let code_of = |verdict: Result<(), GroupError>| {
                         verdict.map_or_else(|error| code(&TransactionalError::Group(error), version), |()| 0)
@@ -81,6 +81,7 @@ impl Handler for TxnOffsetCommitRequest {
 /// Commits once the transaction's coordinator has confirmed the partition of the group, or has added it.
 async fn commit_in_transaction(
     broker: &Arc<Broker>,
+    principal: &str,
     commit: Commit,
     producer: &TransactionalProducer,
 ) -> Result<Verdicts, TransactionalError> {
@@ -92,7 +93,7 @@ async fn commit_in_transaction(
             None => return Err(TransactionalError::Transaction(ResponseError::CoordinatorNotAvailable)),
         },
     };
-    broker.groups.commit_in_transaction(commit, producer, ticket).await
+    broker.groups.commit_in_transaction_as(principal, commit, producer, ticket).await
 }
 
 /// The error that a producer gets: a refusal that passes by itself has a code after which it tries again.
@@ -164,6 +165,7 @@ fn answer(
 fn code(error: &TransactionalError, version: i16) -> i16 {
     let error = match error {
         TransactionalError::Group(GroupError::RecordTooLarge { .. }) => ResponseError::InvalidCommitOffsetSize,
+        TransactionalError::Group(error) if error.is_over_share() => ResponseError::InvalidCommitOffsetSize,
         TransactionalError::Group(error) => errors::group(error).error,
         TransactionalError::Transaction(error) => *error,
         // Its partition is led elsewhere by now.

@@ -28,6 +28,9 @@ pub type FetchedOffsets = Vec<(Arc<str>, i32, FetchedOffset)>;
 /// By topic and partition.
 pub type CommittedOffsets = HashMap<(Arc<str>, i32), Vec<CommittedOffset>>;
 
+/// The principal for whose share of the memory budget copied offsets count.
+const MIRRORS: &str = "(mirrors)";
+
 impl Groups {
     /// OffsetFetch of some partitions, answered in their order.
     pub(crate) fn fetch_offsets(
@@ -61,7 +64,9 @@ impl Groups {
         if let Err(error) = self.shards.takes_writes(group) {
             return Outcome::Now(Err(error.into()));
         }
-        self.step(group, |shard, step| shard.copy_released_offsets(group, offsets, history, released, step))
+        self.step(group, |shard, step| {
+            shard.on_behalf_of(MIRRORS, |shard| shard.copy_released_offsets(group, offsets, history, released, step))
+        })
     }
 
     /// The `Shard::unused_copies` of all loaded groups that have any.

@@ -1,5 +1,6 @@
 //! Consumer groups: the verbs of [`group::Shard`](jackdaw_broker_core::group::shard::Shard) over the partitions of `__consumer_offsets`.
 
+mod holders;
 mod machine;
 mod modern;
 mod share;
@@ -29,6 +30,9 @@ use super::shards::{Cell, Shards};
 use crate::topics::Registry;
 use machine::{Outside, Released, log_if_limit};
 pub use transactional::{TransactionalError, TransactionalProducer};
+
+/// Stands for the principal of a step that no client has requested.
+pub(crate) const NO_PRINCIPAL: &str = "";
 
 /// One verdict for each thing asked for, in the order asked.
 pub type Verdicts = Vec<Result<(), GroupError>>;
@@ -70,12 +74,17 @@ impl Groups {
 
     /// JoinGroup.
     pub fn join(&self, group: &GroupId, join: Join) -> Outcome<Result<Joined, JoinRefused>> {
+        self.join_as(NO_PRINCIPAL, group, join)
+    }
+
+    /// [`Groups::join`] within the share of `principal`.
+    pub(crate) fn join_as(&self, principal: &str, group: &GroupId, join: Join) -> Outcome<Result<Joined, JoinRefused>> {
         let token = join.token;
         self.parkable(
             group,
             token,
             |_| true,
-            |shard, step| shard.join(group, join, step),
+            |shard, step| shard.on_behalf_of(principal, |shard| shard.join(group, join, step)),
             |answer| match answer {
                 Answer::Join(answer) => answer,
                 Answer::Sync(_) => Err(GroupError::NotCoordinator.into()),
@@ -85,13 +94,23 @@ impl Groups {
 
     /// SyncGroup.
     pub fn sync(&self, group: &GroupId, sync: SyncRequest) -> Outcome<Result<Synced, GroupError>> {
+        self.sync_as(NO_PRINCIPAL, group, sync)
+    }
+
+    /// [`Groups::sync`] within the share of `principal`.
+    pub(crate) fn sync_as(
+        &self,
+        principal: &str,
+        group: &GroupId,
+        sync: SyncRequest,
+    ) -> Outcome<Result<Synced, GroupError>> {
         let token = sync.token;
         self.parkable(
             group,
             token,
             // As in Kafka, who only asks again for what is assigned to it gets it while replicas are missing.
             |shard| !shard.is_stable(group),
-            |shard, step| shard.sync(group, sync, step),
+            |shard, step| shard.on_behalf_of(principal, |shard| shard.sync(group, sync, step)),
             |answer| match answer {
                 Answer::Sync(answer) => answer,
                 Answer::Join(_) => Err(GroupError::NotCoordinator),
@@ -129,16 +148,23 @@ impl Groups {
 
     /// OffsetCommit.
     pub fn commit(&self, commit: Commit) -> Outcome<Result<Verdicts, GroupError>> {
-        self.commit_by(CommitApi::MemberEpochs, commit)
+        self.commit_by(NO_PRINCIPAL, CommitApi::MemberEpochs, commit)
     }
 
-    /// [`Groups::commit`] for a given version of OffsetCommit.
-    pub(crate) fn commit_by(&self, api: CommitApi, commit: Commit) -> Outcome<Result<Verdicts, GroupError>> {
+    /// [`Groups::commit`] for a given version of OffsetCommit, within the share of `principal`.
+    pub(crate) fn commit_by(
+        &self,
+        principal: &str,
+        api: CommitApi,
+        commit: Commit,
+    ) -> Outcome<Result<Verdicts, GroupError>> {
         let group = commit.group.clone();
         if let Err(error) = self.shards.takes_writes(&group) {
             return Outcome::Now(Err(error.into()));
         }
-        self.step(&group, |shard, step| self.tell_if_full(&group, shard.commit_by(api, commit, step)))
+        self.step(&group, |shard, step| {
+            self.tell_if_full(&group, shard.on_behalf_of(principal, |shard| shard.commit_by(api, commit, step)))
+        })
     }
 
     /// Logs a commit that a limit rejected, as a whole or in part.
@@ -152,7 +178,7 @@ impl Groups {
             Err(error) => Some(error),
         };
         if let Some(error) = first_error {
-            log_if_limit(&self.shards.outside.full, group, error);
+            log_if_limit(&self.shards.outside, group, error);
         }
         result
     }
@@ -272,7 +298,8 @@ impl Groups {
         tokio::join!(
             self.shards.run(move || groups.load()),
             self.run_jobs(JobKind::Assignment),
-            self.run_jobs(JobKind::Regex)
+            self.run_jobs(JobKind::Regex),
+            self.log_holders()
         );
     }
 

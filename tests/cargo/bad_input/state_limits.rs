@@ -18,6 +18,7 @@ const COORDINATOR_LOAD_IN_PROGRESS: i16 = 14;
 const COORDINATOR_NOT_AVAILABLE: i16 = 15;
 const NOT_ENOUGH_REPLICAS: i16 = 19;
 const INVALID_COMMIT_OFFSET_SIZE: i16 = 28;
+const GROUP_MAX_SIZE_REACHED: i16 = 81;
 const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
 
 /// Starts a broker that aborts if it allocates 256 MiB more than it has at startup.
@@ -64,7 +65,7 @@ fn groups_with_long_ids_are_limited_in_bytes_and_load_above_the_limit() {
     let mut broker = start_capped(options().set("group.state.max.bytes", 2 * MIB));
     let mut client = group_client(&broker);
     let commit = |client: &mut Client, number| requests::commit(client, &long_name(number), "t", 7, "");
-    let accepted = accepted_until(COORDINATOR_NOT_AVAILABLE, 60, |number| commit(&mut client, number));
+    let accepted = accepted_until(INVALID_COMMIT_OFFSET_SIZE, 60, |number| commit(&mut client, number));
     broker.wait_for_log("raise group.state.max.bytes");
 
     broker.stop();
@@ -91,7 +92,7 @@ fn the_metadata_of_members_is_limited_over_all_groups() {
     let protocol = JoinGroupRequestProtocol::default().with_name(text("p")).with_metadata(vec![0xff; MIB].into());
     let request = JoinGroupRequest::default().with_session_timeout_ms(600_000).with_rebalance_timeout_ms(600_000);
     let request = request.with_protocol_type(text("other")).with_protocols(vec![protocol]);
-    accepted_until(COORDINATOR_NOT_AVAILABLE, 5, |number| {
+    accepted_until(GROUP_MAX_SIZE_REACHED, 5, |number| {
         client.call(3, &request.clone().with_group_id(GroupId(text(&number.to_string())))).error_code
     });
     assert_eq!(requests::commit(&mut client, "g", "t", 7, ""), 0, "members do not block offsets");
@@ -217,10 +218,11 @@ fn large_metadata_responses_wait_while_responses_are_unread() {
         (0..connections).map(|_| send(broker.client())).collect()
     };
 
-    let mut not_reading = request_all(&broker, 80);
+    let not_reading = request_all(&broker, 80);
     settled_kib(&broker);
     assert_eq!(requests::topic_id(&mut client, &format!("{:0249}", 0)).error_code, 0, "a small response does not wait");
-    let (ids, mut last) = not_reading.pop().unwrap();
+    let (ids, mut last) = request_all(&broker, 1).remove(0);
+    settled_kib(&broker);
     drop(not_reading);
     for id in ids {
         assert_eq!(last.recv::<MetadataRequest>(12, id).topics.len(), TOPICS);

@@ -366,7 +366,8 @@ fn offsets_of_a_partition_or_topic_that_does_not_exist_are_not_said_to_be_delete
 
 #[test]
 fn a_group_for_which_there_is_no_place_is_refused_and_the_log_says_why_once() {
-    const MOST: usize = 20_000;
+    // One principal's share of 20,000.
+    const MOST: usize = 17_777;
     let broker = Options::new().set("offsets.topic.num.partitions", 1).start();
     let mut client = broker.client();
     requests::create_topic(&mut client, "read", 1);
@@ -378,9 +379,11 @@ fn a_group_for_which_there_is_no_place_is_refused_and_the_log_says_why_once() {
         sent.into_iter().map(&mut code).collect()
     };
     for from in (0..MOST).step_by(200) {
-        assert_eq!(commit(from..from + 200), [0; 200]);
+        let to = MOST.min(from + 200);
+        assert_eq!(commit(from..to), vec![0; to - from]);
     }
-    assert_eq!(commit(MOST..MOST + 3), [15; 3], "COORDINATOR_NOT_AVAILABLE");
-    broker.wait_for_log("holds 20000 groups already: delete some");
+    assert_eq!(commit(MOST..MOST + 3), [28; 3], "INVALID_COMMIT_OFFSET_SIZE");
+    broker.wait_for_log("can hold 20000 groups, and the principal's share of them is used up");
+    broker.wait_for_log(r#""ANONYMOUS" (17777)"#);
     assert_eq!(broker.said().matches("rejected a new group").count(), 1);
 }

@@ -21,6 +21,11 @@ const MINIMUM_DIVISOR: usize = 16;
 const LISTED_NAMES: usize = 3;
 const LISTED_NAME_BYTES: usize = 100;
 
+/// The most that one principal can hold of `capacity`.
+pub(super) fn largest_share(capacity: usize) -> usize {
+    capacity - capacity / (SHARE_FACTOR + 1)
+}
+
 /// The amounts that principals hold of one limit, in any unit. The owner of the limit keeps the total.
 #[derive(Debug, Default)]
 pub struct Shares {
@@ -67,9 +72,13 @@ impl Shares {
         holder.map_or(0, |holder| holder.held.load(Relaxed))
     }
 
+    pub(super) fn claimed(&self) -> usize {
+        self.claimed.load(Relaxed)
+    }
+
     /// The part of `used` that no principal has claimed.
     pub fn unclaimed(&self, used: usize) -> usize {
-        used.saturating_sub(self.claimed.load(Relaxed))
+        used.saturating_sub(self.claimed())
     }
 
     /// Whether `principal` may take `needed` more while `used` of `capacity` are in use. It takes a lock only if the limit is

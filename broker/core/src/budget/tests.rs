@@ -21,3 +21,14 @@ fn a_throttled_line_is_due_once_a_minute() {
     let throttle = LogThrottle::new();
     assert_eq!([5, 6, 60_004, 60_005].map(|now_ms| throttle.is_due(now_ms)), [true, false, false, true]);
 }
+
+#[test]
+fn the_largest_holders_are_listed_with_short_names_until_they_release_their_claims() {
+    let (shares, long) = (Arc::<Shares>::default(), "é".repeat(1000));
+    let claims =
+        [("a", 1), ("b\n", 5), (&long, 4), ("c", 2), ("c", 1)].map(|(name, amount)| shares.claim(name, amount));
+    assert_eq!(shares.largest().to_string(), format!(r#""b\n" (5), "{}..." (4), "c" (3)"#, &long[..100]));
+    assert_eq!(shares.unclaimed(20), 7);
+    drop(claims);
+    assert_eq!((shares.largest().to_string(), shares.unclaimed(20)), ("none".into(), 20));
+}

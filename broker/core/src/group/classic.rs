@@ -80,6 +80,8 @@ pub struct ClassicGroup {
     /// The estimated memory of `members`, without their assignments.
     member_bytes: usize,
     assignment_bytes: usize,
+    /// The most that `assignment_bytes` was since the group was empty. It stays charged, so that a rebalance always fits.
+    reserved_bytes: usize,
     /// The estimated memory of `subscribed_topics`.
     subscribed_bytes: usize,
     /// What the members of the current generation subscribe to; `None` if that cannot be known.
@@ -186,6 +188,7 @@ impl ClassicGroup {
             metadata_bytes: 0,
             member_bytes: 0,
             assignment_bytes: 0,
+            reserved_bytes: 0,
             subscribed_bytes: 0,
             subscribed_topics: None,
         }

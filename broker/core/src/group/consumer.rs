@@ -144,7 +144,7 @@ impl ConsumerGroup {
         old.iter().for_each(|old| self.count_spec(old, false));
         let next = self.next_epochs(affects_target || assignor != self.assignor(enabled), cx);
         let changes: Vec<Change> = next.iter().map(values::metadata).chain([record]).collect();
-        if let Err(error) = cx.write(changes) {
+        if let Err(error) = cx.write_subscription(changes, self.topics.demand()) {
             old.iter().for_each(|old| self.count_spec(old, true));
             self.count_spec(&spec, false);
             self.regexes.drop_if_unused(&spec.regex, cx);

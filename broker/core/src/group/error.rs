@@ -13,13 +13,14 @@ pub enum GroupError {
     /// The offsets topic cannot be created or used now, or the coordinator is at a limit.
     #[error("the group coordinator is not available: {0}")]
     NotAvailable(String),
-    /// No more groups fit into the partition of `__consumer_offsets` that this one belongs to.
+    /// No more groups of the principal fit into the partition of `__consumer_offsets` that this one belongs to.
     #[error(
-        "the group's partition of __consumer_offsets holds {} groups already: delete some that are not needed",
+        "the group's partition of __consumer_offsets can hold {} groups, and the principal's share of them is used up: \
+         delete groups that are not needed",
         limits::MAX_GROUPS_PER_SHARD
     )]
     TooManyGroups,
-    /// The request would grow the coordinator's state above `group.state.max.bytes`.
+    /// The request would grow the coordinator's state above `group.state.max.bytes`, or above a share of it.
     #[error(transparent)]
     OverBudget(#[from] OverBudget),
     /// The group's partition went offline after it was loaded; the client should look the coordinator up again.
@@ -111,6 +112,15 @@ pub enum GroupError {
 }
 
 impl GroupError {
+    /// Whether the group or its principal holds too much, so that a retry does not help.
+    #[doc(hidden)]
+    pub fn is_over_share(&self) -> bool {
+        match self {
+            GroupError::OverBudget(error) => error.is_over_share(),
+            other => *other == GroupError::TooManyGroups,
+        }
+    }
+
     /// Kafka's error for a group that is not of the `expected` kind. Its tools print the message.
     pub fn wrong_type(group: &str, expected: GroupType) -> GroupError {
         let group = &group[..group.floor_char_boundary(256)];

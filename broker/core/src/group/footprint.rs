@@ -23,16 +23,24 @@ const MEMBER: usize = 1536;
 const PROTOCOL: usize = 160;
 const SUBSCRIBED_TOPIC: usize = 64;
 const PENDING_OFFSET: usize = 320;
-/// The first nodes of a modern group's maps.
-const MODERN_GROUP: usize = 4096;
+/// The first nodes of a modern group's maps, and the records of its two epochs.
+const MODERN_GROUP: usize = 5120;
 /// A record of a modern group: its entries in the maps, and a timer. A member has three.
 const MODERN_RECORD: usize = 448;
 /// The bytes in memory for each byte of a modern group's value.
 const DECODED_FACTOR: usize = 4;
 /// The same for a Streams group's topology and current assignments, whose tasks have entries in several maps.
 const TASK_FACTOR: usize = 40;
+/// The same for its target assignments.
+const TARGET_TASK_FACTOR: usize = 12;
+/// What a Streams member adds: its entry in the list of endpoints, and a few client tags.
+const STREAMS_MEMBER: usize = 512;
 /// A topic of a modern group, with its entry in the shard's index.
 const INDEXED_TOPIC: usize = 384;
+/// The bytes in the value of an assignment: for a member with one topic, for each further topic, and for each partition.
+const ASSIGNED_MEMBER: usize = 40;
+const ASSIGNED_TOPIC: usize = 24;
+const ASSIGNED_PARTITION: usize = 4;
 
 /// A member that has an id and has not joined with it yet.
 pub(super) const PENDING_MEMBER: usize = 768;
@@ -76,16 +84,40 @@ pub(super) fn subscribed_topic(name: &str) -> usize {
 
 /// A modern group without its records and offsets.
 pub(super) fn modern_group(id: &str, topics: usize) -> Usage {
-    Usage { stored: group(id) + MODERN_GROUP, active: topics * INDEXED_TOPIC }
+    Usage { stored: group(id) + MODERN_GROUP + 2 * id.len(), active: topics * INDEXED_TOPIC }
 }
 
 /// The state that a value of `size` bytes stands for. It includes the group id, which each tombstone repeats.
 pub(super) fn modern_record(group: &str, group_type: GroupType, part: &Part, size: usize) -> Usage {
     let factor = match (group_type, part) {
         (GroupType::Streams, Part::Topology | Part::Current(_)) => TASK_FACTOR,
+        (GroupType::Streams, Part::Target(_)) => TARGET_TASK_FACTOR,
         _ => DECODED_FACTOR,
     };
-    let bytes = MODERN_RECORD + group.len() + factor * size;
-    // Records with a name are removed with their members.
-    part.name().map_or(Usage::stored(bytes), |name| Usage::active(bytes + 2 * name.len()))
+    let (key, value) = (MODERN_RECORD + group.len() + part.name().map_or(0, |name| 2 * name.len()), factor * size);
+    match part {
+        // A group is charged in advance for its epochs, and a member for the keys of its assignments.
+        Part::Metadata | Part::TargetEpoch => Usage::default(),
+        Part::Member(_) if group_type == GroupType::Streams => Usage::active(3 * key + value + STREAMS_MEMBER),
+        Part::Member(_) => Usage::active(3 * key + value),
+        Part::Target(_) | Part::Current(_) => Usage::active(value),
+        Part::Regex(_) => Usage::active(key + value),
+        Part::PartitionMetadata | Part::StatePartitions | Part::Topology => Usage::stored(key + value),
+    }
+}
+
+/// The expected memory of all target and current assignments of a group.
+pub(super) fn assignments(group_type: GroupType, members: usize, topics: usize, partitions: usize) -> usize {
+    let target = members * ASSIGNED_MEMBER + topics.min(partitions) * ASSIGNED_TOPIC + partitions * ASSIGNED_PARTITION;
+    // A current assignment also has an epoch for each partition.
+    let current = target + partitions * ASSIGNED_PARTITION;
+    match group_type {
+        GroupType::Streams => target * TARGET_TASK_FACTOR + current * TASK_FACTOR,
+        _ => (target + current) * DECODED_FACTOR,
+    }
+}
+
+/// The state of one partition of a share group at its share coordinator.
+pub(super) fn share_partition(group: &str) -> usize {
+    crate::share::coordinator::ENTRY_BYTES + group.len()
 }

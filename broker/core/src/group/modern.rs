@@ -13,6 +13,7 @@ mod stored;
 #[cfg(test)]
 pub(crate) mod testing;
 mod topics;
+mod usage;
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -24,6 +25,7 @@ pub(crate) use members::{Member, Members};
 pub(crate) use record::{Change, TopicPartitions, decode, decode_target, encode_target};
 pub(crate) use stored::Stored;
 pub(crate) use topics::Topics;
+pub(crate) use usage::Demand;
 
 use super::classic::StateName;
 use super::commit::Commit;

@@ -176,10 +176,15 @@ impl Offsets {
 #[derive(Debug, Default)]
 pub struct OpenTransactions {
     by_producer: BTreeMap<i64, BTreeMap<Place, Held>>,
-    /// Which producers hold offsets of a group.
-    of_groups: BTreeMap<Arc<str>, BTreeSet<i64>>,
+    of_groups: BTreeMap<Arc<str>, OfGroup>,
+}
+
+/// What open transactions hold of one group.
+#[derive(Debug, Default)]
+struct OfGroup {
+    producers: BTreeSet<i64>,
     /// The sum of [`Held::usage`].
-    held: Usage,
+    usage: Usage,
 }
 
 /// Group, topic and partition.
@@ -218,22 +223,33 @@ impl OpenTransactions {
     pub(super) fn put_reserving(&mut self, producer_id: i64, offset: PendingOffset, stored: usize) {
         let PendingOffset { group, topic, partition, value, sequence } = offset;
         let usage = Usage { stored, active: footprint::pending_offset(&group, &topic, &value.metadata) };
-        self.of_groups.entry(group.clone()).or_default().insert(producer_id);
+        let of_group = self.of_groups.entry(group.clone()).or_default();
+        of_group.producers.insert(producer_id);
         let held = self.by_producer.entry(producer_id).or_default();
         let old = held.insert((group, topic, partition), Held { value, sequence, usage });
-        self.held = self.held + usage - old.map(|old| old.usage).unwrap_or_default();
+        of_group.usage = of_group.usage + usage - old.map(|old| old.usage).unwrap_or_default();
     }
 
-    /// The estimated memory of all open transactions, with their reservations.
-    pub(super) fn usage(&self) -> Usage {
-        self.held + Usage::active(self.by_producer.len() * footprint::TRANSACTION)
+    /// The estimated memory of a group's pending offsets, with their reservations; `None` if it has none.
+    pub(super) fn usage(&self, group: &str) -> Option<Usage> {
+        self.of_groups.get(group).map(|it| it.usage + Usage::active(it.producers.len() * footprint::TRANSACTION))
+    }
+
+    /// Whether the producer's transaction holds an offset of the group in `topic`.
+    pub(super) fn hold_topic(&self, producer_id: i64, group: &Arc<str>, topic: &Arc<str>) -> bool {
+        let place = |partition| (group.clone(), topic.clone(), partition);
+        self.by_producer
+            .get(&producer_id)
+            .is_some_and(|held| held.range(place(i32::MIN)..=place(i32::MAX)).next().is_some())
     }
 
     /// The transaction ended: its offsets.
     pub fn end(&mut self, producer_id: i64) -> Vec<PendingOffset> {
         let held = self.by_producer.remove(&producer_id).unwrap_or_default();
         for ((group, ..), offset) in &held {
-            self.held = self.held - offset.usage;
+            if let Some(of_group) = self.of_groups.get_mut(group) {
+                of_group.usage = of_group.usage - offset.usage;
+            }
             self.release(group, producer_id);
         }
         let pending = |((group, topic, partition), Held { value, sequence, .. })| PendingOffset {
@@ -247,7 +263,7 @@ impl OpenTransactions {
     }
 
     fn release(&mut self, group: &Arc<str>, producer_id: i64) {
-        if let Some(producers) = self.of_groups.get_mut(group) {
+        if let Some(OfGroup { producers, .. }) = self.of_groups.get_mut(group) {
             producers.remove(&producer_id);
             if producers.is_empty() {
                 self.of_groups.remove(group);
@@ -258,10 +274,12 @@ impl OpenTransactions {
     /// The offset was deleted, so what open transactions hold for it is void.
     pub fn forget(&mut self, group: &str, topic: &str, partition: i32) {
         let place: Place = (group.into(), topic.into(), partition);
-        for producer_id in self.of_groups.get(group).cloned().unwrap_or_default() {
+        for producer_id in self.of_groups.get(group).map(|it| it.producers.clone()).unwrap_or_default() {
             let Some(held) = self.by_producer.get_mut(&producer_id) else { continue };
-            if let Some(offset) = held.remove(&place) {
-                self.held = self.held - offset.usage;
+            if let Some(offset) = held.remove(&place)
+                && let Some(of_group) = self.of_groups.get_mut(group)
+            {
+                of_group.usage = of_group.usage - offset.usage;
             }
             let holds_others = held.keys().any(|(of, ..)| **of == *group);
             if held.is_empty() {
@@ -299,7 +317,7 @@ impl OpenTransactions {
     }
 
     fn of_producers(&self, group: &str) -> impl Iterator<Item = &BTreeMap<Place, Held>> {
-        let producers = self.of_groups.get(group).into_iter().flatten();
+        let producers = self.of_groups.get(group).into_iter().flat_map(|it| &it.producers);
         producers.filter_map(|producer_id| self.by_producer.get(producer_id))
     }
 

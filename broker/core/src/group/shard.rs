@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::charge::{Charge, Ledger};
 use super::classic::{ClassicGroup, DescribedMember, Join, Leaving, StateName, Sync};
 use super::commit::offset_records;
 pub use super::commit::{Commit, CommitApi, CommitOffset};
@@ -22,7 +23,6 @@ use super::offsets::{Offsets, OpenTransactions, PendingOffset};
 use super::records::{GroupType, OffsetValue, Part, Record, RecordError};
 use super::replaced::Replaced;
 use super::{Answer, GroupError, GroupId, JoinRefused, Step, TimerKey, TimerKind, limits};
-use crate::budget::{Account, Usage};
 use crate::{AsTopicPartition, TopicPartition};
 pub use deleted_topics::Successors;
 use membership::Membership;
@@ -48,9 +48,9 @@ pub struct Shard {
     removed_read_to: i64,
     /// What offsets were before records that may not be committed yet.
     replaced: Replaced,
-    account: Account,
-    /// What `transactions` is charged with in `account`.
-    transactions_charged: Usage,
+    ledger: Ledger,
+    /// What `transactions` is charged with for each group.
+    pending_charges: BTreeMap<GroupId, Charge>,
     subscribers: Subscribers,
     /// The version of the last metadata image in which a topic was created or deleted.
     topic_list_version: u64,
@@ -71,8 +71,8 @@ struct Group {
     stored_to: i64,
     /// The end offset of the last one that was there when the log was read.
     read_to: i64,
-    /// What the group is charged with in the shard's account.
-    charged: Usage,
+    /// What the group is charged with in the shard's ledger.
+    charged: Charge,
 }
 
 /// A partition's answer in OffsetFetch.
@@ -161,29 +161,19 @@ impl Shard {
             Some(modern) if !modern.is_replaceable() => Err(GroupError::InconsistentGroupProtocol),
             _ if !join.member_id.is_empty() => Err(GroupError::UnknownMemberId),
             Some(_) => Ok(()),
-            None => self.check_room(),
+            None => self.check_group_count(),
         }
-    }
-
-    fn check_room(&self) -> Result<(), GroupError> {
-        // Those that only have offsets in open transactions are no groups yet, and take as much.
-        let pending = self.transactions.groups();
-        let has_room = self.groups.len() + pending.len() < limits::MAX_GROUPS_PER_SHARD || {
-            let new = pending.filter(|group| !self.groups.contains_key(*group)).count();
-            self.groups.len() + new < limits::MAX_GROUPS_PER_SHARD
-        };
-        if has_room { Ok(()) } else { Err(GroupError::TooManyGroups) }
     }
 
     /// SyncGroup. The answer comes in the effects of this step or of a later one.
     pub fn sync(&mut self, group: &str, sync: Sync, step: &mut Step) {
-        let Some(classic) = self.groups.get_mut(group).and_then(|group| group.membership.classic_mut()) else {
+        if let Err(error) = self.check_sync_budget(group, &sync) {
+            return step.effects.replies.push((sync.token, Answer::Sync(Err(error))));
+        }
+        let Some(classic) = self.classic_mut(group) else {
             let synced = self.mixed(group, step, |state, cx| state.classic_sync(&sync, cx));
             return step.effects.replies.push((sync.token, Answer::Sync(synced)));
         };
-        if let Err(error) = self.account.check(classic.sync_growth(&sync)) {
-            return step.effects.replies.push((sync.token, Answer::Sync(Err(error.into()))));
-        }
         classic.sync(sync, step);
         self.charge(group);
     }
@@ -194,7 +184,7 @@ impl Shard {
 
     fn charge(&mut self, id: &str) {
         if let Some(group) = self.groups.get_mut(id) {
-            group.charge(id, &mut self.account);
+            group.charge(id, &mut self.ledger);
         }
     }
 
@@ -284,7 +274,7 @@ impl Shard {
             None if commit.committer.generation >= 0 => return Err(GroupError::GroupIdNotFound),
             None => self.check_new(&commit.group)?,
         }
-        let mut admitted = Usage::default();
+        let mut admitted = accounting::PendingGrowth::default();
         let admit = |record: Result<Record, GroupError>| {
             record.and_then(|record| self.check_pending_budget(&record, &mut admitted).map(|()| record))
         };
@@ -295,7 +285,7 @@ impl Shard {
         if group.len() > limits::MAX_NAME {
             return Err(GroupError::InvalidGroupId);
         }
-        if self.transactions.hold_any(group) { Ok(()) } else { self.check_room() }
+        if self.transactions.hold_any(group) { Ok(()) } else { self.check_group_count() }
     }
 
     /// Checks the member and epoch of an OffsetFetch. Only consumer and Streams groups check them.
@@ -520,10 +510,10 @@ impl Shard {
             }
             Record::Offset { group, topic, partition, value: None } => {
                 self.transactions.forget(&group, &topic, partition);
-                self.charge_transactions();
+                self.charge_pending(&group);
                 if let Some(present) = self.groups.get_mut(&group) {
                     present.offsets.remove(&topic, partition);
-                    present.charge(&group, &mut self.account);
+                    present.charge(&group, &mut self.ledger);
                 }
             }
         }
@@ -542,8 +532,8 @@ impl Shard {
 
     /// What is said of the group from now on rests on its last record all the same.
     fn remove(&mut self, id: &str) {
-        if let Some(mut group) = self.groups.remove(id) {
-            self.account.update(&mut group.charged, Usage::default());
+        if let Some(group) = self.groups.remove(id) {
+            self.ledger.release(group.charged);
             self.removed_written_to = self.removed_written_to.max(group.written_to);
             self.removed_read_to = self.removed_read_to.max(group.read_to);
         }
@@ -551,13 +541,14 @@ impl Shard {
 
     /// Applies a record that a transaction wrote; it counts when the transaction commits.
     pub fn apply_transactional(&mut self, producer_id: i64, record: Record) {
-        let reserved = self.offset_growth(&record);
+        let reserved =
+            self.pending_growth(&record, |group, topic| self.transactions.hold_topic(producer_id, group, topic));
         match record {
             Record::Offset { group, topic, partition, value: Some(value) } => {
                 self.sequence += 1;
-                let offset = PendingOffset { group, topic, partition, value, sequence: self.sequence };
+                let offset = PendingOffset { group: group.clone(), topic, partition, value, sequence: self.sequence };
                 self.transactions.put_reserving(producer_id, offset, reserved);
-                self.charge_transactions();
+                self.charge_pending(&group);
             }
             other => self.apply(other),
         }
@@ -578,8 +569,11 @@ impl Shard {
                 if end_offset >= 0 {
                     self.remember(&offset.group, &offset.topic, offset.partition, true);
                 }
-                self.change_group(&offset.group, -1, |group| {
-                    group.offsets.put(offset.topic, offset.partition, offset.value, offset.sequence);
+                let principal = self.pending_charges.get(&offset.group).and_then(Charge::principal).cloned();
+                self.on_behalf_of(principal.as_deref().unwrap_or_default(), |shard| {
+                    shard.change_group(&offset.group, -1, |group| {
+                        group.offsets.put(offset.topic, offset.partition, offset.value, offset.sequence);
+                    });
                 });
             }
             if let Some(group) = self.groups.get_mut(&offset.group) {
@@ -587,7 +581,7 @@ impl Shard {
             }
             groups.push(offset.group);
         }
-        self.charge_transactions();
+        groups.chunk_by(|a, b| a == b).for_each(|same| self.charge_pending(&same[0]));
         groups
     }
 
@@ -600,9 +594,10 @@ impl Shard {
             if let Some(classic) = group.membership.classic_mut() {
                 classic.resume(step);
             }
-            group.charge(id, &mut self.account);
+            group.charge(id, &mut self.ledger);
         }
         self.resume_modern(step);
+        self.ledger.account.budget().mark_loaded();
         self.lower_rewound_offsets(step);
     }
 
@@ -683,10 +678,10 @@ impl Shard {
             written_to,
             stored_to: written_to,
             read_to,
-            charged: Usage::default(),
+            charged: Charge::default(),
         });
         change(group);
-        group.charge(id, &mut self.account);
+        group.charge(id, &mut self.ledger);
     }
 
     /// A group that was only ever asked for must not stay for good: any name can be asked for.

@@ -95,6 +95,14 @@ impl ShareGroup {
         (self.epochs.group, self.epochs.metadata_hash) = (self.epochs.group + 1, self.topics.hash());
         cx.write_unchecked([records::group_epoch(self.epochs.group, self.epochs.metadata_hash)]);
         cx.forget_member(id);
+        if self.members.is_empty() {
+            self.count_share_partitions(cx);
+        }
+    }
+
+    /// Charges the group for the partitions that have state, without those that subscriptions have only reserved.
+    fn count_share_partitions(&self, cx: &mut Context) {
+        cx.stored.totals.share_partitions = self.partitions.demand(&Topics::default()).share_partitions;
     }
 
     fn refresh_topics(&mut self, cx: &Context) {
@@ -128,6 +136,7 @@ impl Protocol for ShareGroup {
             self.topics.add(member.metadata.topics.iter());
             cx.extend_session(id);
         }
+        self.count_share_partitions(cx);
         self.jobs.request_check();
     }
 

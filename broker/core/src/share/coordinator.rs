@@ -23,7 +23,7 @@ pub const NO_STATE_EPOCH: i32 = 0;
 /// An epoch or a count that a request leaves unchanged, or that is unknown.
 const UNSET: i32 = -1;
 /// The estimated memory of a share partition, including its first [`FREE_BATCHES`] batches.
-const ENTRY_BYTES: usize = 768;
+pub(crate) const ENTRY_BYTES: usize = 768;
 /// So few batches are part of the fixed cost, so a full budget does not stop a group that keeps up.
 const FREE_BATCHES: usize = 16;
 

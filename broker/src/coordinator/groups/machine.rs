@@ -18,6 +18,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
+use super::holders::Rejections;
 use crate::coordinator::batches;
 use crate::coordinator::limit_warning::Full;
 use crate::coordinator::load::{self, Entry};
@@ -32,6 +33,7 @@ const FIRST_JOIN_MS: u64 = 25;
 /// What the shards of all partitions share.
 pub(crate) struct Outside {
     pub(super) full: Full,
+    pub(super) rejections: Rejections,
     /// It is replaced before the shards are notified of changed topics.
     pub(super) image: ArcSwap<Image>,
     members: Arc<AtomicUsize>,
@@ -48,8 +50,8 @@ pub(super) struct JobQueue {
 
 impl Outside {
     pub(super) fn new(full: Full) -> Outside {
-        let (image, members, assignments, regexes) = Default::default();
-        Outside { full, image, members, assignments, regexes }
+        let (rejections, image, members, assignments, regexes) = Default::default();
+        Outside { full, rejections, image, members, assignments, regexes }
     }
 
     pub(super) fn queue(&self, kind: JobKind) -> &JobQueue {
@@ -67,12 +69,13 @@ pub(crate) struct Released {
 }
 
 /// Logs `error` if a limit caused it, because the client gets only a code.
-pub(super) fn log_if_limit(full: &Full, group: &str, error: &GroupError) {
+pub(super) fn log_if_limit(outside: &Outside, group: &str, error: &GroupError) {
     match error {
-        GroupError::TooManyGroups => full.tell(group, error),
-        GroupError::OverBudget(error) => full.log_over_budget(group, error),
-        _ => {}
+        GroupError::TooManyGroups => outside.full.tell(group, error),
+        GroupError::OverBudget(error) => outside.full.log_over_budget(group, error),
+        _ => return,
     }
+    outside.rejections.report(group, error);
 }
 
 impl From<Unserved> for GroupError {
@@ -216,7 +219,7 @@ impl Machine for Shard {
                 Answer::Sync(_) => self.assignment_depends_on(place.key),
             };
             if let Answer::Join(Err(JoinRefused { error, .. })) | Answer::Sync(Err(error)) = &answer {
-                log_if_limit(&place.outside.full, place.key, error);
+                log_if_limit(place.outside, place.key, error);
             }
             if let Some(parked) = place.beside.remove(&token) {
                 // Nobody listens if the connection is gone.

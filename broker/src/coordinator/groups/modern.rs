@@ -16,6 +16,7 @@ impl Groups {
     /// committed. It does not wait for the group's offset commits.
     pub(crate) fn member_step<T: Send + 'static>(
         &self,
+        principal: &str,
         group: &str,
         verb: impl FnOnce(&mut Shard, &mut Step) -> Result<T, GroupError>,
     ) -> Outcome<Result<T, GroupError>> {
@@ -23,13 +24,13 @@ impl Groups {
             let cell = self.shards.cell(group)?;
             let mut inner = cell.ready()?;
             let (result, wrote) = self.shards.take_step(&cell, &mut inner, group, |shard, step| {
-                (verb(shard, step), !step.effects.records.is_empty())
+                (shard.on_behalf_of(principal, |shard| verb(shard, step)), !step.effects.records.is_empty())
             })?;
             self.shards.publish_due(&cell, &inner);
             let until = inner.machine.assignment_depends_on(group);
             drop(inner);
             if let Err(error) = &result {
-                log_if_limit(&self.shards.outside.full, group, error);
+                log_if_limit(&self.shards.outside, group, error);
             }
             Ok(if wrote { cell.when_durable(until, result) } else { cell.when_stored(until, result) })
         };

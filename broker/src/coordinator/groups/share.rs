@@ -8,6 +8,7 @@ use jackdaw_broker_core::group::{GroupError, GroupId, Token};
 use uuid::Uuid;
 
 use super::Groups;
+use super::machine::log_if_limit;
 use crate::coordinator::Outcome;
 
 /// A share group, for retention.
@@ -23,12 +24,13 @@ impl Groups {
     /// which is dropped when its connection closes.
     pub(crate) fn share_heartbeat(
         &self,
+        principal: &str,
         group: &str,
         heartbeat: Heartbeat,
         start_job: impl FnOnce(),
     ) -> Outcome<Result<HeartbeatResult, GroupError>> {
         let mut starts_job = false;
-        let outcome = self.member_step(group, |shard, step| {
+        let outcome = self.member_step(principal, group, |shard, step| {
             shard.share_heartbeat(group, heartbeat, step).inspect(|result| starts_job = result.starts_job)
         });
         if starts_job {
@@ -69,8 +71,17 @@ impl Groups {
     }
 
     /// Returns the plan of `job` once its intent is durable.
-    pub(crate) fn begin_share_job(&self, group: &str, token: Token, job: &Job) -> Outcome<Result<JobPlan, GroupError>> {
-        self.step(group, |shard, step| shard.begin_share_job(group, token, job, step))
+    pub(crate) fn begin_share_job(
+        &self,
+        principal: &str,
+        group: &str,
+        token: Token,
+        job: &Job,
+    ) -> Outcome<Result<JobPlan, GroupError>> {
+        self.step(group, |shard, step| {
+            let plan = shard.on_behalf_of(principal, |shard| shard.begin_share_job(group, token, job, step));
+            plan.inspect_err(|error| log_if_limit(&self.shards.outside, group, error))
+        })
     }
 
     /// Stores the outcome of a job, and lets the group run the next one.

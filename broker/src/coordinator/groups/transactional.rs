@@ -12,7 +12,7 @@ use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker};
 use jackdaw_storage::{AppendError, Ticket, TxnCheck};
 
-use super::{Groups, Verdicts};
+use super::{Groups, NO_PRINCIPAL, Verdicts};
 use crate::coordinator::batches;
 use crate::coordinator::machine::Unserved;
 use crate::coordinator::outcome::Outcome;
@@ -93,12 +93,24 @@ impl Groups {
         producer: &TransactionalProducer,
         confirmed: Ticket,
     ) -> Result<Verdicts, TransactionalError> {
-        let (cell, verdicts, end) = self.write_commit(commit, producer, TxnCheck::Open(confirmed))?;
+        self.commit_in_transaction_as(NO_PRINCIPAL, commit, producer, confirmed).await
+    }
+
+    /// [`Groups::commit_in_transaction`] within the share of `principal`.
+    pub(crate) async fn commit_in_transaction_as(
+        &self,
+        principal: &str,
+        commit: Commit,
+        producer: &TransactionalProducer,
+        confirmed: Ticket,
+    ) -> Result<Verdicts, TransactionalError> {
+        let (cell, verdicts, end) = self.write_commit(principal, commit, producer, TxnCheck::Open(confirmed))?;
         cell.when_durable(end, Ok(verdicts)).wait().await
     }
 
     fn write_commit(
         &self,
+        principal: &str,
         commit: Commit,
         producer: &TransactionalProducer,
         check: TxnCheck,
@@ -108,7 +120,7 @@ impl Groups {
         cell.takes_writes()?;
         let mut inner = cell.ready()?;
         let asked = self.shards.take_step(&cell, &mut inner, &group, |shard, step| {
-            self.tell_if_full(&group, shard.commit_in_transaction(commit, step))
+            self.tell_if_full(&group, shard.on_behalf_of(principal, |shard| shard.commit_in_transaction(commit, step)))
         })??;
         let (mut records, mut verdicts) = (Vec::with_capacity(asked.len()), Vec::with_capacity(asked.len()));
         for record in asked {
@@ -124,7 +136,9 @@ impl Groups {
         for batch in batches {
             let count = usize::try_from(batch.header().record_count()).unwrap_or_default();
             end = cell.append_checked(&[batch], check, now_ms)?;
-            take_in(&mut inner.machine, producer.id, records.by_ref().take(count), end);
+            inner
+                .machine
+                .on_behalf_of(principal, |shard| take_in(shard, producer.id, records.by_ref().take(count), end));
         }
         drop(inner);
         Ok((cell, verdicts, end))

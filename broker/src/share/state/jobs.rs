@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 use super::{call, call_each, histories, keys, replace};
 use crate::broker::Broker;
+use crate::coordinator::NO_PRINCIPAL;
 use crate::spawn;
 
 /// A job waits for the group's previous one for at most this many pauses. Then the client retries.
@@ -51,7 +52,7 @@ impl Report {
 
 /// Runs the job for which a heartbeat has reserved the group. The group retries it after a failure.
 pub(crate) async fn initialize(broker: Arc<Broker>, group: GroupId, token: Token) {
-    let error = match run(&broker, &group, token, Job::Initialize, &Resets::new()).await {
+    let error = match run(&broker, NO_PRINCIPAL, &group, token, Job::Initialize, &Resets::new()).await {
         Ok(report) => report.first_error().map(StateError::to_string),
         Err(GroupError::NotCoordinator | GroupError::LoadInProgress) => None,
         Err(error) => Some(error.to_string()),
@@ -63,7 +64,12 @@ pub(crate) async fn initialize(broker: Arc<Broker>, group: GroupId, token: Token
 }
 
 /// AlterShareGroupOffsets.
-pub(crate) async fn alter(broker: Arc<Broker>, group: GroupId, offsets: StartOffsets) -> Result<Report, GroupError> {
+pub(crate) async fn alter(
+    broker: Arc<Broker>,
+    principal: String,
+    group: GroupId,
+    offsets: StartOffsets,
+) -> Result<Report, GroupError> {
     // Only a positive start offset finishes records.
     let positive: Vec<_> = offsets.iter().filter(|(_, offset)| **offset > 0).map(|(id, _)| *id).collect();
     let mut histories = histories::read(&broker, positive).await;
@@ -80,7 +86,7 @@ pub(crate) async fn alter(broker: Arc<Broker>, group: GroupId, offsets: StartOff
     if resets.is_empty() {
         return Ok(Report { leaderless, ..Report::default() });
     }
-    let report = run_detached(broker, group, Job::Alter(partitions), resets).await?;
+    let report = run_detached(broker, principal, group, Job::Alter(partitions), resets).await?;
     Ok(Report { leaderless, ..report })
 }
 
@@ -90,12 +96,13 @@ pub(crate) async fn delete_topics(
     group: GroupId,
     topics: BTreeSet<Uuid>,
 ) -> Result<Report, GroupError> {
-    run_detached(broker, group, Job::DeleteTopics(topics), Resets::new()).await
+    run_detached(broker, NO_PRINCIPAL.into(), group, Job::DeleteTopics(topics), Resets::new()).await
 }
 
 /// DeleteGroups: deletes the state, and then the group.
 pub(crate) async fn delete_group(broker: Arc<Broker>, group: GroupId) -> Result<(), GroupError> {
-    let report = run_detached(broker.clone(), group.clone(), Job::DeleteAll, Resets::new()).await?;
+    let report =
+        run_detached(broker.clone(), NO_PRINCIPAL.into(), group.clone(), Job::DeleteAll, Resets::new()).await?;
     match report.first_error() {
         Some(error) => Err(GroupError::NotAvailable(error.to_string())),
         None => broker.groups.delete_group(&group).wait().await,
@@ -103,13 +110,20 @@ pub(crate) async fn delete_group(broker: Arc<Broker>, group: GroupId) -> Result<
 }
 
 /// Runs a job on its own task, so that a closed connection does not leave the group reserved.
-async fn run_detached(broker: Arc<Broker>, group: GroupId, job: Job, resets: Resets) -> Result<Report, GroupError> {
-    let task = spawn::task(async move { run(&broker, &group, broker.groups.token(), job, &resets).await });
+async fn run_detached(
+    broker: Arc<Broker>,
+    principal: String,
+    group: GroupId,
+    job: Job,
+    resets: Resets,
+) -> Result<Report, GroupError> {
+    let task = spawn::task(async move { run(&broker, &principal, &group, broker.groups.token(), job, &resets).await });
     task.await.unwrap_or(Err(GroupError::NotCoordinator))
 }
 
 async fn run(
     broker: &Arc<Broker>,
+    principal: &str,
     group: &GroupId,
     token: Token,
     job: Job,
@@ -117,7 +131,7 @@ async fn run(
 ) -> Result<Report, GroupError> {
     // Read before the job begins. A job that was superseded meanwhile would otherwise outbid its successor's state epoch.
     let epochs = &stored_epochs(broker, group, &job).await;
-    let plan = match begin(broker, group, token, &job).await {
+    let plan = match begin(broker, principal, group, token, &job).await {
         Ok(plan) => plan,
         Err(error) => {
             // This releases the group if the job has reserved it, and does nothing otherwise.
@@ -167,9 +181,9 @@ async fn stored_epochs(
     summaries.map(|(key, state)| ((key.topic_id, key.partition), state.map(|state| state.state_epoch))).collect()
 }
 
-async fn begin(broker: &Broker, group: &str, token: Token, job: &Job) -> Result<JobPlan, GroupError> {
+async fn begin(broker: &Broker, principal: &str, group: &str, token: Token, job: &Job) -> Result<JobPlan, GroupError> {
     for _ in 0..BUSY_RETRIES {
-        match broker.groups.begin_share_job(group, token, job).wait().await {
+        match broker.groups.begin_share_job(principal, group, token, job).wait().await {
             Err(GroupError::LoadInProgress) => tokio::time::sleep(BUSY_PAUSE).await,
             result => return result,
         }

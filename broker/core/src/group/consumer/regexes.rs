@@ -174,6 +174,8 @@ impl ConsumerGroup {
     fn put_resolved(&mut self, version: u64, results: Vec<(Arc<str>, Names)>, cx: &mut Context) {
         (self.regexes.is_resolving, self.regexes.resolved) = (false, Some((version, cx.now_ms())));
         let mut is_changed = false;
+        self.topics.refresh(cx.image());
+        let mut admitted = self.topics.demand();
         for (pattern, names) in results {
             let Some(entry) = self.regexes.by_pattern.get_mut(&pattern) else { continue };
             if entry.topics.as_ref() == Some(&names) {
@@ -182,13 +184,19 @@ impl ConsumerGroup {
             // The new epoch is written first, so that no prefix of the log has these topics with the old target.
             let next = Epochs { group: self.epochs.group.saturating_add(1), ..self.epochs };
             let record = values::regex(&pattern, &names, version, cx.now_ms());
-            match cx.write([values::metadata(&next), record]) {
+            let mut demand = admitted;
+            for name in names.iter().filter(|name| !self.topics.contains(name)) {
+                demand.topics += 1;
+                demand.partitions += cx.image().topic(name).map_or(0, |topic| topic.partitions.len());
+            }
+            match cx.write_subscription([values::metadata(&next), record], demand) {
                 Ok(()) => {
+                    admitted = demand;
                     self.topics.add(names.iter());
                     self.topics.remove(entry.topics.replace(names).unwrap_or_default().iter());
                     is_changed = true;
                 }
-                Err(error @ GroupError::RecordTooLarge { .. }) => {
+                Err(error) if error.is_over_share() || matches!(error, GroupError::RecordTooLarge { .. }) => {
                     if entry.too_large.is_none() {
                         tracing::warn!(group = ?cx.group(), %error, "a regular expression matches too many topics");
                     }

@@ -1,17 +1,20 @@
 //! What a modern group can read and do in one step.
 
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use super::record::Change;
 use super::stored::Stored;
-use crate::budget::{Account, Usage};
+use super::usage::Demand;
+use crate::budget::Usage;
 use crate::config::Config;
 use crate::config::alter::Settings as Overrides;
+use crate::group::charge::{Admission, Charge, Ledger};
 use crate::group::effects::{Job, JobKind};
 use crate::group::records::{GroupType, ModernRecord, Part, Record};
-use crate::group::{GroupError, GroupId, MemberId, Step, TimerChange, TimerKey, TimerKind, footprint, limits};
+use crate::group::{GroupError, GroupId, MemberId, Step, TimerChange, TimerKey, TimerKind, limits};
 use crate::metadata::image::Image;
 
 /// The most that a record needs in a batch in addition to its names and its value.
@@ -29,7 +32,11 @@ pub(crate) struct Context<'a> {
     pub(in crate::group) group_type: GroupType,
     pub(in crate::group) step: Step<'a>,
     pub(in crate::group) stored: &'a mut Stored,
-    pub(in crate::group) account: &'a Account,
+    pub(in crate::group) ledger: &'a Ledger,
+    /// What the group was charged with before this step, unless it is new.
+    pub(in crate::group) charge: Option<&'a Charge>,
+    /// The part of that which is for its offsets.
+    pub(in crate::group) offset_bytes: usize,
     /// The version of the last metadata image in which the shard saw a topic created or deleted.
     pub(in crate::group) topic_list_version: u64,
 }
@@ -133,24 +140,55 @@ impl<'a> Context<'a> {
 
     /// Writes all of `changes` or none. They may be split over several batches, of which a failover can keep a prefix.
     pub(crate) fn write(&mut self, changes: impl IntoIterator<Item = Change>) -> Result<(), GroupError> {
-        let changes: Vec<Change> = changes.into_iter().collect();
+        self.write_checked(changes.into_iter().collect(), None)
+    }
+
+    /// Like [`write`](Context::write), for records after which the whole group has `demand`.
+    pub(crate) fn write_subscription(
+        &mut self,
+        changes: impl IntoIterator<Item = Change>,
+        demand: Demand,
+    ) -> Result<(), GroupError> {
+        self.write_checked(changes.into_iter().collect(), Some(demand))
+    }
+
+    fn write_checked(&mut self, changes: Vec<Change>, demand: Option<Demand>) -> Result<(), GroupError> {
         if !changes.is_empty() && !self.step.config.environment.has_min_isr {
             let why = "the group's partition of __consumer_offsets has fewer in-sync replicas than min.insync.replicas";
             return Err(GroupError::NotAvailable(why.into()));
         }
-        let (mut old, mut new) = (Usage::default(), Usage::default());
-        for change in &changes {
-            self.check_record(change)?;
-            old = old + self.stored.usage_of(self.id, &change.part);
-            if let Some(value) = &change.value {
-                new = new + footprint::modern_record(self.id, self.group_type, &change.part, value.len());
-            }
-        }
-        let growth =
-            Usage { stored: new.stored.saturating_sub(old.stored), active: new.active.saturating_sub(old.active) };
-        self.account.check(growth)?;
+        changes.iter().try_for_each(|change| self.check_record(change))?;
+        self.check_budget(&changes, demand)?;
         self.write_unchecked(changes);
+        if let Some(demand) = demand {
+            self.stored.totals.reserve(self.group_type, demand);
+        }
         Ok(())
+    }
+
+    fn check_budget(&self, changes: &[Change], demand: Option<Demand>) -> Result<(), GroupError> {
+        let (old, mut new) = (self.stored.totals, self.stored.totals);
+        // The last change of a key counts. A list of share partitions is admitted with their state, which is larger.
+        let checked = changes.iter().filter(|change| change.part != Part::StatePartitions);
+        let sizes: BTreeMap<_, _> = checked.map(|it| (&it.part, it.value.as_ref().map(|value| value.len()))).collect();
+        for (part, size) in sizes {
+            new.replace(self.id, self.group_type, part, self.stored.size_of(part), size);
+        }
+        match demand {
+            Some(demand) => new.reserve(self.group_type, demand),
+            None => new.settle(),
+        }
+        let [before, after] = [old, new]
+            .map(|totals| totals.usage(self.id) + Usage::stored(totals.share_state(self.id) + self.offset_bytes));
+        let added = if self.stored.is_empty() { after } else { after.saturating_sub(before) };
+        // The earlier writes of this step are not charged yet. They count in the parts that this write adds to.
+        let uncharged = after.saturating_sub(self.charge.map(Charge::held).unwrap_or_default());
+        let growth = Usage {
+            stored: if added.stored > 0 { uncharged.stored } else { 0 },
+            active: if added.active > 0 { uncharged.active } else { 0 },
+        };
+        let is_new = new.members > old.members || new.topics > old.topics;
+        Ok(self.ledger.check(self.charge, growth, if is_new { Admission::New } else { Admission::Admitted })?)
     }
 
     /// Like [`write`](Context::write), and fails unless the step's records up to here fit into one batch.
@@ -171,6 +209,7 @@ impl<'a> Context<'a> {
             let record = ModernRecord { group: self.id.clone(), group_type: self.group_type, part, value };
             self.step.effects.records.push(Record::Modern(record));
         }
+        self.stored.totals.settle();
     }
 
     fn size_of(&self, change: &Change) -> usize {

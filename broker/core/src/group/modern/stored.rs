@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::budget::Usage;
-use crate::group::footprint;
+use super::usage::Totals;
 use crate::group::records::{GroupType, Part};
 
 #[derive(Debug)]
@@ -12,14 +11,14 @@ pub(crate) struct Stored {
     group_type: GroupType,
     /// The size of each key's value.
     sizes: BTreeMap<Part, usize>,
-    usage: Usage,
+    pub(in crate::group) totals: Totals,
     /// Identifies this instance of the group. A group that is recreated or reloaded has another one.
     pub(in crate::group) identity: Arc<()>,
 }
 
 impl Stored {
     pub(in crate::group) fn new(group_type: GroupType) -> Stored {
-        Stored { group_type, sizes: BTreeMap::new(), usage: Usage::default(), identity: Arc::default() }
+        Stored { group_type, sizes: BTreeMap::new(), totals: Totals::default(), identity: Arc::default() }
     }
 
     pub(in crate::group) fn is_empty(&self) -> bool {
@@ -40,29 +39,16 @@ impl Stored {
         self.sizes.keys()
     }
 
-    pub(in crate::group) fn usage(&self) -> Usage {
-        self.usage
+    pub(super) fn size_of(&self, part: &Part) -> Option<usize> {
+        self.sizes.get(part).copied()
     }
 
-    /// The memory that `part` uses now.
-    pub(super) fn usage_of(&self, group: &str, part: &Part) -> Usage {
-        self.sizes
-            .get(part)
-            .map(|size| footprint::modern_record(group, self.group_type, part, *size))
-            .unwrap_or_default()
-    }
-
-    /// Records a value of `size` bytes, or a tombstone.
+    /// Records a value of `size` bytes, or a tombstone. [`Totals::settle`] must follow.
     pub(in crate::group) fn put(&mut self, group: &str, part: &Part, size: Option<usize>) {
-        self.usage = self.usage - self.usage_of(group, part);
-        match size {
-            Some(size) => {
-                self.usage = self.usage + footprint::modern_record(group, self.group_type, part, size);
-                self.sizes.insert(part.clone(), size);
-            }
-            None => {
-                self.sizes.remove(part);
-            }
-        }
+        let old = match size {
+            Some(size) => self.sizes.insert(part.clone(), size),
+            None => self.sizes.remove(part),
+        };
+        self.totals.replace(group, self.group_type, part, old, size);
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::Demand;
 use crate::metadata::image::Image;
 
 #[derive(Debug, Default)]
@@ -82,6 +83,12 @@ impl Topics {
 
     pub(crate) fn partition_counts(&self) -> &BTreeMap<Uuid, i32> {
         &self.partition_counts
+    }
+
+    /// What these topics needed at the last refresh.
+    pub(crate) fn demand(&self) -> Demand {
+        let partitions = self.partition_counts.values().map(|count| *count as usize).sum();
+        Demand { topics: self.by_name.len(), partitions, share_partitions: 0 }
     }
 
     /// Notes that one of the topics was created, grown or deleted.

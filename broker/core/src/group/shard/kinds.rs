@@ -9,13 +9,12 @@ use std::sync::Arc;
 
 use super::Shard;
 use super::membership::{Membership, Modern};
-use crate::budget::Usage;
 use crate::group::classic::ClassicGroup;
 use crate::group::effects::JobResult;
 use crate::group::modern::{Completion, Context, Protocol};
 use crate::group::records::{GroupType, ModernRecord, Part, Record, RecordError};
 use crate::group::share::ShareGroup;
-use crate::group::{GroupError, GroupId, Step, footprint};
+use crate::group::{GroupError, GroupId, Step};
 
 /// An empty group of a modern kind.
 fn create(group_type: GroupType) -> Option<Box<dyn Protocol>> {
@@ -69,7 +68,7 @@ impl Shard {
         self.groups.iter().filter_map(|(id, group)| Some((id, group.membership.modern()?.downcast()?)))
     }
 
-    /// Runs `verb` on a group of the kind `G`. With `create`, a missing group or an empty group of another kind becomes
+    /// Runs `verb` on a group of the kind `G`. With `create`, a missing group or an empty classic group becomes
     /// one, provided that `verb` succeeds and stores something.
     pub(crate) fn update<G: Protocol + Default, T>(
         &mut self,
@@ -89,15 +88,13 @@ impl Shard {
                 return self.run(&id, step, verb).unwrap_or(Err(GroupError::GroupIdNotFound));
             }
             Some((_, group)) => {
+                let is_replaceable = group.membership.classic().is_some_and(ClassicGroup::is_empty);
                 // A share group has no offsets, so it must not take those of another kind.
-                if !create || !group.membership.is_replaceable() || state().group_type() == GroupType::Share {
+                if !create || !is_replaceable || state().group_type() == GroupType::Share {
                     return Err(wrong_type());
                 }
             }
-            None if create => {
-                self.check_new(&id.into())?;
-                self.account.check(Usage::stored(footprint::group(id)))?;
-            }
+            None if create => self.check_new(&id.into())?,
             None => return Err(GroupError::GroupIdNotFound),
         }
         self.replace_if_stored(&id.into(), Box::new(state()), step, verb)
@@ -116,13 +113,15 @@ impl Shard {
         step.effects
             .records
             .extend(self.groups.get(id).into_iter().flat_map(|group| tombstones(id, &group.membership)));
-        let mut modern = Modern::new(state);
+        let (mut modern, replaced) = (Modern::new(state), self.groups.get(id));
         let mut cx = Context {
             id,
             group_type: modern.state.group_type(),
             step: step.reborrow(),
             stored: &mut modern.stored,
-            account: &self.account,
+            ledger: &self.ledger,
+            charge: replaced.map(|group| &group.charged),
+            offset_bytes: replaced.map_or(0, |group| group.offsets.bytes(id)),
             topic_list_version: self.topic_list_version,
         };
         let result = verb(&mut *modern.state, &mut cx);
@@ -154,7 +153,9 @@ impl Shard {
             group_type: modern.state.group_type(),
             step: step.reborrow(),
             stored: &mut modern.stored,
-            account: &self.account,
+            ledger: &self.ledger,
+            charge: Some(&group.charged),
+            offset_bytes: group.offsets.bytes(id),
             topic_list_version: self.topic_list_version,
         };
         let result = verb(&mut *modern.state, &mut cx);
@@ -163,8 +164,9 @@ impl Shard {
             modern.indexed = modern.state.topics().names().cloned().collect();
             self.subscribers.add(id, &modern.indexed);
         }
+        modern.stored.totals.topics = modern.indexed.len();
         modern.count_members(&step.config.environment.members);
-        group.charge(id, &mut self.account);
+        group.charge(id, &mut self.ledger);
         Some(result)
     }
 
@@ -232,6 +234,7 @@ impl Shard {
             return Ok(());
         }
         modern.stored.put(&id, &part, value.as_ref().map(|value| value.len()));
+        modern.stored.totals.settle();
         let replayed = modern.state.replay(&part, value.as_deref());
         if modern.stored.is_empty() {
             self.forget_membership(id);

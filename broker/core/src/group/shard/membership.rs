@@ -10,7 +10,7 @@ use crate::group::commit::{Commit, CommitApi};
 use crate::group::modern::{Protocol, Stored};
 use crate::group::offsets::Offsets;
 use crate::group::records::GroupType;
-use crate::group::{GroupError, Step, footprint};
+use crate::group::{GroupError, Step};
 
 #[derive(Debug)]
 pub(super) enum Membership {
@@ -119,7 +119,7 @@ impl Membership {
         }
     }
 
-    /// Whether a join may replace the group by one of another kind.
+    /// Whether a join of the classic protocol may replace the group.
     pub(super) fn is_replaceable(&self) -> bool {
         self.is_empty() && self.group_type() != GroupType::Share
     }
@@ -177,7 +177,7 @@ impl Membership {
     pub(super) fn usage(&self, id: &str) -> Usage {
         match self {
             Membership::Classic(classic) => classic.usage(),
-            Membership::Modern(modern) => modern.stored.usage() + footprint::modern_group(id, modern.indexed.len()),
+            Membership::Modern(modern) => modern.stored.totals.usage(id),
         }
     }
 }

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{MemberMetadata, ShareGroup, records};
 use crate::group::assignors::{self, Assignment};
-use crate::group::modern::{self, Context};
+use crate::group::modern::{self, Context, Demand};
 use crate::group::{GroupError, MemberId, Token};
 
 const JOIN_EPOCH: i32 = 0;
@@ -144,7 +144,7 @@ impl ShareGroup {
         self.topics.add(new.topics.iter());
         self.topics.remove(old.topics.iter());
         self.refresh_topics(cx);
-        let written = self.bump_epoch(Some(records::member(id, new)), cx);
+        let written = self.bump_epoch(Some((records::member(id, new), self.partitions.demand(&self.topics))), cx);
         if written.is_err() {
             self.topics.add(old.topics.iter());
             self.topics.remove(new.topics.iter());
@@ -152,10 +152,18 @@ impl ShareGroup {
         written
     }
 
-    /// Writes the next group epoch, followed by `cause`.
-    pub(super) fn bump_epoch(&mut self, cause: Option<modern::Change>, cx: &mut Context) -> Result<(), GroupError> {
+    /// Writes the next group epoch, followed by the record that causes it, after which the group has a new demand.
+    pub(super) fn bump_epoch(
+        &mut self,
+        cause: Option<(modern::Change, Demand)>,
+        cx: &mut Context,
+    ) -> Result<(), GroupError> {
         let (epoch, hash) = (self.epochs.group + 1, self.topics.hash());
-        cx.write([records::group_epoch(epoch, hash)].into_iter().chain(cause))?;
+        let record = records::group_epoch(epoch, hash);
+        match cause {
+            Some((cause, demand)) => cx.write_subscription([record, cause], demand)?,
+            None => cx.write([record])?,
+        }
         (self.epochs.group, self.epochs.metadata_hash) = (epoch, hash);
         Ok(())
     }

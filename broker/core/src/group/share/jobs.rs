@@ -168,11 +168,12 @@ impl ShareGroup {
 
     fn store(&mut self, mut partitions: StatePartitions, new_epoch: bool, cx: &mut Context) -> Result<(), GroupError> {
         partitions.forget_deleted_topics(cx.image());
-        let change = (partitions != self.partitions).then(|| records::state_partitions(&partitions, cx.image()));
+        let change = (partitions != self.partitions)
+            .then(|| (records::state_partitions(&partitions, cx.image()), partitions.demand(&self.topics)));
         if new_epoch {
             self.bump_epoch(change, cx)?;
-        } else if change.is_some() {
-            cx.write(change)?;
+        } else if let Some((change, demand)) = change {
+            cx.write_subscription([change], demand)?;
         }
         self.partitions = partitions;
         self.jobs.request_check();

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 use crate::group::assignors::Assignment;
+use crate::group::modern::{Demand, Topics};
 use crate::metadata::image::Image;
 
 /// The value of Kafka's ShareGroupStatePartitionMetadata record, without the names of the topics.
@@ -37,6 +38,15 @@ impl StatePartitions {
         let mut missing = partition_counts.iter().map(|(topic, count)| (*topic, (0..*count).collect())).collect();
         subtract(&mut missing, &self.initialized);
         missing
+    }
+
+    /// What a group with these partitions needs if it subscribes to `topics`.
+    pub(super) fn demand(&self, topics: &Topics) -> Demand {
+        let with_state = self.initialized.iter().chain(&self.initializing);
+        let unsubscribed = with_state.filter(|(topic, _)| !topics.partition_counts().contains_key(topic));
+        let (demand, unsubscribed) =
+            (topics.demand(), unsubscribed.map(|(_, partitions)| partitions.len()).sum::<usize>());
+        Demand { share_partitions: demand.partitions + unsubscribed, ..demand }
     }
 
     pub(super) fn begin_initializing(&mut self, partitions: &Assignment) {

@@ -25,7 +25,7 @@ async fn a_slow_regular_expression_does_not_delay_the_assignment_of_another_grou
         })
     };
     let slow = Heartbeat { member_id: "a", regex: Some("t"), ..Heartbeat::default() };
-    drop(groups.member_step("slow", |shard, step| shard.consumer_heartbeat("slow", &slow, &filter, step)));
+    drop(groups.member_step("app", "slow", |shard, step| shard.consumer_heartbeat("slow", &slow, &filter, step)));
     until("the resolution starts", || is_resolving.load(Ordering::Relaxed)).await;
 
     // So many subscriptions are assigned outside the lock.
@@ -34,7 +34,7 @@ async fn a_slow_regular_expression_does_not_delay_the_assignment_of_another_grou
     let large = Heartbeat { member_id: "b", topics: Some(topics), ..Heartbeat::default() };
     until("the large group is assigned", || {
         let mut assignment = None;
-        drop(groups.member_step("large", |shard, step| {
+        drop(groups.member_step("app", "large", |shard, step| {
             assignment = shard.consumer_heartbeat("large", &large, &filter, step)?.assignment;
             Ok(())
         }));

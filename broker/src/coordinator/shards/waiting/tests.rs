@@ -91,7 +91,7 @@ async fn without_replicas_the_next_coordinator_tells_offsets_though_another_grou
 fn heartbeat(groups: &Groups, member_epoch: i32) -> Outcome<Result<HeartbeatResponse, GroupError>> {
     let request = Heartbeat { member_id: "a", member_epoch, ..Heartbeat::default() };
     let filter = || -> TopicFilter { Box::new(|_| true) };
-    groups.member_step("g", |shard, step| shard.consumer_heartbeat("g", &request, &filter, step))
+    groups.member_step("app", "g", |shard, step| shard.consumer_heartbeat("g", &request, &filter, step))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,7 @@
 //! The memory budget of groups.
 
 use super::*;
-use crate::budget::Budget;
+use crate::budget::{Budget, Usage};
 
 fn with_budget(limit: usize) -> (World, Arc<Budget>) {
     let (mut world, budget) = (World::new(), Budget::new("group.state.max.bytes", limit));
@@ -95,4 +95,30 @@ fn a_commit_that_repeats_a_partition_writes_a_bounded_number_of_bytes() {
     let (verdicts, effects) = world.step(|shard, step| shard.commit(commit, step));
     assert!(effects.records.len() * group.len() <= limits::MAX_COMMIT_BYTES);
     assert!(matches!(verdicts.unwrap().last(), Some(Err(GroupError::RecordTooLarge { .. }))));
+}
+
+#[test]
+fn above_the_limit_a_classic_member_rejoins_with_more_metadata_and_gets_its_former_assignment() {
+    let (mut world, budget) = with_budget(16 << 20);
+    let member_id = world.consumer("g", "t");
+    let mut rebalance = |metadata: usize, assignment: usize| {
+        let protocols = vec![("range".into(), vec![0xff; metadata].into())];
+        let join = Join { member_id: member_id.clone(), protocols, ..consumer("t") };
+        let Answer::Join(Ok(joined)) = world.join("g", join) else { panic!("it did not rejoin") };
+        let sync = Sync {
+            token: Token(u64::MAX),
+            member_id: member_id.clone(),
+            instance_id: None,
+            generation: joined.generation,
+            protocol_type: None,
+            protocol: None,
+            assignments: [(member_id.clone(), vec![0; assignment].into())].into(),
+        };
+        let ((), mut effects) = world.step(|shard, step| shard.sync("g", sync, step));
+        assert!(matches!(effects.take_reply(Token(u64::MAX)), Some(Answer::Sync(Ok(_)))));
+    };
+    rebalance(100, 500_000);
+    budget.set_limit(100);
+    rebalance(200, 0);
+    rebalance(300, 500_000);
 }

@@ -1,0 +1,113 @@
+//! What a group is charged with in the budget, which principal it counts for, and how much it may grow.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use crate::budget::{Account, Claim, OverBudget, Owner, Shares, Usage};
+
+/// The members of a group that is over its share can add the group's size divided by this, or [`MIN_OVERDRAFT`].
+const OVERDRAFT_DIVISOR: usize = 4;
+const MIN_OVERDRAFT: usize = 256 << 10;
+
+/// Whom growth is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Admission {
+    /// A new group, member, topic or offset.
+    New,
+    /// A running application, which needs it to rebalance or to commit. Its active state may exceed the shares a little.
+    Admitted,
+}
+
+/// The memory of a group, or of its offsets in open transactions.
+#[derive(Debug, Default)]
+pub(super) struct Charge {
+    /// What the shard's account has recorded.
+    usage: Usage,
+    /// The bytes that share coordinators have recorded in their accounts. They count for the shares here.
+    share_state: usize,
+    /// The last principal that added to it, or the first that used it after a load, with its claim on the shard's groups.
+    owner: Option<(Owner, Claim)>,
+    /// The active bytes when it first exceeded its share.
+    overdrawn_from: Cell<Option<usize>>,
+}
+
+impl Charge {
+    /// The memory that counts for the shares of the group and its principal.
+    pub(super) fn held(&self) -> Usage {
+        self.usage + Usage::stored(self.share_state)
+    }
+
+    pub(super) fn principal(&self) -> Option<&Arc<str>> {
+        self.owner.as_ref().map(|(owner, _)| owner.principal())
+    }
+
+    /// Stops counting it as one of its principal's groups.
+    pub(super) fn release_group_count(&mut self) {
+        if let Some((_, count)) = &mut self.owner {
+            count.set(0);
+        }
+    }
+}
+
+/// The charges of one shard.
+#[derive(Debug, Default)]
+pub(super) struct Ledger {
+    pub(super) account: Account,
+    /// The number of groups of each principal.
+    pub(super) group_counts: Arc<Shares>,
+    /// The principal of the running request; empty in timers, jobs and loads.
+    pub(super) requester: String,
+}
+
+impl Ledger {
+    /// Records the new size of `charge`.
+    #[inline]
+    pub(super) fn update(&mut self, charge: &mut Charge, usage: Usage, share_state: usize) {
+        if (usage, share_state) != (charge.usage, charge.share_state) || charge.owner.is_none() {
+            self.record(charge, usage, share_state);
+        }
+    }
+
+    fn record(&mut self, charge: &mut Charge, usage: Usage, share_state: usize) {
+        let before = charge.held();
+        self.account.update(&mut charge.usage, usage);
+        charge.share_state = share_state;
+        let (held, requester) = (charge.held(), self.requester.as_str());
+        let has_grown = held.saturating_sub(before) != Usage::default();
+        if !requester.is_empty() && charge.principal().is_none_or(|owner| has_grown && **owner != *requester) {
+            charge.owner = Some((self.account.budget().claim(requester, held), self.group_counts.claim(requester, 1)));
+        } else if let Some((owner, _)) = &mut charge.owner {
+            owner.set(held);
+        }
+    }
+
+    pub(super) fn release(&mut self, mut charge: Charge) {
+        self.account.update(&mut charge.usage, Usage::default());
+    }
+
+    /// Checks that `charge` may grow by `growth`. `None` is a charge that does not exist yet.
+    pub(super) fn check(&self, charge: Option<&Charge>, growth: Usage, admission: Admission) -> Result<(), OverBudget> {
+        let (budget, held) = (self.account.budget(), charge.map(Charge::held).unwrap_or_default());
+        let owner = charge.and_then(Charge::principal).filter(|_| self.requester.is_empty());
+        let principal = owner.map_or(self.requester.as_str(), |owner| owner);
+        budget.check_group(principal, held, Usage::stored(growth.stored))?;
+        if growth.active == 0 {
+            return Ok(());
+        }
+        let overdrawn_from = match budget.check_group(principal, held, Usage::active(growth.active)) {
+            Ok(()) => None,
+            Err(error) => {
+                let from = charge.and_then(|charge| charge.overdrawn_from.get()).unwrap_or(held.active);
+                let is_small = held.active + growth.active <= from + (from / OVERDRAFT_DIVISOR).max(MIN_OVERDRAFT);
+                if admission == Admission::New || !is_small || !budget.allows_overdraft(growth.active) {
+                    return Err(error);
+                }
+                Some(from)
+            }
+        };
+        if let Some(charge) = charge {
+            charge.overdrawn_from.set(overdrawn_from);
+        }
+        Ok(())
+    }
+}
