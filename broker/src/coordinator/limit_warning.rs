@@ -31,7 +31,8 @@ impl Full {
     /// Logs that a request for the group or transactional id `name` did not fit into the budget.
     pub(crate) fn log_over_budget(&self, name: &str, error: &OverBudget) {
         if self.over_budget.is_due(self.now_ms()) {
-            tracing::warn!(name = shortened(name), %error, "rejected a request: the coordinator's memory budget is full");
+            let holders = self.budget.holders(error);
+            tracing::warn!(name = shortened(name), %error, "rejected a request: the coordinator's memory budget is full; {holders}");
         }
     }
 

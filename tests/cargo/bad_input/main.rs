@@ -6,6 +6,7 @@
 mod batches;
 mod connections;
 mod counts;
+mod group_shares;
 mod memory;
 mod message_sets;
 mod metadata_limits;

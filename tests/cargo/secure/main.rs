@@ -6,6 +6,7 @@ mod acl;
 mod cluster;
 mod command_config;
 mod deployed;
+mod group_shares;
 mod mirror;
 mod quota;
 mod sasl;

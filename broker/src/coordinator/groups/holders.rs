@@ -1,4 +1,4 @@
-//! Logs which groups and principals hold the memory after a limit has rejected a request.
+//! Logs which groups hold the memory, or which principals hold the groups, after a limit has rejected a request.
 //!
 //! That takes a scan of all groups, so it runs in the background, at most once a minute.
 
@@ -48,8 +48,7 @@ impl Groups {
             self.shards.each_available(|shard| {
                 shard.usage_by_group().for_each(|(id, usage)| groups.offer(id, error.part_of(usage)));
             });
-            let principals = self.budget().holders(error);
-            tracing::warn!("usage of group.state.max.bytes: largest groups in bytes: {groups}; {principals}");
+            tracing::warn!("usage of group.state.max.bytes: largest groups in bytes: {groups}");
         } else if let Ok(principals) = self.inspect(group, |shard| Ok(shard.principals_with_most_groups())) {
             tracing::warn!("principals with the most groups in the full partition of __consumer_offsets: {principals}");
         }
