@@ -22,7 +22,7 @@ use jackdaw_commands::{
 use jackdaw_console::top;
 use jackdaw_records::{consume, produce};
 use jackdaw_terminal::output;
-use serve::log_dedup;
+use serve::{log_dedup, log_escape};
 
 /// A Kafka-compatible broker and its command-line tools
 #[derive(Parser, Debug)]
@@ -116,6 +116,7 @@ pub fn run() -> ExitCode {
 }
 
 fn init_log() {
+    std::panic::set_hook(Box::new(log_escape::report_panic));
     let filter = tracing_subscriber::EnvFilter::try_from_env("JACKDAW_LOG").unwrap_or_else(|_| {
         tracing_subscriber::EnvFilter::new("info,openraft=off,zookeeper_client=off,object_store=warn")
     });
@@ -126,5 +127,6 @@ fn init_log() {
         .with_writer(log_dedup::LogWriter::default())
         // It would be reported on standard error, which is what fails when the terminal is gone, and that panics.
         .log_internal_errors(false)
+        .fmt_fields(log_escape::EscapedFields)
         .init();
 }

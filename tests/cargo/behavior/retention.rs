@@ -296,6 +296,30 @@ fn a_hundred_losses_are_told_in_a_round_and_all_are_in_the_metrics() {
     assert_eq!(lost, 130);
 }
 
+/// A broker on which retention has deleted 8 records that each of these groups had not consumed.
+fn after_a_loss_of(groups: &[&str]) -> Broker {
+    let broker = options().start();
+    let mut client = broker.client();
+    create(&mut client, "lost", &[("retention.ms", "36000000")]);
+    for hours in [9, 1] {
+        segment(&mut client, "lost", hours);
+    }
+    for group in groups {
+        commit(&mut client, group, "lost", 2);
+    }
+    set_ok(&mut client, "lost", "retention.ms", "7200000");
+    starts_at(&mut client, "lost", 10);
+    a_round(&mut client);
+    broker
+}
+
+#[test]
+fn a_group_id_cannot_forge_or_inflate_a_log_line() {
+    let log = after_a_loss_of(&["x\nforged \u{1b}[31m", &"g".repeat(32_000)]).said();
+    assert!(log.lines().all(|line| line.len() < 16_384 && !line.starts_with("forged")));
+    assert!(log.contains(r"group=x\nforged \u{1b}[31m") && !log.contains('\u{1b}'), "{log}");
+}
+
 #[test]
 fn timestamps_of_the_future_are_bounded_and_what_they_keep_is_told_once() {
     const INVALID_TIMESTAMP: i16 = 32;
