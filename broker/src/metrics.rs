@@ -70,6 +70,13 @@ enum Why {
 /// Stands for what would go beyond the bound of series.
 const OTHERS: &str = "(others)";
 
+/// Groups with longer ids are counted together, because each series has a copy of the id.
+const MAX_GROUP_BYTES: usize = 255;
+
+fn group_label(group: &str) -> String {
+    escape(if group.len() > MAX_GROUP_BYTES { OTHERS } else { group })
+}
+
 /// The counters.
 #[derive(Default)]
 pub struct Metrics {
@@ -102,7 +109,7 @@ impl Metrics {
     /// Retention deleted records that a group had not consumed.
     pub fn records_lost(&self, group: &str, topic: &str, partition: i32, records: i64) {
         let records = u64::try_from(records).unwrap_or(0);
-        let labels = GroupPartition { group: escape(group), topic: topic.to_owned(), partition };
+        let labels = GroupPartition { group: group_label(group), topic: topic.to_owned(), partition };
         if let Some(counter) = self.lost_records.get(&labels) {
             counter.inc_by(records);
             return;
@@ -144,8 +151,8 @@ impl Metrics {
         let state = self.retention.lock();
         for risk in &state.at_risk {
             let AtRisk { group, topic, partition, records } = risk;
-            let labels = GroupPartition { group: escape(group), topic: topic.to_string(), partition: *partition };
-            at_risk.get_or_create(&labels).set(*records);
+            let labels = GroupPartition { group: group_label(group), topic: topic.to_string(), partition: *partition };
+            at_risk.get_or_create(&labels).inc_by(*records);
         }
         for (topic, partition, bytes) in &state.held {
             let labels = PartitionLabels { topic: topic.to_string(), partition: *partition };

@@ -19,6 +19,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Write};
+use std::hash::{DefaultHasher, Hasher};
 
 use jackdaw_broker_core::latency::{BOUNDS_MICROS, Latencies};
 use jackdaw_security::text::needs_escape;
@@ -27,6 +28,8 @@ use prometheus_client::registry::Registry;
 
 /// The most series of one metric in a scrape.
 pub(crate) const MAX_SERIES: usize = 20_000;
+/// The longest label value, before escaping. A hash replaces the rest, so that different values stay different series.
+const MAX_LABEL_BYTES: usize = 512;
 
 /// The exposition format of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,28 +68,43 @@ impl Labels {
     fn push(&mut self, name: &str, value: &dyn Display) {
         let separator = if self.0.is_empty() { "" } else { "," };
         self.0.extend([separator, name, "=\""]);
+        let mut written = LabelValue { text: &mut self.0, bytes: 0, rest: None };
         // Writing to a string does not fail.
-        let _ = write!(LabelValue(&mut self.0), "{value}");
+        let _ = write!(written, "{value}");
+        if let Some(rest) = written.rest {
+            self.0 += &format!("...{:016x}", rest.finish());
+        }
         self.0.push('"');
     }
 }
 
 /// Escapes a label value. The formats escape no control character except the newline, so those are first written as
 /// in Rust source, as in the log.
-struct LabelValue<'a>(&'a mut String);
+struct LabelValue<'a> {
+    text: &'a mut String,
+    /// The length of the value so far.
+    bytes: usize,
+    /// The hash of what exceeds [`MAX_LABEL_BYTES`].
+    rest: Option<DefaultHasher>,
+}
 
 impl LabelValue<'_> {
     fn push(&mut self, character: char) {
         if matches!(character, '\\' | '"') {
-            self.0.push('\\');
+            self.text.push('\\');
         }
-        self.0.push(character);
+        self.text.push(character);
     }
 }
 
 impl Write for LabelValue<'_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        for character in text.chars() {
+        for (at, character) in text.char_indices() {
+            self.bytes += character.len_utf8();
+            if self.bytes > MAX_LABEL_BYTES {
+                self.rest.get_or_insert_default().write(&text.as_bytes()[at..]);
+                break;
+            }
             if needs_escape(character) {
                 character.escape_default().for_each(|part| self.push(part));
             } else {

@@ -321,6 +321,17 @@ fn a_group_id_cannot_forge_or_inflate_a_log_line() {
 }
 
 #[test]
+fn losses_of_groups_with_a_long_group_id_are_counted_together() {
+    let longest = "g".repeat(255);
+    let metrics = metrics(&after_a_loss_of(&[&longest, &"g".repeat(256), &"\u{1b}".repeat(32_000)]));
+    let mut lost: Vec<_> =
+        metrics.lines().filter_map(|it| it.strip_prefix("jackdaw_retention_lost_records_total")).collect();
+    lost.sort_unstable();
+    let series = |group: &str, records: u32| format!("{{group=\"{group}\",topic=\"lost\",partition=\"0\"}} {records}");
+    assert_eq!(lost, [series("(others)", 16), series(&longest, 8)]);
+}
+
+#[test]
 fn timestamps_of_the_future_are_bounded_and_what_they_keep_is_told_once() {
     const INVALID_TIMESTAMP: i16 = 32;
     let broker = options().start();

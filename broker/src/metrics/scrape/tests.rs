@@ -50,3 +50,12 @@ fn series_past_the_limit_are_omitted_and_counted() {
     let samples = samples(scrape);
     assert_eq!(samples[MAX_SERIES..], ["jackdaw_metrics_omitted_series{metric=\"many\"} 3"]);
 }
+
+#[test]
+fn long_label_values_are_truncated_and_stay_distinct() {
+    let label = |value: String| Labels::new(&[("id", &value)]).0;
+    let longest = "é".repeat(MAX_LABEL_BYTES / 2);
+    assert_eq!(label(longest.clone()), format!("id=\"{longest}\""));
+    let [one, again, other] = ["1", "1", "2"].map(|end| label(longest.repeat(60) + end));
+    assert!(one == again && one != other && one.len() < MAX_LABEL_BYTES + 30, "{one}");
+}
