@@ -3,6 +3,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -31,10 +32,23 @@ const OPEN_METRICS: HeaderValue =
 const OLDER_TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 const PLAIN: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
-/// Open connections. Only [`limits::METRICS_CONNECTIONS`] of them scrape at a time, so health checks wait for no scrape.
+/// Open connections. A further one evicts the oldest that has sent no request, so a health check never waits to be accepted.
 const MAX_CONNECTIONS: usize = 256;
+/// Scrapes that wait for their turn. Further ones are rejected, so that slow scrapers cannot hold all connections.
+const MAX_WAITING_SCRAPES: usize = 64;
 /// A connection that has sent no request by then is closed.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(3);
+
+struct Connection {
+    task: JoinHandle<()>,
+    has_request: Arc<AtomicBool>,
+}
+
+/// The permits of scrapes. Health checks need none.
+struct Scrapes {
+    running: Arc<Semaphore>,
+    waiting: Semaphore,
+}
 
 /// The body of a scrape, which holds its permit until it is sent.
 struct ScrapeBody {
@@ -96,19 +110,27 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
 }
 
 async fn accept(bound: Bound, monitor: Arc<Monitor>) {
-    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    let scrapes = Arc::new(Semaphore::new(limits::METRICS_CONNECTIONS));
+    let running = Arc::new(Semaphore::new(limits::METRICS_CONNECTIONS));
+    let scrapes = Arc::new(Scrapes { running, waiting: Semaphore::new(MAX_WAITING_SCRAPES) });
+    // Oldest first.
+    let mut open: Vec<Connection> = Vec::new();
     loop {
-        // Clients beyond the bound wait in the backlog.
-        let Ok(place) = places.clone().acquire_owned().await else { return };
         match bound.accept().await {
             Ok((stream, _)) => {
-                let (monitor, scrapes) = (monitor.clone(), scrapes.clone());
-                spawn::task(async move {
-                    // A connection that takes longer holds a place that others need.
-                    let _ = tokio::time::timeout(limits::METRICS_DEADLINE, converse(stream, monitor, scrapes)).await;
-                    drop(place);
+                open.retain(|connection| !connection.task.is_finished());
+                if open.len() >= MAX_CONNECTIONS {
+                    let idle = open.iter().position(|connection| !connection.has_request.load(Ordering::Relaxed));
+                    open.remove(idle.unwrap_or(0)).task.abort();
+                }
+                let has_request = Arc::new(AtomicBool::new(false));
+                let served = converse(stream, monitor.clone(), scrapes.clone(), has_request.clone());
+                let task = spawn::task(async move {
+                    // A scrape that takes longer holds a permit that others need.
+                    let _ = tokio::time::timeout(limits::METRICS_DEADLINE, served).await;
                 });
+                open.push(Connection { task, has_request });
+                // Its request must be read before a burst of further connections evicts it.
+                tokio::task::yield_now().await;
             }
             Err(error) => {
                 tracing::warn!(%error, "metrics: cannot accept a connection; retrying");
@@ -118,14 +140,15 @@ async fn accept(bound: Bound, monitor: Arc<Monitor>) {
     }
 }
 
-async fn converse(stream: TcpStream, monitor: Arc<Monitor>, scrapes: Arc<Semaphore>) {
+async fn converse(stream: TcpStream, monitor: Arc<Monitor>, scrapes: Arc<Scrapes>, has_request: Arc<AtomicBool>) {
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
+        has_request.store(true, Ordering::Relaxed);
         let accepted = request.headers().get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
         let accepted = accepted.collect::<Vec<_>>().join(",");
         let format = if prefers_older_text(&accepted) { Format::Text } else { Format::OpenMetrics };
         let (method, uri, monitor) = (request.method().clone(), request.uri().clone(), monitor.clone());
         let scrapes = scrapes.clone();
-        async move { Ok::<_, Infallible>(respond(&method, uri.path(), format, &monitor, scrapes).await) }
+        async move { Ok::<_, Infallible>(respond(&method, uri.path(), format, &monitor, &scrapes).await) }
     });
     let mut http = hyper::server::conn::http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).keep_alive(false);
@@ -148,9 +171,17 @@ fn prefers_older_text(accepted: &str) -> bool {
     weight("text/plain") > weight("application/openmetrics-text")
 }
 
-async fn scrape(monitor: &Monitor, format: Format, scrapes: Arc<Semaphore>) -> Result<Bytes, String> {
-    let permit = scrapes.acquire_owned().await.map_err(|error| error.to_string())?;
-    Ok(Bytes::from_owner(ScrapeBody { text: monitor.scrape(format).await?, _permit: permit }))
+async fn scrape(monitor: &Monitor, format: Format, scrapes: &Scrapes) -> Result<Bytes, (StatusCode, String)> {
+    let failed = |error: String| (StatusCode::INTERNAL_SERVER_ERROR, error);
+    let Ok(waiting) = scrapes.waiting.try_acquire() else {
+        return Err((
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("{MAX_WAITING_SCRAPES} scrapes are waiting: retry later"),
+        ));
+    };
+    let permit = scrapes.running.clone().acquire_owned().await.map_err(|error| failed(error.to_string()))?;
+    drop(waiting);
+    Ok(Bytes::from_owner(ScrapeBody { text: monitor.scrape(format).await.map_err(failed)?, _permit: permit }))
 }
 
 async fn respond(
@@ -158,7 +189,7 @@ async fn respond(
     path: &str,
     format: Format,
     monitor: &Monitor,
-    scrapes: Arc<Semaphore>,
+    scrapes: &Scrapes,
 ) -> Response<Full<Bytes>> {
     let plain = |status, text: &str| (status, PLAIN, Bytes::from(format!("{text}\n")));
     let health = |result: Result<String, String>, good: &str| match result {
@@ -171,7 +202,7 @@ async fn respond(
         "/metrics" => match scrape(monitor, format, scrapes).await {
             Ok(text) if format == Format::Text => (StatusCode::OK, OLDER_TEXT, text),
             Ok(text) => (StatusCode::OK, OPEN_METRICS, text),
-            Err(error) => plain(StatusCode::INTERNAL_SERVER_ERROR, &error),
+            Err((status, error)) => plain(status, &error),
         },
         "/livez" => health(monitor.liveness().await, "live"),
         "/readyz" => health(monitor.readiness(), "ready"),

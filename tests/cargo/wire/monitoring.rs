@@ -1,5 +1,6 @@
 //! The metrics that one broker reads at scrape time, and its health endpoints.
 
+use std::io::Write;
 use std::net::TcpStream;
 
 use jackdaw_protocol::extensions::{RECORD_TIMES_TAG, read_longs, write_longs};
@@ -114,12 +115,19 @@ fn idle_connections_do_not_delay_a_health_check() {
     let broker = options().start();
     let log = broker.said();
     let address = scrape::address(&log).unwrap();
-    let idle: Vec<TcpStream> = (0..100).map(|_| TcpStream::connect(address).unwrap()).collect();
+    // More than the listener keeps open. Every other one sends half a request.
+    let mut idle = Vec::new();
+    for sent in ["", "GET /livez HT"].repeat(150) {
+        let mut stream = TcpStream::connect(address).unwrap();
+        stream.write_all(sent.as_bytes()).unwrap();
+        stream.set_nonblocking(true).unwrap();
+        idle.push(stream);
+    }
     assert_eq!(scrape::get(address, "/livez").0, 200);
-    // The check did not wait for the last of them to time out.
-    let last = idle.last().unwrap();
-    last.set_nonblocking(true).unwrap();
-    assert_eq!(last.peek(&mut [0]).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+    // The oldest were evicted, and the check did not wait for the others to time out.
+    let is_open =
+        |stream: &TcpStream| stream.peek(&mut [0]).is_err_and(|it| it.kind() == std::io::ErrorKind::WouldBlock);
+    assert!(!is_open(&idle[0]) && idle[45..].iter().all(is_open));
 }
 
 #[test]
