@@ -57,7 +57,10 @@ async fn connect_and_send(uri: &Uri, settings: &Settings, request: Request<Full<
     if !is_secure {
         return exchange(stream, request).await;
     }
-    let dialer = settings.dialer().map_err(|error| error.to_string())?;
+    // This may decrypt a key, and read the system's CAs.
+    let settings = settings.clone();
+    let dialer = tokio::task::spawn_blocking(move || settings.dialer().map_err(|error| error.to_string()));
+    let dialer = dialer.await.map_err(|error| error.to_string())??;
     let name = ServerName::try_from(host.to_owned()).map_err(|_| format!("{host} is not a valid host name"))?;
     let stream = TlsConnector::from(dialer.config).connect(name, stream).await.map_err(|error| {
         let cause = error.get_ref().and_then(|cause| cause.downcast_ref());

@@ -102,11 +102,19 @@ async fn credentials(login: &Login, read: ReadFile) -> Result<Credentials, Strin
 
 async fn exchange(transport: &mut impl Transport, credentials: &Credentials) -> Result<Option<Duration>, SaslError> {
     let (mut mechanism, first) = credentials.begin();
-    let mut take = |message: &[u8]| mechanism.take(message).map(Next::message);
+    let is_scram = credentials.mechanism().hash().is_some();
     let (mut login, mut request) = login::Login::begin(credentials.mechanism().name(), first)?;
     loop {
         let response = transport.send(request).await?;
-        match login.take(response, &mut take)? {
+        let advance = move || {
+            let step = login.take(response, |message| mechanism.take(message).map(Next::message));
+            (step, login, mechanism)
+        };
+        // The server chooses SCRAM's iterations, which can take a second.
+        let step;
+        (step, login, mechanism) =
+            if is_scram { tokio::task::spawn_blocking(advance).await.map_err(io::Error::other)? } else { advance() };
+        match step? {
             Step::Ask(next) => request = next,
             Step::Done(lifetime_ms) => {
                 return Ok(lifetime_ms.map(|ms| Duration::from_millis(ms).mul_f64(RENEW_AT)));

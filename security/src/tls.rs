@@ -2,7 +2,8 @@
 //!
 //! - [`settings`]: parses the settings and builds the configurations.
 //! - [`reload`]: checks whether a new keystore or truststore may replace the one in use.
-//! - [`store`]: keystores and truststores, detected by content. `pem`, `pkcs12`, `jks` and `elliptic` decode the formats.
+//! - [`store`]: keystores and truststores, detected by content. `pem`, `pkcs12`, `jks` and `elliptic` decode the formats,
+//!   and `key_cost` bounds the work of decrypting them.
 //! - `signing`: loads private keys. `selection`: chooses one for a handshake.
 //! - `trust`: verifies the peer's certificate, with `path` (the chain to a CA), `revocation` (CRLs), and `signatures` and `pss`
 //!   (the algorithms). `x509` splits certificates into their fields.
@@ -21,6 +22,7 @@ mod elliptic;
 mod explain;
 mod java_regex;
 mod jks;
+mod key_cost;
 pub mod names;
 mod path;
 mod pem;

@@ -13,6 +13,7 @@ use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResourc
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use jackdaw_protocol::messages::{DescribeConfigsRequest, ResponseError};
 use jackdaw_security::acl::Operation;
+use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 use super::source::{Source, SourceError, SourceMetadata, topic_name};
@@ -80,7 +81,11 @@ pub(super) struct Discovery {
 
 /// Reads the source of a mirror once, for a request that creates, alters or rewinds it.
 pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Result<Found, SourceError> {
+    // Concurrent requests with costly keys take one thread in all.
+    static DECRYPTING: Semaphore = Semaphore::const_new(1);
+    let turn = DECRYPTING.acquire().await;
     let source = Source::of(name, mirror)?;
+    drop(turn);
     Discovery::default().read(broker, &source, name, mirror).await
 }
 

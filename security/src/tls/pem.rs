@@ -8,6 +8,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs1KeyDer, Priva
 use x509_cert::der::asn1::{Any, ContextSpecific, ObjectIdentifier};
 use x509_cert::der::{self, Decode, Encode, Tag, TagMode, TagNumber};
 
+use super::key_cost;
 use super::pkcs12::{DATA, ENCRYPTED_KEY};
 use super::store::{KEY_PASSWORD, StoreError};
 
@@ -78,6 +79,7 @@ pub(super) fn key(text: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'
 
 /// Decrypts an `EncryptedPrivateKeyInfo` of PKCS8.
 pub(super) fn decrypt(bytes: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
+    let _turn = key_cost::admit(bytes)?;
     let info = pkcs8::EncryptedPrivateKeyInfoRef::try_from(bytes).ok();
     let Some(info) = info.filter(|info| info.encryption_algorithm.pbes2().is_some()) else {
         return decrypt_as_in_pkcs12(bytes, password);
@@ -93,13 +95,14 @@ fn decrypt_as_in_pkcs12(info: &[u8], password: &str) -> Result<Vec<u8>, StoreErr
         .map_err(|error| StoreError::Damaged(format!("its encrypted private key is not valid DER: {error}")))?;
     let opened = Pkcs12Archive::from_pkcs12(&store, password).map_err(|error| match error {
         Error::UnpadError | Error::InvalidPrivateKey => StoreError::WrongPassword(KEY_PASSWORD),
+        Error::InvalidParameters => key_cost::above_pkcs12_limit(),
         other => StoreError::Encryption(other.to_string()),
     })?;
     opened.keys.first().map(|found| found.key.as_der().to_vec()).ok_or(StoreError::NoKey)
 }
 
 /// A PKCS12 store (RFC 7292) that holds one `EncryptedPrivateKeyInfo`.
-fn pkcs12_with_key(info: &[u8]) -> der::Result<Vec<u8>> {
+pub(super) fn pkcs12_with_key(info: &[u8]) -> der::Result<Vec<u8>> {
     // `SafeBag` and `ContentInfo` have the same shape: a type, and a value of that type.
     let typed = |kind: ObjectIdentifier, value: Any| -> der::Result<Any> {
         let value = ContextSpecific { tag_number: TagNumber(0), tag_mode: TagMode::Explicit, value };

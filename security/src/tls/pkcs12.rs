@@ -73,6 +73,13 @@ pub(super) fn open_with(
     KeyStore::from_pkcs12(&store.to_der()?, password, Pkcs12ImportPolicy::Strict)
 }
 
+/// The contents of a store in DER, without decrypting or verifying anything.
+pub(super) fn contents(bytes: &[u8]) -> der::Result<Vec<u8>> {
+    let store = Pfx::from_der(&to_der(bytes, Payload::Kept)?)?;
+    let payload = store.auth_safe.content.value();
+    Ok(to_der(payload, Payload::Converted).unwrap_or_else(|_| payload.to_vec()))
+}
+
 /// Verifies the MAC of a store in BER, and returns the store in DER, without a MAC.
 fn converted(bytes: &[u8], password: &str) -> Result<Vec<u8>, Error> {
     let envelope = to_der(bytes, Payload::Kept)?;

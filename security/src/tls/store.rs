@@ -1,12 +1,14 @@
 //! Keystores and truststores: what a file has, whatever its form.
 
+use std::sync::MutexGuard;
+
 use p12_keystore::error::Error;
 use p12_keystore::{KeyStore, KeyStoreEntry};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use super::jks::{self, Entry};
 use super::signatures::Unacceptable;
-use super::{elliptic, pem, pkcs12};
+use super::{elliptic, key_cost, pem, pkcs12};
 
 pub(super) const KEY_PASSWORD: &str = "ssl.key.password";
 const STORE_PASSWORD: &str = "ssl.keystore.password";
@@ -150,6 +152,8 @@ impl Identity {
     ) -> Result<Vec<Result<Identity, StoreError>>, StoreError> {
         // Keytool and OpenSSL use one password for everything. Java's `KeyStore` allows another one for each key.
         let store = open_pkcs12(bytes, password, STORE_PASSWORD).or_else(|error| {
+            // The second attempt must not decrypt a store that was rejected for its cost.
+            drop(admit_pkcs12(bytes)?);
             match pkcs12::open_with(bytes, password, |key| pem::decrypt(key, key_password).ok()) {
                 Ok(store) if store.private_key_chain().is_some() => Ok(store),
                 Ok(_) if !matches!(error, StoreError::Unreadable(_)) => {
@@ -213,8 +217,14 @@ pub fn trusted(bytes: &[u8], password: Option<&str>) -> Result<Vec<CertificateDe
     if certificates.is_empty() { Err(StoreError::NoCertificate) } else { Ok(certificates) }
 }
 
+fn admit_pkcs12(bytes: &[u8]) -> Result<Option<MutexGuard<'static, ()>>, StoreError> {
+    key_cost::admit(pkcs12::contents(bytes).as_deref().unwrap_or(bytes))
+}
+
 fn open_pkcs12(bytes: &[u8], password: &str, setting: &'static str) -> Result<KeyStore, StoreError> {
+    let _turn = admit_pkcs12(bytes)?;
     pkcs12::open(bytes, password).map_err(|error| match error {
+        Error::InvalidParameters => key_cost::above_pkcs12_limit(),
         Error::MacError(_) | Error::Pkcs5Error(_) | Error::UnpadError => {
             StoreError::WrongPassword(setting).for_password(password, setting)
         }

@@ -198,3 +198,22 @@ fn a_mirror_authenticates_with_a_client_certificate_and_oauth_client_credentials
     assert_eq!(requests::texts(client, "t", 0)[..2], ["one", "two"]);
     assert!(!target.said().contains("falsch") && !target.said().contains("PRIVATE KEY"));
 }
+
+#[test]
+fn a_key_with_a_costly_derivation_is_rejected() {
+    // Scrypt with N = 2^17 and r = 8. The ciphertext is arbitrary.
+    let key = "-----BEGIN ENCRYPTED PRIVATE KEY----- \
+               MGQwUAYJKoZIhvcNAQUNMEMwIgYJKwYBBAHaRwQLMBUECHNzc3Nzc3NzAgMCAAACAQgC \
+               AQEwHQYJYIZIAWUDBAEqBBBpaWlpaWlpaWlpaWlpaWlpBBBra2tra2tra2tra2tra2tr \
+               -----END ENCRYPTED PRIVATE KEY-----";
+    let (target, certificate) = (Broker::start(), Authority::new("test").pem());
+    let properties = [
+        ("security.protocol", "SSL"),
+        ("ssl.truststore.certificates", certificate.as_str()),
+        ("ssl.keystore.certificate.chain", certificate.as_str()),
+        ("ssl.keystore.key", key),
+        ("ssl.key.password", "x"),
+    ];
+    let rejected = target.client().call(0, &create_request(target.address(), &properties)).error_message.unwrap();
+    assert!(rejected.contains("128 MiB for scrypt, and the limit is 64 MiB"), "{rejected}");
+}

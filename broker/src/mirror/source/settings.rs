@@ -10,6 +10,7 @@ use jackdaw_security::client::{Entrance, Login};
 use super::SourceError;
 use crate::net::tls::Dial;
 use crate::peer::PeerConfig;
+use crate::spawn;
 
 /// For each of TCP, TLS and SASL; SCRAM takes three round trips.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,7 +25,9 @@ const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
 /// The settings of a mirror's connections. The properties come from a request, so they may name no file of this broker.
 pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -> Result<PeerConfig, SourceError> {
     let no_files = |_: &str| Err("a mirror reads no files on the brokers; give the store inline, in PEM".to_owned());
-    let entrance = Entrance::new(properties, no_files).map_err(|error| SourceError::Settings(error.to_string()))?;
+    // This may decrypt a key, and read the system's CAs.
+    let entrance = spawn::in_place(|| Entrance::new(properties, no_files));
+    let entrance = entrance.map_err(|error| SourceError::Settings(error.to_string()))?;
     let login = match entrance.login {
         None => None,
         Some(Login::ClientCredentials(endpoint))
