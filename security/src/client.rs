@@ -12,7 +12,7 @@ use crate::tls::{Dialer, Settings, TlsError};
 const PROTOCOL: &str = "security.protocol";
 const MECHANISM: &str = "sasl.mechanism";
 const JAAS: &str = "sasl.jaas.config";
-const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+pub(crate) const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 
 /// How a client comes into a cluster. With neither, it speaks plain text and is nobody in particular.
 #[derive(Clone, Debug, Default)]
@@ -83,7 +83,7 @@ impl Entrance {
     }
 }
 
-fn given<'a>(properties: &'a Properties, name: &str) -> Option<&'a str> {
+pub(crate) fn given<'a>(properties: &'a Properties, name: &str) -> Option<&'a str> {
     properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
 }
 

@@ -4,6 +4,8 @@
 //! them. [`jaas`] reads the lines in which Kafka's configurations name users. [`client_credentials`] describes the request for
 //! an OAuth token.
 
+#[doc(hidden)]
+pub mod allowed_urls;
 pub mod client;
 pub mod client_credentials;
 pub mod jaas;

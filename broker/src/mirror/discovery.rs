@@ -13,6 +13,7 @@ use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResourc
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use jackdaw_protocol::messages::{DescribeConfigsRequest, ResponseError};
 use jackdaw_security::acl::Operation;
+use jackdaw_security::sasl::allowed_urls::{self, ALLOWED_URLS};
 use tokio::sync::Semaphore;
 use uuid::Uuid;
 
@@ -81,12 +82,20 @@ pub(super) struct Discovery {
 
 /// Reads the source of a mirror once, for a request that creates, alters or rewinds it.
 pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Result<Found, SourceError> {
+    check_token_url(broker, name, mirror).map_err(SourceError::Settings)?;
     // Concurrent requests with costly keys take one thread in all.
     static DECRYPTING: Semaphore = Semaphore::const_new(1);
     let turn = DECRYPTING.acquire().await;
     let source = Source::of(name, mirror)?;
     drop(turn);
     Discovery::default().read(broker, &source, name, mirror).await
+}
+
+/// Only requests are checked, so a stored mirror continues whatever the allowlist of a node is.
+fn check_token_url(broker: &Broker, name: &str, mirror: &Mirror) -> Result<(), String> {
+    let (image, config) = (broker.topics.image(), broker.config());
+    let stored = image.mirrors.get(name).map(|stored| &stored.properties.0);
+    allowed_urls::check(&mirror.properties.0, stored, config.get(ALLOWED_URLS).unwrap_or_default())
 }
 
 /// The current settings of those of `topics` whose settings the principal may read, or why a topic is unavailable.

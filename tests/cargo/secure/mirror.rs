@@ -1,6 +1,7 @@
 //! A mirror of a source with TLS, SASL and ACLs.
 
-use std::net::SocketAddr;
+use std::io::{ErrorKind, Read, Write};
+use std::net::{SocketAddr, TcpListener};
 
 use jackdaw_protocol::messages::alter_mirror_request::MirrorProperty;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
@@ -11,11 +12,12 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, Client};
+use jackdaw_test_support::{Broker, Client, Options};
 
 use crate::deployed::Issuer;
 use crate::support::{Authority, Files, address_of, start};
 
+const ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
 const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 
 fn action(action: &str) -> AlterMirrorRequest {
@@ -165,7 +167,8 @@ fn a_mirror_authenticates_with_a_client_certificate_and_oauth_client_credentials
         ("sasl.enabled.mechanisms", "OAUTHBEARER"),
         ("sasl.server.callback.handler.class", handler),
     ];
-    let (source, target) = (start(&["PLAINTEXT", "SASL_SSL", "SASL_PLAINTEXT"], &settings), Broker::start());
+    let source = start(&["PLAINTEXT", "SASL_SSL", "SASL_PLAINTEXT"], &settings);
+    let target = Options::new().set(ALLOWED_URLS, &issuer.url).start();
     let (admin, client) = (&mut Client::connect(address_of(&source, "PLAINTEXT")), &mut target.client());
     requests::create_topic(admin, "t", 1);
     requests::produce(admin, "t", 0, &Batch::of(["one", "two"]));
@@ -216,4 +219,71 @@ fn a_key_with_a_costly_derivation_is_rejected() {
     ];
     let rejected = target.client().call(0, &create_request(target.address(), &properties)).error_message.unwrap();
     assert!(rejected.contains("128 MiB for scrypt, and the limit is 64 MiB"), "{rejected}");
+}
+
+fn oauth_source() -> Broker {
+    let handler =
+        "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
+    let settings = [("sasl.enabled.mechanisms", "OAUTHBEARER"), ("sasl.server.callback.handler.class", handler)];
+    start(&["PLAINTEXT", "SASL_PLAINTEXT"], &settings)
+}
+
+fn with_token_url(source: &Broker, url: &str) -> AlterMirrorRequest {
+    let properties = [
+        ("security.protocol", "SASL_PLAINTEXT"),
+        ("sasl.mechanism", "OAUTHBEARER"),
+        ("sasl.oauthbearer.token.endpoint.url", url),
+        ("sasl.oauthbearer.client.credentials.client.id", "id"),
+        ("sasl.oauthbearer.client.credentials.client.secret", "secret"),
+        ("sasl.oauthbearer.scope", "kafka"),
+    ];
+    create_request(address_of(source, "SASL_PLAINTEXT"), &properties)
+}
+
+#[test]
+fn a_token_url_outside_the_allowlist_is_not_contacted_even_by_a_redirect() {
+    let [redirecting, unlisted] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [allowed, other] = [&redirecting, &unlisted].map(|it| format!("http://{}/token", it.local_addr().unwrap()));
+    let redirect = format!("HTTP/1.1 307 Temporary Redirect\r\nLocation: {other}\r\nContent-Length: 0\r\n\r\n");
+    std::thread::spawn(move || {
+        for mut stream in redirecting.incoming().flatten() {
+            stream.read_exact(&mut [0]).unwrap();
+            stream.write_all(redirect.as_bytes()).unwrap();
+            let _ = stream.read_to_end(&mut Vec::new());
+        }
+    });
+    let jvm = format!("-Xmx1g -D{ALLOWED_URLS}=file:///keys.json,{allowed}");
+    let (source, target) = (oauth_source(), Options::new().environment("KAFKA_OPTS", &jvm).start());
+    let error = |url: &str| target.client().call(0, &with_token_url(&source, url)).error_message.unwrap();
+    for url in [format!("{allowed}/../admin"), format!("{allowed}?key=geheim"), other] {
+        let rejected = error(&url);
+        assert!(rejected.contains(ALLOWED_URLS) && !rejected.contains("geheim"), "{rejected}");
+    }
+    let rejected = error(&allowed);
+    assert!(rejected.contains("307 Temporary Redirect"), "{rejected}");
+    unlisted.set_nonblocking(true).unwrap();
+    assert_eq!(unlisted.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
+}
+
+#[test]
+fn a_stored_mirror_keeps_its_token_url_without_an_allowlist() {
+    let (source, issuer) = (oauth_source(), Issuer::start(3600));
+    let admin = &mut Client::connect(address_of(&source, "PLAINTEXT"));
+    requests::create_topic(admin, "t", 1);
+    let mut target = Options::new().set(ALLOWED_URLS, &issuer.url).start();
+    assert_eq!(target.client().call(0, &with_token_url(&source, &issuer.url)).error_code, 0);
+    assert!(target.stop().success());
+    requests::produce(admin, "t", 0, &Batch::of(["one"]));
+    target.start_again_with(Options::new());
+
+    let client = &mut target.client();
+    let alter = |url: &str| with_token_url(&source, url).with_action(text("alter"));
+    let response = client.call(0, &alter(&issuer.url));
+    assert_eq!(response.error_code, 0, "{response:?}");
+    for request in [alter(&format!("{}2", issuer.url)), with_token_url(&source, &issuer.url).with_name(text("new"))] {
+        let rejected = client.call(0, &request).error_message.unwrap();
+        assert!(rejected.contains(ALLOWED_URLS), "{rejected}");
+    }
+    target.wait_for("the promotion", || client.call(0, &action("promote")).error_code == 0);
+    assert_eq!(requests::texts(client, "t", 0)[0], "one");
 }

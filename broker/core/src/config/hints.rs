@@ -11,7 +11,11 @@ pub(super) fn warn_of_quotes(values: &Values, warnings: &mut Vec<String>) {
     for (key, given) in values.fixed.iter().filter(|(_, given)| is_quoted(&given.value)) {
         if let Some(def) = table::broker().get(table::base_name(key)) {
             // A URL may contain a password.
-            let value = if def.is_sensitive() || key.ends_with(".url") { "(hidden)" } else { given.value.trim() };
+            let value = if def.is_sensitive() || key.ends_with(".url") || key.ends_with(".urls") {
+                "(hidden)"
+            } else {
+                given.value.trim()
+            };
             warnings.push(format!("{key}={value} is in quotes, which are part of the value ({})", given.origin));
         }
     }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jackdaw_security::properties::{self, Pair};
+use jackdaw_security::sasl::allowed_urls::{self, ALLOWED_URLS};
 
 use super::error::ConfigError;
 use super::values::{Given, Origin, is_as_good_as_none};
@@ -124,6 +125,9 @@ pub(super) fn collect(sources: &ConfigSources) -> Collected {
     let file = sources.file.clone().or_else(|| mounts::config_file(&sources.env));
     if let Some(file) = &file {
         all.read_file(file);
+    }
+    if let Some(urls) = allowed_urls::from_jvm_options(&sources.env) {
+        all.set(ALLOWED_URLS, &urls, Origin::Environment("KAFKA_OPTS".to_owned()));
     }
     for (key, variable, value) in settings_of_environment(&sources.env) {
         all.set(&key, value, Origin::Environment(variable.to_owned()));

@@ -151,7 +151,9 @@ pub(in crate::config) fn base_name(name: &str) -> &str {
 
 /// Whether the value of a broker setting may contain a secret. So may that of an unknown setting, and a URL.
 pub(crate) fn may_be_secret(name: &str) -> bool {
-    name.ends_with(".url") || broker().get(base_name(name)).is_none_or(|def| def.is_sensitive())
+    name.ends_with(".url")
+        || name.ends_with(".urls")
+        || broker().get(base_name(name)).is_none_or(|def| def.is_sensitive())
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub struct JaasFile {
 }
 
 /// The `-DNAME=VALUE` options in these environment variables.
-fn system_properties(env: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+pub(crate) fn system_properties(env: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let options = OPTION_VARIABLES.iter().filter_map(|name| env.get(*name)).flat_map(|all| all.split_whitespace());
     let unquoted = |text: &str| text.trim_matches(['"', '\'']).to_owned();
     let property = |option: &str| {

@@ -68,6 +68,7 @@ const OWN: &[&str] = &[
     "remote.log.upload.buffer.bytes",
     "log.deletion.hold.until.ms",
     "authorizer.required",
+    "org.apache.kafka.sasl.oauthbearer.allowed.urls",
     "remote.upload.max.age.ms",
     "retention.hold.groups",
     "retention.hold.max.bytes",

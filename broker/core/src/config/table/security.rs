@@ -95,6 +95,16 @@ pub(super) const DEFS: &[Def] = &[
         "Has no effect: controller listeners open first, and client listeners open once the ACLs are loaded.",
     ),
     row(
+        "org.apache.kafka.sasl.oauthbearer.allowed.urls",
+        List,
+        Some(""),
+        Check::Any,
+        Low,
+        ReadOnly,
+        "The exact URLs that a mirror may be given as sasl.oauthbearer.token.endpoint.url. The active controller checks \
+         them. Kafka has this as a system property, so -D in KAFKA_OPTS sets it too.",
+    ),
+    row(
         "principal.builder.class",
         Class,
         Some("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"),
