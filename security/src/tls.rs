@@ -6,7 +6,7 @@
 //!   and `key_cost` bounds the work of decrypting them.
 //! - `signing`: loads private keys. `selection`: chooses one for a handshake.
 //! - `trust`: verifies the peer's certificate, with `path` (the chain to a CA), `revocation` (CRLs), and `signatures` and `pss`
-//!   (the algorithms). `x509` splits certificates into their fields.
+//!   (the algorithms). `policies` and `client_rules` are Java's further checks of a path. `x509` splits certificates into their fields.
 //! - [`names`]: distinguished names in Java's format. `rules` maps them to principals, with the patterns of `java_regex`.
 //! - `suites`: the supported cipher suites. `explain`: error messages for failed handshakes.
 //!
@@ -18,6 +18,7 @@
 //! - Rustls validates certificate paths, on re-encoded stand-ins of the certificates; signatures, revocation and
 //!   extended key usage are checked on the originals (`security/src/tls/path.rs`).
 
+mod client_rules;
 mod elliptic;
 mod explain;
 mod java_regex;
@@ -27,6 +28,7 @@ pub mod names;
 mod path;
 mod pem;
 mod pkcs12;
+mod policies;
 mod pss;
 pub mod reload;
 mod revocation;

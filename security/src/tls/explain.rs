@@ -2,6 +2,7 @@
 
 use rustls::{AlertDescription as Alert, CertificateError, Error};
 
+use super::path::Violation;
 use super::signatures::Unacceptable;
 
 /// Cause and cure.
@@ -51,7 +52,7 @@ fn of_certificate(error: &CertificateError) -> String {
             "the extended key usage of the peer's certificate, or of its CA, does not allow this use: a client needs \
              clientAuth, a listener serverAuth, and a node with mutual TLS both"
         }
-        CertificateError::Other(other) if other.0.is::<Unacceptable>() => {
+        CertificateError::Other(other) if other.0.is::<Unacceptable>() || other.0.is::<Violation>() => {
             return format!("the peer's certificate chain is rejected, because {other}");
         }
         other => return format!("the peer's certificate is rejected ({other:?}): issue another"),

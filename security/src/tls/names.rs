@@ -29,7 +29,7 @@ const WORDS: &[(&str, &str)] = &[
     ("0.9.2342.19200300.100.1.25", "DC"),
 ];
 
-fn decode(name: AnyRef<'_>) -> Option<Name> {
+pub(super) fn decode(name: AnyRef<'_>) -> Option<Name> {
     Name::from_der(&name.to_der().ok()?).ok()
 }
 

@@ -1,40 +1,41 @@
 //! Validates the path from a peer's certificate to a trusted CA.
 //!
-//! Rustls builds and checks the path, but by the rules of the web, which exclude certificates that Java accepts: version 1,
+//! Rustls's webpki builds and checks the path, but by the rules of the web, which exclude certificates that Java accepts: version 1,
 //! critical certificate policies, a client whose certificate says `CA:TRUE`. So it gets a *stand-in* for each certificate,
 //! with the same names, key, validity and constraints. Where it would verify the signature of a stand-in, [`Originals`] verifies
-//! that of the original.
+//! that of the original. Each path that it finds must then pass [`check_path`], on the originals.
 
+use std::cell::Cell;
 use std::fmt;
+use std::sync::Arc;
 
-use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::pki_types::alg_id::AlgorithmIdentifier;
 use rustls::pki_types::{CertificateDer, InvalidSignature, SignatureVerificationAlgorithm, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, Error, RootCertStore};
+use rustls::{CertificateError, Error, OtherError, RootCertStore};
+use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
 use x509_cert::der::asn1::{AnyRef, BitStringRef, ObjectIdentifier};
-use x509_cert::der::{self, Decode, Encode, Tag, TagNumber, Tagged};
+use x509_cert::der::{self, Decode, Encode, Tag};
 
-use super::names;
 use super::revocation::Revocations;
 use super::signatures::{self, KEY_FAMILIES};
-use super::x509::{self, ALTERNATIVE_NAMES, BASIC_CONSTRAINTS, Certificate, Extension, PublicKey, Signed, explicit};
+use super::x509::{
+    self, ALTERNATIVE_NAMES, BASIC_CONSTRAINTS, Certificate, Extension, NAME_CONSTRAINTS, PublicKey, explicit,
+};
+use super::{client_rules, names, policies};
 
-const NAME_CONSTRAINTS: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.30");
-const POLICY_CONSTRAINTS: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.36");
 const EXTENDED_KEY_USAGE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.37");
 const ANY_PURPOSE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.37.0");
 const SERVER_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1");
 const CLIENT_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.2");
 
-/// Extensions that may be critical, and that rustls need not see. Every policy is acceptable, as in Java.
+/// Extensions that may be critical, and that rustls need not see.
 const OMITTED: [ObjectIdentifier; 6] = [
     x509::KEY_USAGE,
     EXTENDED_KEY_USAGE,                        // see `check_purpose`
     ObjectIdentifier::new_unwrap("2.5.29.31"), // cRLDistributionPoints
-    ObjectIdentifier::new_unwrap("2.5.29.32"), // certificatePolicies
-    ObjectIdentifier::new_unwrap("2.5.29.33"), // policyMappings
-    ObjectIdentifier::new_unwrap("2.5.29.54"), // inhibitAnyPolicy
+    policies::POLICIES,
+    policies::MAPPINGS,
+    policies::INHIBIT_ANY,
 ];
 
 /// The signature algorithm of all stand-ins: a NULL, which no real algorithm has in the place of its OID.
@@ -93,6 +94,7 @@ fn extensions(original: &Certificate<'_>, role: Role) -> der::Result<Vec<u8>> {
         Ok(())
     };
     // The common name takes the place of a DNS name, and so it is subject to the name constraints of the CAs.
+    // For a client, `client_rules` checks that in the way of Java.
     let host = names::common_name_as_host(original).filter(|_| role == Role::Server || !original.is_version_3);
     let host = host.map(|host| encode(names::DNS_NAME, &[host.as_bytes()])).transpose()?;
     for extension in original.extensions.iter().filter(|extension| is_kept(extension, role)) {
@@ -122,11 +124,8 @@ fn is_kept(extension: &Extension<'_>, role: Role) -> bool {
     if extension.is(BASIC_CONSTRAINTS) || extension.is(NAME_CONSTRAINTS) {
         return role == Role::Issuer;
     }
-    // Only `requireExplicitPolicy`, field 0, could make a path invalid.
-    let is_harmless = |field: &AnyRef<'_>| matches!(field.tag(), Tag::ContextSpecific { number: TagNumber(1), .. });
     let is_omitted = OMITTED.iter().any(|id| extension.is(*id))
-        || extension.is(POLICY_CONSTRAINTS)
-            && x509::sequence(extension.value).is_some_and(|fields| fields.iter().all(is_harmless));
+        || extension.is(policies::CONSTRAINTS) && x509::sequence(extension.value).is_some();
     extension.is(ALTERNATIVE_NAMES) || extension.is_critical && !is_omitted
 }
 
@@ -141,10 +140,42 @@ fn check_purpose(certificate: &Certificate<'_>, peer: Role) -> Result<(), Error>
     }
 }
 
+/// The rule that a correctly signed path violates, and the fix.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct Violation(String);
+
+/// The checks that webpki lacks. The path starts with the peer's certificate, and excludes the trusted CA.
+fn check_path(path: &[&Certificate<'_>], peer: Role) -> Result<(), Violation> {
+    if !policies::are_satisfied(path) {
+        let reason = "it has requireExplicitPolicy, and no certificate policy is valid for the whole chain: issue the \
+                      certificate again with a policy of its CA";
+        return Err(Violation(reason.to_owned()));
+    }
+    if peer == Role::Client { client_rules::check(path).map_err(Violation) } else { Ok(()) }
+}
+
+/// Chooses the variant, and with it the TLS alert.
+fn certificate_error(error: webpki::Error) -> CertificateError {
+    match error {
+        webpki::Error::BadDer | webpki::Error::BadDerTime | webpki::Error::TrailingData(_) => {
+            CertificateError::BadEncoding
+        }
+        webpki::Error::CertNotValidYet { time, not_before } => {
+            CertificateError::NotValidYetContext { time, not_before }
+        }
+        webpki::Error::CertExpired { time, not_after } => CertificateError::ExpiredContext { time, not_after },
+        webpki::Error::InvalidCertValidity => CertificateError::Expired,
+        webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
+        webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
+        other => CertificateError::Other(OtherError(Arc::new(other))),
+    }
+}
+
 /// Verifies the signatures that keys of one family have made on the originals of a chain.
 struct Originals<'a> {
     family: AlgorithmIdentifier,
-    chain: &'a [(StandIn, Signed<'a>)],
+    chain: &'a [(StandIn, Certificate<'a>)],
 }
 
 impl fmt::Debug for Originals<'_> {
@@ -157,7 +188,7 @@ impl SignatureVerificationAlgorithm for Originals<'_> {
     fn verify_signature(&self, key: &[u8], message: &[u8], _: &[u8]) -> Result<(), InvalidSignature> {
         let (_, original) = self.chain.iter().find(|(own, _)| own.message == message).ok_or(InvalidSignature)?;
         let key = PublicKey { algorithm: &self.family, bytes: key };
-        signatures::is_signed_by(original, key).then_some(()).ok_or(InvalidSignature)
+        signatures::is_signed_by(&original.signed, key).then_some(()).ok_or(InvalidSignature)
     }
 
     fn public_key_alg_id(&self) -> AlgorithmIdentifier {
@@ -208,7 +239,7 @@ impl Authorities {
             signatures::check_algorithm(&certificate.signed)?;
             revoked.check(&certificate)?;
             check_purpose(&certificate, peer)?;
-            Ok((StandIn::new(&certificate, role)?, certificate.signed))
+            Ok((StandIn::new(&certificate, role)?, certificate))
         };
         // A path may not need the certificates that are left out. If none is found, they explain why.
         let (mut issuers, mut left_out) = (vec![own.issuer.value()], None);
@@ -221,7 +252,7 @@ impl Authorities {
                 Err(reason) => left_out = left_out.or((!is_root).then_some(reason)),
             }
         }
-        self.find_path(&chain, now).map_err(|error| {
+        self.find_path(&chain, peer, now).map_err(|error| {
             let rejected = self.rejected.iter().find(|(subject, _)| issuers.contains(&subject.as_slice()));
             let reason = left_out.or_else(|| rejected.map(|(_, reason)| reason.clone()));
             reason.filter(|_| error == CertificateError::UnknownIssuer.into()).unwrap_or(error)
@@ -229,13 +260,34 @@ impl Authorities {
     }
 
     /// The chain starts with the peer's certificate.
-    fn find_path(&self, chain: &[(StandIn, Signed<'_>)], now: UnixTime) -> Result<(), Error> {
+    fn find_path(&self, chain: &[(StandIn, Certificate<'_>)], peer: Role, now: UnixTime) -> Result<(), Error> {
         let stand_ins: Vec<CertificateDer<'_>> = chain.iter().map(|(own, _)| own.encoded.as_ref().into()).collect();
         let originals = KEY_FAMILIES.map(|family| Originals { family, chain });
         let algorithms = originals.each_ref().map(|algorithm| algorithm as &dyn SignatureVerificationAlgorithm);
-        let own = ParsedCertificate::try_from(&stand_ins[0])?;
+        let own = EndEntityCert::try_from(&stand_ins[0]).map_err(certificate_error)?;
+        let violation = Cell::new(None);
+        let check = |found: &VerifiedPath<'_>| -> Result<(), webpki::Error> {
+            let mut path = vec![&chain[0].1];
+            for issuer in found.intermediate_certificates() {
+                // Of several originals with the same stand-in, `Originals` has verified the first.
+                let original = chain.iter().find(|(stand_in, _)| *stand_in.encoded == *issuer.der());
+                path.push(&original.ok_or(webpki::Error::UnknownIssuer)?.1);
+            }
+            check_path(&path, peer).map_err(|reason| {
+                violation.set(Some(reason));
+                // Webpki continues with other paths.
+                webpki::Error::UnknownIssuer
+            })
+        };
         // This serves clients too, because stand-ins have no extended key usage.
-        verify_server_cert_signed_by_trust_anchor(&own, &self.roots, &stand_ins[1..], now, &algorithms)
+        let usage = KeyUsage::server_auth();
+        let found =
+            own.verify_for_usage(&algorithms, &self.roots.roots, &stand_ins[1..], now, usage, None, Some(&check));
+        match (found, violation.take()) {
+            (Ok(_), _) => Ok(()),
+            (Err(_), Some(violation)) => Err(CertificateError::Other(OtherError(Arc::new(violation))).into()),
+            (Err(error), None) => Err(certificate_error(error).into()),
+        }
     }
 }
 

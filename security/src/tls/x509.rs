@@ -10,6 +10,7 @@ use x509_cert::der::{self, Decode, Reader, SliceReader, Tag, TagNumber, Tagged};
 pub(super) const KEY_USAGE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.15");
 pub(super) const ALTERNATIVE_NAMES: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
 pub(super) const BASIC_CONSTRAINTS: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.19");
+pub(super) const NAME_CONSTRAINTS: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.30");
 /// `id-RSASSA-PSS`, which identifies both keys and signatures.
 pub(super) const RSA_PSS: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.10");
 
@@ -170,6 +171,11 @@ impl<'a> Certificate<'a> {
     /// The values of the extensions with this OID. A valid certificate has at most one.
     pub(super) fn extension(&self, id: ObjectIdentifier) -> impl Iterator<Item = &'a [u8]> {
         self.extensions.iter().filter(move |extension| extension.is(id)).map(|extension| extension.value)
+    }
+
+    /// The elements of an extension that is a sequence; none if it is missing or malformed.
+    pub(super) fn entries(&self, id: ObjectIdentifier) -> Vec<AnyRef<'a>> {
+        self.extension(id).filter_map(sequence).flatten().collect()
     }
 
     /// Whether the issuer and the subject are the same, as in the certificate of a root CA.

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 
 mod acl;
+mod certificates;
 mod cluster;
 mod command_config;
 mod deployed;

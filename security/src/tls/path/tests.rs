@@ -87,7 +87,7 @@ fn constraints_of_the_path_are_enforced() {
         (|_, upper| upper.custom_extensions.push(critical(&[1, 2, 3], &[5, 0])), "CriticalExtension"),
         (
             |_, upper| upper.custom_extensions.push(critical(&[2, 5, 29, 36], &[0x30, 3, 0x80, 1, 0])),
-            "CriticalExtension",
+            "requireExplicitPolicy",
         ),
         (|_, upper| upper.is_ca = IsCa::ExplicitNoCa, "EndEntityUsedAsCa"),
         (|_, upper| upper.is_ca = IsCa::Ca(BasicConstraints::Constrained(0)), "PathLenConstraintViolated"),
@@ -96,6 +96,20 @@ fn constraints_of_the_path_are_enforced() {
     ];
     for (change, reason) in cases {
         through_intermediates(change).into_iter().for_each(|result| assert_rejected(result, reason));
+    }
+}
+
+#[test]
+fn unsigned_copy_of_a_ca_does_not_lift_its_policy_constraint() {
+    let (root, mut constrained, key) = (ca("root"), named_ca("team"), KeyPair::generate().unwrap());
+    // It has the same stand-in, but is signed by another key.
+    let copy = constrained.signed_by(&key, &ca("root")).unwrap().pem();
+    constrained.custom_extensions.push(critical(&[2, 5, 29, 36], &[0x30, 3, 0x80, 1, 0]));
+    let team = CertifiedIssuer::signed_by(constrained, key, &root).unwrap();
+    for (issuers, reason) in [(team.pem() + &copy, "requireExplicitPolicy"), (copy + &team.pem(), "not signed")] {
+        for result in in_both_roles((issue(&team, &named("own")) + &issuers).as_bytes(), root.pem().as_bytes(), &[]) {
+            assert_rejected(result, reason);
+        }
     }
 }
 
