@@ -1,10 +1,11 @@
 //! Reads a page of records without joining a group, and produces one record.
 //!
 //! A scan has a `lane` for each partition, and fetches for all of them in rounds until each has enough records or the
-//! budget is used up. The lanes are then merged by timestamp. As in `jackdaw consume`, records of open and aborted
+//! budget is used up. The `shortlist` merges them by timestamp. As in `jackdaw consume`, records of open and aborted
 //! transactions are left out.
 
 mod lane;
+mod shortlist;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,6 +23,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use self::lane::Lane;
+use self::shortlist::Shortlist;
 
 /// A scan of a larger topic reads only its first partitions.
 pub const MAX_PARTITIONS: usize = 1000;
@@ -108,33 +110,34 @@ pub async fn read(client: &Client, name: &str, scan: &Scan) -> Result<Page, Clie
     }
     let budget = MAX_SCAN_BYTES / by_leader.len().max(1);
     let readers = by_leader.iter().map(|(&leader, partitions)| async move {
-        let mut reader = Reader { client, topic: name, leader, scan, lanes: Vec::new() };
+        let mut reader =
+            Reader { client, topic: name, leader, scan, lanes: Vec::new(), shortlist: Shortlist::new(scan.limit) };
         let result = reader.run(partitions, budget).await;
-        (reader.lanes, result)
+        (reader, result)
     });
-    let mut lanes = Vec::new();
-    for (of_leader, result) in join_all(readers).await {
-        lanes.extend(of_leader);
+    let (mut lanes, mut shortlist) = (Vec::new(), Shortlist::new(scan.limit));
+    for (reader, result) in join_all(readers).await {
+        lanes.extend(reader.lanes);
+        shortlist.merge(reader.shortlist);
         errors.extend(result.err());
     }
     errors.extend(lanes.iter().filter_map(|lane| lane.error.clone()));
     if let Some(error) = errors.first().filter(|_| lanes.iter().all(|lane| lane.error.is_some() && lane.is_empty())) {
         return Err(error.clone());
     }
-    let mut page = merge(lanes, scan);
+    let mut page = page_of(shortlist.into_records(), lanes, scan);
     page.partitions = topic.partitions.len();
     page.errors = errors.iter().map(|error| jackdaw_security::text::escape(&error.to_string())).collect();
     page.errors.dedup();
     Ok(page)
 }
 
-/// Takes records from the front of the lanes only, so that consecutive pages neither skip nor repeat any.
-fn merge(mut lanes: Vec<Lane>, scan: &Scan) -> Page {
-    let mut page = Page { is_partial: lanes.iter().any(|lane| lane.needs_more(scan)), ..Page::default() };
-    while page.records.len() < scan.limit {
-        let ranked = lanes.iter_mut().filter_map(|lane| Some((lane.rank()?, lane)));
-        let Some(record) = ranked.min_by_key(|(rank, _)| *rank).and_then(|(_, lane)| lane.take()) else { break };
-        page.records.push(record);
+/// The records are the first ones of their lanes, so that consecutive pages neither skip nor repeat any.
+fn page_of(records: Vec<Record>, mut lanes: Vec<Lane>, scan: &Scan) -> Page {
+    let page = Page { records, is_partial: lanes.iter().any(|lane| lane.needs_more(scan)), ..Page::default() };
+    for lane in &mut lanes {
+        let shown = page.records.iter().filter(|record| record.partition == lane.partition).count();
+        lane.take(shown);
     }
     // A partition that could not be read keeps its earlier position.
     let (mut next, mut ends) = (scan.resume.clone(), scan.after.clone().unwrap_or_default());
@@ -154,6 +157,7 @@ struct Reader<'a> {
     leader: i32,
     scan: &'a Scan,
     lanes: Vec<Lane>,
+    shortlist: Shortlist,
 }
 
 impl Reader<'_> {
@@ -168,7 +172,7 @@ impl Reader<'_> {
                 break;
             }
             match fetch(self.client, self.leader, self.topic, &active).await {
-                Ok(response) => apply(response, self.topic, &mut active, self.scan, &mut budget),
+                Ok(response) => apply(response, self.topic, &mut active, self.scan, &mut budget, &mut self.shortlist),
                 Err(error) => active.iter_mut().for_each(|lane| lane.error = Some(error.clone())),
             }
         }
@@ -214,7 +218,14 @@ async fn fetch(client: &Client, leader: i32, topic: &str, lanes: &[&mut Lane]) -
     Ok(response)
 }
 
-fn apply(response: FetchResponse, topic: &str, lanes: &mut [&mut Lane], scan: &Scan, budget: &mut usize) {
+fn apply(
+    response: FetchResponse,
+    topic: &str,
+    lanes: &mut [&mut Lane],
+    scan: &Scan,
+    budget: &mut usize,
+    shortlist: &mut Shortlist,
+) {
     let partitions: Vec<_> = response.responses.into_iter().flat_map(|topic| topic.partitions).collect();
     let is_empty = response.throttle_time_ms == 0
         && partitions.iter().all(|data| data.records.as_ref().is_none_or(|records| records.is_empty()));
@@ -228,7 +239,7 @@ fn apply(response: FetchResponse, topic: &str, lanes: &mut [&mut Lane], scan: &S
         } else if *budget > 0 {
             let aborted = data.aborted_transactions.unwrap_or_default();
             let aborted: Vec<_> = aborted.iter().map(|it| (it.first_offset, it.producer_id.0)).collect();
-            if let Err(reason) = lane.on_records(data.records.unwrap_or_default(), &aborted, scan, budget) {
+            if let Err(reason) = lane.on_records(data.records.unwrap_or_default(), &aborted, scan, budget, shortlist) {
                 let address = format!("the leader of {what}");
                 lane.error = Some(ClientError::Garbled { address, api: "Fetch", reason });
             }

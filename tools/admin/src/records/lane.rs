@@ -1,4 +1,4 @@
-//! The scan of one partition, without IO: where to fetch next, and the records that matched so far.
+//! The scan of one partition, without IO: where to fetch next, and the offsets that matched so far.
 //!
 //! Fetch only reads forward. A backward scan therefore fetches a window of offsets below the part that it has scanned,
 //! and retries with a smaller window if one response does not cover it.
@@ -11,6 +11,7 @@ use jackdaw_client::consumer::start::Start;
 use jackdaw_client::{ClientError, Committed};
 use jackdaw_protocol::records::{self, Batch};
 
+use super::shortlist::{Rank, Shortlist};
 use super::{Field, Record, Scan};
 
 /// The decompressed size limit of one batch.
@@ -35,8 +36,10 @@ pub(super) struct Lane {
     is_backward: bool,
     /// The number of offsets that the next backward fetch tries to cover.
     window: i64,
-    /// In the order of the scan.
-    found: VecDeque<Record>,
+    /// The offsets of the matching records, in the order of the scan.
+    found: VecDeque<i64>,
+    /// The [`Rank::time`] of the last of them.
+    time: i64,
     empty_responses: u32,
 }
 
@@ -54,6 +57,7 @@ impl Lane {
             is_backward,
             window: scan.limit.max(1) as i64,
             found: VecDeque::new(),
+            time: i64::MIN,
             empty_responses: 0,
         }
     }
@@ -79,21 +83,16 @@ impl Lane {
         }
     }
 
-    /// The lane with the lowest rank has the page's next record.
-    pub(super) fn rank(&self) -> Option<i64> {
-        let timestamp = self.found.front()?.timestamp;
-        Some(if self.is_backward { timestamp.saturating_neg() } else { timestamp })
-    }
-
-    pub(super) fn take(&mut self) -> Option<Record> {
-        self.found.pop_front()
+    /// Removes the first records, which are on the page.
+    pub(super) fn take(&mut self, count: usize) {
+        self.found.drain(..count);
     }
 
     /// The position after the records that were taken.
     pub(super) fn resume_at(&self) -> i64 {
         match (self.found.front(), self.is_backward) {
-            (Some(record), true) => record.offset + 1,
-            (Some(record), false) => record.offset,
+            (Some(&offset), true) => offset + 1,
+            (Some(&offset), false) => offset,
             (None, true) => self.unscanned.end,
             (None, false) => self.unscanned.start,
         }
@@ -115,6 +114,7 @@ impl Lane {
         aborted: &[(i64, i64)],
         scan: &Scan,
         budget: &mut usize,
+        shortlist: &mut Shortlist,
     ) -> Result<(), String> {
         *budget = budget.saturating_sub(bytes.len());
         let batches = Batch::split_all(bytes).collect::<Result<Vec<Batch>, _>>().map_err(|error| error.to_string())?;
@@ -123,7 +123,7 @@ impl Lane {
         self.largest_batch = batches.iter().map(Batch::size_in_bytes).fold(self.largest_batch, usize::max);
         let (from, covered_to) = (self.fetch_offset(), last.header().last_offset().saturating_add(1));
         if !self.is_backward {
-            return self.scan_forward(&batches, aborted, scan, budget);
+            return self.scan_forward(&batches, aborted, scan, budget, shortlist);
         }
         if covered_to < self.unscanned.end {
             let uncovered = self.unscanned.end - covered_to.max(from);
@@ -137,7 +137,7 @@ impl Lane {
         for (batch, is_admitted) in batches.iter().zip(admitted).rev() {
             let base_offset = batch.header().base_offset();
             if is_admitted && base_offset < self.unscanned.end {
-                self.scan_batch(batch, scan, budget)?;
+                self.scan_batch(batch, scan, budget, shortlist)?;
             }
             if self.found.len() >= scan.limit {
                 return Ok(());
@@ -158,11 +158,12 @@ impl Lane {
         aborted: &[(i64, i64)],
         scan: &Scan,
         budget: &mut usize,
+        shortlist: &mut Shortlist,
     ) -> Result<(), String> {
         let mut committed = Committed::new(aborted);
         for batch in batches {
             if committed.admits(batch) {
-                self.scan_batch(batch, scan, budget)?;
+                self.scan_batch(batch, scan, budget, shortlist)?;
             }
             if self.found.len() >= scan.limit {
                 break;
@@ -177,7 +178,13 @@ impl Lane {
     }
 
     /// Adds the matching records of a batch up to the limit, and counts the offsets up to the last one as scanned.
-    fn scan_batch(&mut self, batch: &Batch, scan: &Scan, budget: &mut usize) -> Result<(), String> {
+    fn scan_batch(
+        &mut self,
+        batch: &Batch,
+        scan: &Scan,
+        budget: &mut usize,
+        shortlist: &mut Shortlist,
+    ) -> Result<(), String> {
         let corrupt =
             |error: &dyn std::fmt::Display| format!("the batch at offset {}: {error}", batch.header().base_offset());
         let decoded = records::records(batch, MAX_DECOMPRESSED).map_err(|error| corrupt(&error))?;
@@ -204,10 +211,14 @@ impl Lane {
                 false => self.unscanned.start = offset + 1,
             }
             let (timestamp, limit) = (decoded.timestamp(&record), scan.max_field_bytes);
-            let (headers, omitted_headers) = headers(&record, limit.min(MAX_HEADER_BYTES));
-            let (key, value) = (record.key.map(|key| field(key, limit)), record.value.map(|value| field(value, limit)));
+            self.time = self.time.max(if self.is_backward { timestamp.saturating_neg() } else { timestamp });
             let partition = self.partition;
-            self.found.push_back(Record { partition, offset, timestamp, key, value, headers, omitted_headers });
+            shortlist.offer(Rank { time: self.time, partition, index: self.found.len() }, || {
+                let (headers, omitted_headers) = headers(&record, limit.min(MAX_HEADER_BYTES));
+                let [key, value] = [record.key, record.value].map(|bytes| bytes.map(|bytes| field(bytes, limit)));
+                Record { partition, offset, timestamp, key, value, headers, omitted_headers }
+            });
+            self.found.push_back(offset);
         }
         Ok(())
     }

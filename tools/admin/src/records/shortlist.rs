@@ -1,0 +1,46 @@
+//! The records that can still be on the page. A scan keeps the contents of no others, however many partitions it reads.
+
+use std::collections::BTreeMap;
+
+use super::Record;
+
+/// The order of records on a page. Within a partition it is the order of the scan, whatever the timestamps are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rank {
+    /// The largest timestamp of the lane up to this record. A backward scan negates the timestamps.
+    pub(super) time: i64,
+    pub(super) partition: i32,
+    /// The number of records that the lane found before this one.
+    pub(super) index: usize,
+}
+
+/// The records with the lowest ranks so far.
+pub(super) struct Shortlist {
+    records: BTreeMap<Rank, Record>,
+    limit: usize,
+}
+
+impl Shortlist {
+    pub(super) fn new(limit: usize) -> Shortlist {
+        Shortlist { records: BTreeMap::new(), limit }
+    }
+
+    /// Calls `copy` only if the record is kept, which may evict another.
+    pub(super) fn offer(&mut self, rank: Rank, copy: impl FnOnce() -> Record) {
+        if self.records.len() >= self.limit {
+            let Some(last) = self.records.last_entry().filter(|last| rank < *last.key()) else { return };
+            last.remove();
+        }
+        self.records.insert(rank, copy());
+    }
+
+    pub(super) fn merge(&mut self, other: Shortlist) {
+        for (rank, record) in other.records {
+            self.offer(rank, || record);
+        }
+    }
+
+    pub(super) fn into_records(self) -> Vec<Record> {
+        self.records.into_values().collect()
+    }
+}
