@@ -12,7 +12,7 @@ use jackdaw_admin::groups::{self, ListedGroup};
 use jackdaw_client::{Client, ClientError, Offsets};
 use jackdaw_commands::group::delete::{delete_committed_offsets, delete_one};
 use jackdaw_protocol::messages::ResponseError;
-use jackdaw_terminal::output::CliError;
+use jackdaw_terminal::output::{CliError, column_width};
 
 use crate::options::{CONNECTION, Flag, Options, Syntax, usage};
 use crate::{Tool, joined, print, talk};
@@ -111,7 +111,7 @@ fn print_rows(rows: &[Vec<String>], widths: &[usize]) -> Result<(), CliError> {
 
 /// The width of a column that grows with its cells.
 fn width(rows: &[Vec<String>], column: usize, least: usize) -> usize {
-    rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).fold(least, usize::max)
+    column_width(rows.iter().filter_map(|row| row.get(column))).max(least)
 }
 
 fn row(cells: &[&str]) -> Vec<String> {

@@ -15,6 +15,13 @@ pub use jackdaw_security::text::escape as visible;
 use serde::Serialize;
 use thiserror::Error;
 
+/// A wider cell does not widen its column, so that one long name cannot pad every row.
+const MAX_COLUMN_WIDTH: usize = 300;
+/// A table with a longer cell has no frame, in which that cell would be wrapped over many screens.
+const MAX_FRAMED_CELL_BYTES: usize = 2_000;
+/// A longer run of digits is a name, and may be wrapped.
+const MAX_NUMBER_WIDTH: usize = 24;
+
 /// Options for connecting to the cluster.
 #[derive(Debug, Clone, Args)]
 pub struct ConnectArgs {
@@ -191,9 +198,16 @@ pub fn json(value: &impl Serialize) -> Result<(), CliError> {
 
 /// Prints rows under headings.
 pub fn table(headings: &[&str], rows: &[Vec<String>]) -> Result<(), CliError> {
+    if !io::stdout().is_terminal() || rows.iter().flatten().any(|cell| visible(cell).len() > MAX_FRAMED_CELL_BYTES) {
+        return columns(headings, rows).try_for_each(|line| print(&line)).map_err(CliError::stdout);
+    }
     let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(|cell| visible(cell)).collect()).collect();
-    let text = if io::stdout().is_terminal() { framed(headings, &rows, None) } else { columns(headings, &rows) };
-    print(&text).map_err(CliError::stdout)
+    print(&framed(headings, &rows, None)).map_err(CliError::stdout)
+}
+
+/// The width to which the cells of a column are padded. A very wide cell overflows it instead.
+pub fn column_width(cells: impl Iterator<Item = impl AsRef<str>>) -> usize {
+    cells.map(|cell| cell.as_ref().chars().count()).filter(|&width| width <= MAX_COLUMN_WIDTH).max().unwrap_or(0)
 }
 
 /// With lines around it, as wide as the terminal or as told. Text is wrapped where it must be, numbers never, and headings only where
@@ -209,7 +223,10 @@ fn framed(headings: &[&str], rows: &[Vec<String>], width: Option<u16>) -> String
         table.set_width(width);
     }
     let is_number = |row: &Vec<String>, column: usize| {
-        row.get(column).is_none_or(|cell| cell.chars().all(|letter| letter.is_ascii_digit() || "-.%".contains(letter)))
+        row.get(column).is_none_or(|cell| {
+            cell.len() <= MAX_NUMBER_WIDTH
+                && cell.chars().all(|letter| letter.is_ascii_digit() || "-.%".contains(letter))
+        })
     };
     let length = |row: &Vec<String>, column: usize| row.get(column).map_or(0, |cell| cell.chars().count());
     // Of each column: whether it is one of numbers, and the least width that keeps what shall be whole.
@@ -232,23 +249,20 @@ fn framed(headings: &[&str], rows: &[Vec<String>], width: Option<u16>) -> String
     table.to_string()
 }
 
-/// Left-aligned columns with two spaces between; an empty cell is a dash, so that columns can be counted.
-fn columns(headings: &[&str], rows: &[Vec<String>]) -> String {
-    let heading: Vec<String> = headings.iter().map(|text| (*text).to_owned()).collect();
-    let all: Vec<&Vec<String>> = std::iter::once(&heading).chain(rows).collect();
-    let cell = |row: &Vec<String>, column: usize| match row.get(column).map(String::as_str) {
-        None | Some("") => "-".to_owned(),
-        Some(text) => text.to_owned(),
+/// Escaped lines of left-aligned columns with two spaces between; an empty cell is a dash, so that columns can be counted.
+fn columns(headings: &[&str], rows: &[Vec<String>]) -> impl Iterator<Item = String> {
+    let cell = move |line: usize, column: usize| match line.checked_sub(1).map(|row| rows[row].get(column)) {
+        None if !headings[column].is_empty() => headings[column].to_owned(),
+        Some(Some(text)) if !text.is_empty() => visible(text),
+        _ => "-".to_owned(),
     };
-    let widths: Vec<usize> = (0..headings.len())
-        .map(|column| all.iter().map(|row| cell(row, column).chars().count()).max().unwrap_or(0))
-        .collect();
-    let lines = all.iter().map(|row| {
+    let width = |column| column_width((0..=rows.len()).map(|line| cell(line, column)));
+    let widths: Vec<usize> = (0..headings.len()).map(width).collect();
+    (0..=rows.len()).map(move |line| {
         let cells: Vec<String> =
-            widths.iter().enumerate().map(|(column, &width)| format!("{:<width$}", cell(row, column))).collect();
+            widths.iter().enumerate().map(|(column, &width)| format!("{:<width$}", cell(line, column))).collect();
         cells.join("  ").trim_end().to_owned()
-    });
-    lines.collect::<Vec<_>>().join("\n")
+    })
 }
 
 /// Asks on a terminal; elsewhere nobody can answer, so that `--yes` must be given.

@@ -3,7 +3,13 @@ use super::*;
 #[test]
 fn columns_line_up_and_empty_cells_are_dashes() {
     let rows = vec![vec!["orders".to_owned(), "12".to_owned()], vec!["a".to_owned(), String::new()]];
-    assert_eq!(columns(&["NAME", "SIZE"], &rows), "NAME    SIZE\norders  12\na       -");
+    assert_eq!(Vec::from_iter(columns(&["NAME", "SIZE"], &rows)), ["NAME    SIZE", "orders  12", "a       -"]);
+}
+
+#[test]
+fn a_long_name_of_digits_is_wrapped() {
+    let shown = framed(&["NAME"], &[vec!["1".repeat(500)], vec!["2".to_owned()]], Some(60));
+    assert!(shown.lines().all(|line| line.chars().count() <= 60), "{shown}");
 }
 
 #[test]
