@@ -1,6 +1,7 @@
 //! Classic, consumer, share and Streams groups: their members and their lag.
 
 mod age;
+pub mod assignment;
 pub mod find;
 pub mod lag;
 pub mod reset;
@@ -133,9 +134,22 @@ async fn describe_listed(survey: &Survey<'_>, listed: &[ListedGroup], with_secon
     }
     survey.failed_many("the state of some groups", &errors);
     found.sort_by(|one: &Found, other: &Found| one.group.group.cmp(&other.group.group));
-    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, with_seconds).await;
+    let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, with_seconds, lag::MAX_UNCOMMITTED_ROWS).await;
     survey.failed_many("the lag in some partitions", &errors);
+    if let Some(unknown) = omissions(&groups) {
+        survey.note(unknown);
+    }
     groups
+}
+
+/// Why rows of these groups were omitted: the first reason, and the number of other such groups.
+pub fn omissions<'a>(groups: impl IntoIterator<Item = &'a GroupLag>) -> Option<Unknown> {
+    let mut all = groups.into_iter().filter_map(|group| group.unknown.first());
+    let (mut first, others) = (all.next()?.clone(), all.count());
+    if others > 0 {
+        first.reason += &format!(" (and {others} more groups are incomplete)");
+    }
+    Some(first)
 }
 
 /// One group, with its lag in records and seconds. Fails with GROUP_ID_NOT_FOUND if it does not exist.
@@ -143,9 +157,11 @@ pub async fn describe(client: &Client, name: &str) -> Result<GroupLag, ClientErr
     let survey = Survey::new(client);
     let coordinator = client.find_coordinator(name).await?;
     let found = find::find_one_at(&survey, coordinator, name).await?;
-    let (mut groups, errors) = lag::of_groups(&survey, vec![found], Duration::ZERO, true).await;
+    let (mut groups, errors) = lag::of_groups(&survey, vec![found], Duration::ZERO, true, usize::MAX).await;
     survey.failed_many("the lag in some partitions", &errors);
-    Ok(GroupLag { unknown: survey.take_unknown(), ..groups.pop().unwrap_or_default() })
+    let mut group = groups.pop().unwrap_or_default();
+    group.unknown.extend(survey.take_unknown());
+    Ok(group)
 }
 
 /// The groups with these names, and the errors that left a group or a part of its lag unknown. Waits for coordinators,
@@ -163,7 +179,7 @@ pub async fn describe_named(
             Err(error) => errors.push(error),
         }
     }
-    let (groups, more) = lag::of_groups(&Survey::patient(client), found, patience, with_seconds).await;
+    let (groups, more) = lag::of_groups(&Survey::patient(client), found, patience, with_seconds, usize::MAX).await;
     errors.extend(more);
     (groups, errors)
 }

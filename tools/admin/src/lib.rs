@@ -28,6 +28,8 @@
 //!   connections, because without one they stay in flight.
 //! - Lag in seconds is a bisection with ListOffsets for all groups at once, so it reads no records
 //!   (`groups/age.rs`).
+//! - Clients choose ids and assignments. No id is copied in full for each partition, and a group that exceeds a limit
+//!   loses only its own rows (`groups/assignment.rs`).
 //! - Health, rates and the doctor's checks are pure functions of gathered facts (`health.rs`, `rates.rs`,
 //!   `doctor/`).
 //!

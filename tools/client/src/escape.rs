@@ -7,6 +7,23 @@ use std::path::Path;
 
 use jackdaw_security::text::needs_escape;
 
+/// The longest name that is repeated in full. Clients can choose ids of 32 KiB.
+pub const MAX_REPEATED_BYTES: usize = 512;
+
+/// A name for output that repeats it, for example in the row of each partition.
+pub fn abbreviate(name: &str) -> String {
+    abbreviate_above(name, MAX_REPEATED_BYTES)
+}
+
+/// Replaces the middle of a name of more than `limit` bytes with `…`. The end stays, because member ids differ there.
+pub fn abbreviate_above(name: &str, limit: usize) -> String {
+    if name.len() <= limit {
+        return name.to_owned();
+    }
+    let kept = limit / 8;
+    format!("{}…{}", &name[..name.floor_char_boundary(kept)], &name[name.ceil_char_boundary(name.len() - kept)..])
+}
+
 /// Writes unsafe characters other than line breaks as `\uXXXX`. A JSON document keeps its meaning: its serializer
 /// leaves such characters only inside strings.
 pub fn json(text: &str) -> Cow<'_, str> {

@@ -184,7 +184,9 @@ fn committed_in(answer: &OffsetFetchResponse, group: &str) -> Result<Offsets, Cl
     });
     let mut committed = Offsets::new();
     for (name, partition, offset, code) in of_old.chain(of_new) {
-        ClientError::check(what(), code, None)?;
+        if code != 0 {
+            return Err(ClientError::kafka(what(), code, None));
+        }
         if offset >= 0 {
             committed.insert((name.to_string(), partition), offset);
         }

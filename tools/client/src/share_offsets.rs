@@ -4,7 +4,7 @@ use jackdaw_protocol::messages::DescribeShareGroupOffsetsRequest;
 use jackdaw_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use jackdaw_protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
 
-use crate::{Client, ClientError, Offsets, group_id};
+use crate::{Client, ClientError, Offsets, escape, group_id};
 
 /// The progress of a share group.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ impl ShareOffsets {
 
     /// The progress of one group in a response.
     pub fn new(found: &DescribeShareGroupOffsetsResponseGroup) -> Result<ShareOffsets, ClientError> {
-        let (group, mut offsets) = (found.group_id.as_str(), ShareOffsets::default());
+        let (group, mut offsets) = (escape::abbreviate(found.group_id.as_str()), ShareOffsets::default());
         ClientError::check(format!("offsets of group {group}"), found.error_code, found.error_message.as_deref())?;
         for topic in &found.topics {
             for partition in &topic.partitions {

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use jackdaw_client::escape::abbreviate;
 use jackdaw_client::human;
 use jackdaw_security::text::{escape, needs_escape};
 
@@ -113,6 +114,8 @@ fn size(mut bytes: f64) -> String {
 pub(crate) trait Text {
     /// On one line, and visible even if it is empty or blank.
     fn shown(&self) -> String;
+    /// Like [`Text::shown`], for an id in a table: a very long one is abbreviated.
+    fn brief(&self) -> String;
     /// As one segment or parameter of a URL.
     fn url(&self) -> String;
     /// As the HTML of a form control's value, which must be submitted again unchanged.
@@ -122,6 +125,10 @@ pub(crate) trait Text {
 impl Text for str {
     fn shown(&self) -> String {
         if self.trim().is_empty() { format!("\"{}\"", escape(self)) } else { escape(self) }
+    }
+
+    fn brief(&self) -> String {
+        abbreviate(self).shown()
     }
 
     fn url(&self) -> String {

@@ -1,5 +1,7 @@
 //! The check for groups that retention is about to overtake, or has overtaken.
 
+use std::collections::BTreeMap;
+
 use jackdaw_client::{escape, human};
 
 use super::facts::{Facts, RETENTION_BYTES, RETENTION_MS};
@@ -10,16 +12,28 @@ use crate::groups::lag::PartitionLag;
 const NEAR_LIMIT: f64 = 0.8;
 /// A consumer that has read everything may still be this far behind: by the marker of the last transaction.
 const MARKER_LAG: i64 = 1;
+/// Each pair of a group and a topic can have a finding. Those beyond these limits are only counted.
+const MAX_FINDINGS_PER_GROUP: usize = 100;
+const MAX_FINDINGS: usize = 2_000;
 
 pub(super) fn lag(facts: &Facts) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let (mut findings, mut omitted) = (Vec::new(), BTreeMap::<(Severity, String), (Finding, usize)>::new());
     for group in &facts.groups {
         let name = &group.group.group;
         let severity = if group.group.members.is_empty() { Severity::Warning } else { Severity::Critical };
+        let limit = MAX_FINDINGS.min(findings.len() + MAX_FINDINGS_PER_GROUP);
         for partitions in group.offsets.chunk_by(|one, other| one.topic == other.topic) {
-            findings.extend(overtaken(name, severity, partitions).or_else(|| near_limit(facts, name, partitions)));
+            match overtaken(name, severity, partitions).or_else(|| near_limit(facts, name, partitions)) {
+                Some(it) if findings.len() < limit => findings.push(it),
+                Some(it) => omitted.entry((it.severity, it.kind.clone())).or_insert((it, 0)).1 += 1,
+                None => {}
+            }
         }
     }
+    findings.extend(omitted.into_values().map(|(first, count)| Finding {
+        summary: format!("{count} more findings of this kind, the first: {}", first.summary),
+        ..first
+    }));
     findings
 }
 
@@ -31,13 +45,16 @@ fn overtaken(group: &str, severity: Severity, partitions: &[PartitionLag]) -> Op
     let topic = &partitions.first().filter(|_| !lost.is_empty())?.topic;
     let records = lost.iter().map(|(_, records)| *records).fold(0, i64::saturating_add);
     let options: String = lost.iter().map(|(partition, _)| format!(" --partition {partition}")).collect();
-    let names = format!("{} {}", escape::shell_word(group), escape::shell_word(topic));
-    let summary = format!("records of {topic} were deleted before group {group} read them");
+    let command = (group.len() <= escape::MAX_REPEATED_BYTES).then(|| {
+        let names = format!("{} {}", escape::shell_word(group), escape::shell_word(topic));
+        format!("jackdaw group reset --offset beginning{options} -- {names}")
+    });
+    let summary = format!("records of {topic} were deleted before group {} read them", escape::abbreviate(group));
     let finding = Finding::new(severity, "lag-beyond-retention", summary)
         .with_evidence(format!("its offsets in {} partitions are {records} records below the log start", lost.len()))
         .with_consequence("With auto.offset.reset=latest, its consumers also skip the records that are left.")
         .with_fix("Stop its consumers and reset it to the log start. Delete the group if it is no longer used.")
-        .with_command(format!("jackdaw group reset --offset beginning{options} -- {names}"));
+        .with_optional_command(command);
     Some(finding)
 }
 
@@ -60,7 +77,7 @@ fn near_limit(facts: &Facts, group: &str, partitions: &[PartitionLag]) -> Option
         RETENTION_MS => human::duration(number),
         _ => indicatif::HumanBytes(number as u64).to_string(),
     };
-    let summary = format!("group {group} is near the retention limit of {topic}");
+    let summary = format!("group {} is near the retention limit of {topic}", escape::abbreviate(group));
     let raised = limit.max(most as i64).saturating_mul(2);
     let command = format!("jackdaw topic alter --config {key}={raised} {}", escape::last_argument(topic));
     let finding = Finding::new(Severity::Warning, "lag-near-retention", summary)

@@ -217,7 +217,7 @@ async fn refresh_if_overtaken(client: &Client, group: &mut GroupLag) {
         return;
     };
     for it in &mut group.offsets {
-        it.current_offset = found.committed.get(&(it.topic.clone(), it.partition)).copied();
+        it.current_offset = found.committed.get(&(it.topic.to_string(), it.partition)).copied();
     }
 }
 

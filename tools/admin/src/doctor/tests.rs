@@ -38,7 +38,7 @@ fn healthy() -> Facts {
     let partitions = (0..30).map(partition).collect();
     let topic = Topic { name: TOPIC.to_owned(), id: uuid::Uuid::nil(), internal: false, partitions };
     let position = PartitionLag {
-        topic: TOPIC.to_owned(),
+        topic: TOPIC.into(),
         log_start_offset: Some(100),
         current_offset: Some(110),
         log_end_offset: Some(200),
@@ -291,4 +291,18 @@ fn a_check_without_its_facts_is_unknown() {
             "ACL enforcement"
         ]
     );
+}
+
+#[test]
+fn a_group_with_a_long_id_and_many_topics_has_few_short_findings() {
+    let mut facts = healthy();
+    facts.groups[0].offsets[0].current_offset = Some(5);
+    let mut large = facts.groups[0].clone();
+    large.group.group = "g".repeat(32_000);
+    let position = large.offsets[0].clone();
+    large.offsets = (0..3_000).map(|it| PartitionLag { topic: format!("t{it}").into(), ..position.clone() }).collect();
+    facts.groups.insert(0, large);
+    let findings = serde_json::to_string(&examine(&facts).findings).unwrap();
+    assert!(findings.len() < 100_000, "{} bytes", findings.len());
+    assert!(findings.contains("before group readers read") && findings.contains("2900 more"), "{findings}");
 }

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
 use futures_util::future::join_all;
-use jackdaw_client::consumer::assignor;
-use jackdaw_client::{Client, ClientError, Offsets, ShareOffsets, group_id};
+use jackdaw_client::{Client, ClientError, Offsets, ShareOffsets, Topic, escape, group_id};
 use jackdaw_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, OffsetFetchRequest, ResponseError,
     ShareGroupDescribeRequest, StrBytes, StreamsGroupDescribeRequest, consumer_group_describe_response,
@@ -13,16 +12,15 @@ use jackdaw_protocol::messages::{
 };
 use serde::Serialize;
 
-use crate::survey::Survey;
+pub use super::assignment::Partitions;
+use super::assignment::{Budget, Owners, describe_topics};
+use crate::survey::{Cause, Survey, Unknown};
 
 /// The most groups in one request.
 const GROUPS_PER_REQUEST: usize = 500;
 /// The state that DescribeGroups below version 6 reports for a name that is no classic group.
 const DEAD: &str = "Dead";
 const CONSUMER: &str = "consumer";
-
-/// Partitions by topic, or tasks by subtopology.
-pub type Partitions = BTreeMap<String, Vec<i32>>;
 
 /// The protocol of a group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, ValueEnum)]
@@ -61,6 +59,17 @@ pub struct Group {
     /// Of a Streams group.
     pub topology_epoch: Option<i32>,
     pub members: Vec<Member>,
+    /// Why the members lack a part of their assignment.
+    #[serde(skip)]
+    pub omission: Option<&'static str>,
+}
+
+impl Group {
+    /// Reports that a part of the assignment was omitted.
+    pub fn unknown_assignment(&self, reason: &str) -> Unknown {
+        let what = format!("the whole assignment of group {}", escape::abbreviate(&self.group));
+        Unknown::because(what, Cause::Limited, format!("{reason}; check the group's clients"))
+    }
 }
 
 #[derive(Debug, Clone, Default, Serialize)]
@@ -111,6 +120,35 @@ pub struct Found {
     pub share: Option<ShareOffsets>,
 }
 
+impl Found {
+    /// The partitions in which the group has an offset or share state.
+    pub(super) fn stored(&self) -> Vec<&(String, i32)> {
+        match &self.share {
+            Some(share) => share.partitions.iter().collect(),
+            None => self.committed.keys().collect(),
+        }
+    }
+
+    /// The topics in which the group has an offset, share state or an assignment.
+    pub fn topics(&self) -> BTreeSet<&str> {
+        let assigned = self.group.members.iter().flat_map(|member| &member.partitions);
+        let assigned = assigned.filter(|(_, partitions)| !partitions.is_empty()).map(|(topic, _)| topic.as_str());
+        self.stored().into_iter().map(|(topic, _)| topic.as_str()).chain(assigned).collect()
+    }
+
+    /// The partitions in which the group has an offset, share state or an assignment. `topics` are those that exist.
+    pub fn owners(&self, topics: &BTreeMap<String, Topic>) -> Owners<'_> {
+        let assignments = self.group.members.iter().map(|member| &member.partitions);
+        let owners = Owners::new(self.stored().into_iter(), assignments, topics);
+        Owners { omission: self.group.omission.or(owners.omission), ..owners }
+    }
+}
+
+/// Whether the error means that the group did not fit into the broker's response.
+pub fn is_too_large(error: &ClientError) -> bool {
+    matches!(error.code(), Some(ResponseError::PolicyViolation | ResponseError::ThrottlingQuotaExceeded))
+}
+
 /// Whether the error means that the group does not exist.
 pub fn is_missing(error: &ClientError) -> bool {
     error.code() == Some(ResponseError::GroupIdNotFound)
@@ -133,12 +171,33 @@ pub(super) async fn find_one_at(survey: &Survey<'_>, coordinator: i32, name: &st
     find_at(survey, coordinator, &[name.to_owned()]).await.pop().unwrap_or_else(|| Err(missing(name)))
 }
 
-/// Finds groups of one coordinator in at most six round trips. A failed request is one error for all of its groups.
+/// Finds groups of one coordinator in about six round trips. A failed request is one error for all of its groups.
 pub(super) async fn find_at(survey: &Survey<'_>, node: i32, names: &[String]) -> Vec<Result<Found, ClientError>> {
-    let batches = join_all(names.chunks(GROUPS_PER_REQUEST).map(|names| find_batch(survey, node, names))).await;
-    batches.into_iter().flat_map(|batch| batch.unwrap_or_else(|error| vec![Err(error)])).collect()
+    let batches = join_all(names.chunks(GROUPS_PER_REQUEST).map(|names| find_in_parts(survey, node, names))).await;
+    batches.into_iter().flatten().collect()
 }
 
+/// A group that fills the response also fails the groups after it, so those are retried in smaller requests.
+async fn find_in_parts(survey: &Survey<'_>, node: i32, names: &[String]) -> Vec<Result<Found, ClientError>> {
+    let (mut results, mut parts) = (Vec::new(), vec![names.to_vec()]);
+    while let Some(names) = parts.pop() {
+        let batch = find_batch(survey, node, &names).await.unwrap_or_else(|error| {
+            results.push(Err(error));
+            Vec::new()
+        });
+        let mut retried = Vec::new();
+        for (name, result) in names.iter().zip(batch) {
+            match result {
+                Err(error) if names.len() > 1 && is_too_large(&error) => retried.push(name.clone()),
+                result => results.push(result),
+            }
+        }
+        parts.extend(retried.chunks(retried.len().div_ceil(2).max(1)).map(<[String]>::to_vec));
+    }
+    results
+}
+
+/// Returns a result for each name, in their order.
 async fn find_batch(
     survey: &Survey<'_>,
     node: i32,
@@ -235,9 +294,9 @@ impl Described<'_> {
                 let request = StreamsGroupDescribeRequest::default().with_group_ids(ids);
                 let groups = survey.send(node, &request).await?.groups;
                 let topics: BTreeSet<&str> = groups.iter().flat_map(|it| inputs(it).into_values()).flatten().collect();
-                let counts = survey.client.partition_counts(&Vec::from_iter(topics)).await?;
+                let (topics, _) = describe_topics(survey.client, &topics).await?;
                 for it in &groups {
-                    self.add(&it.group_id, it.error_code, it.error_message.as_deref(), streams(it, &counts));
+                    self.add(&it.group_id, it.error_code, it.error_message.as_deref(), streams(it, &topics));
                 }
             }
         }
@@ -266,11 +325,12 @@ fn partitions(lists: impl Iterator<Item = (String, Vec<i32>)>) -> Partitions {
 }
 
 fn classic(group: &describe_groups_response::DescribedGroup) -> Group {
+    let mut budget = Budget::default();
     let member = |member: &describe_groups_response::DescribedGroupMember| Member {
         instance: member.group_instance_id.as_ref().map(ToString::to_string),
         // Other protocol types, such as that of Kafka Connect, have other assignment formats.
         partitions: match group.protocol_type.as_str() {
-            CONSUMER => assignor::assigned_partitions(&member.member_assignment).unwrap_or_default(),
+            CONSUMER => budget.decode(&member.member_assignment),
             _ => Partitions::new(),
         },
         ..Member::new(&member.member_id, &member.client_id, &member.client_host)
@@ -280,6 +340,7 @@ fn classic(group: &describe_groups_response::DescribedGroup) -> Group {
         protocol_type: group.protocol_type.to_string(),
         protocol: group.protocol_data.to_string(),
         members: group.members.iter().map(member).collect(),
+        omission: budget.omission,
         ..Group::default()
     }
 }
@@ -343,17 +404,22 @@ fn inputs(group: &streams_group_describe_response::DescribedGroup) -> BTreeMap<&
     inputs
 }
 
-/// `counts` has the number of partitions of the input topics.
-fn streams(group: &streams_group_describe_response::DescribedGroup, counts: &BTreeMap<String, i32>) -> Group {
-    let inputs = inputs(group);
+/// `topics` has the input topics that exist.
+fn streams(group: &streams_group_describe_response::DescribedGroup, topics: &BTreeMap<String, Topic>) -> Group {
+    let (inputs, mut budget) = (inputs(group), Budget::default());
     let member = |member: &streams_group_describe_response::Member| {
         let current = tasks(&member.assignment);
         let mut partitions = Partitions::new();
         for (subtopology, ids) in &current.active {
             for &topic in inputs.get(subtopology.as_str()).into_iter().flatten() {
+                if budget.is_exhausted() {
+                    break;
+                }
                 // A subtopology has as many tasks as its largest input topic has partitions.
-                for &id in ids.iter().filter(|&id| counts.get(topic).is_none_or(|count| id < count)) {
-                    partitions.entry(topic.to_owned()).or_default().push(id);
+                let count = topics.get(topic).map_or(i32::MAX, |topic| topic.partitions.len() as i32);
+                let ids = &ids[..ids.partition_point(|&id| id < count)];
+                if !ids.is_empty() && budget.admits(topic, ids.len()) {
+                    partitions.entry(topic.to_owned()).or_default().extend(ids);
                 }
             }
         }
@@ -371,6 +437,7 @@ fn streams(group: &streams_group_describe_response::DescribedGroup, counts: &BTr
         protocol: group.assignor_name.as_ref().map(ToString::to_string).unwrap_or_default(),
         topology_epoch: group.topology.as_ref().map(|topology| topology.epoch),
         members: group.members.iter().map(member).collect(),
+        omission: budget.omission,
         ..with_epochs(GroupType::Streams, &group.group_state, group.group_epoch, group.assignment_epoch)
     }
 }

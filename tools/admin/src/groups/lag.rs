@@ -1,18 +1,21 @@
 //! The lag of groups, in every partition of the topics that they read.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_client::{ClientError, EARLIEST, LATEST, Offsets};
+use jackdaw_client::{ClientError, EARLIEST, LATEST, Offsets, escape};
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::age;
 use super::find::{Found, Group};
+use super::{age, assignment};
 use crate::offsets::{self, Key, Topics};
-use crate::survey::{Survey, Unknown};
+use crate::survey::{Cause, Survey, Unknown};
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+/// The most rows without an offset in a list of groups. One commit gives a group a row for each partition of the topic.
+pub(super) const MAX_UNCOMMITTED_ROWS: usize = 250_000;
 
 /// A group with its members and its lag.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -21,7 +24,7 @@ pub struct GroupLag {
     pub group: Group,
     /// Every partition of each topic in which the group has an offset or an assignment.
     pub offsets: Vec<PartitionLag>,
-    /// Why offsets are missing, if this group was described alone.
+    /// Why rows were omitted. [`super::describe`] adds why offsets are missing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<Unknown>,
 }
@@ -29,21 +32,22 @@ pub struct GroupLag {
 impl GroupLag {
     /// The sum of the known lags, or `None` if none is known. [`total`] also says what is unknown.
     pub fn lag(&self) -> Option<i64> {
-        self.offsets.iter().filter_map(|partition| partition.lag).reduce(i64::saturating_add)
+        let sum = self.offsets.iter().filter_map(|partition| partition.lag).reduce(i64::saturating_add);
+        sum.filter(|&sum| sum > 0 || self.unknown.is_empty())
     }
 
     /// The largest known lag in seconds. It is zero only if no partition with a lag has an unknown one.
     pub fn lag_seconds(&self) -> Option<f64> {
         let largest = self.offsets.iter().filter_map(|partition| partition.lag_seconds).reduce(f64::max);
         let is_unknown = |it: &PartitionLag| it.lag_seconds.is_none() && it.lag.is_some_and(|lag| lag > 0);
-        largest.filter(|&seconds| seconds > 0.0 || !self.offsets.iter().any(is_unknown))
+        largest.filter(|&seconds| seconds > 0.0 || self.unknown.is_empty() && !self.offsets.iter().any(is_unknown))
     }
 }
 
 /// The position of a group in one partition.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct PartitionLag {
-    pub topic: String,
+    pub topic: Arc<str>,
     pub partition: i32,
     /// The committed offset, or the start offset of a share group.
     pub current_offset: Option<i64>,
@@ -52,14 +56,18 @@ pub struct PartitionLag {
     pub lag: Option<i64>,
     /// The lag, or without a committed offset the lag of a consumer that starts at the beginning.
     pub max_lag: Option<i64>,
-    pub member: Option<String>,
+    /// The member id, abbreviated if it is very long.
+    pub member: Option<Arc<str>>,
+    /// The index of that member in its group.
+    #[serde(skip)]
+    pub member_index: Option<usize>,
     /// The age of the oldest unread record by its timestamp, to within a second or 2 %; zero without lag.
     pub lag_seconds: Option<f64>,
     pub log_start_offset: Option<i64>,
 }
 
 impl PartitionLag {
-    fn new(key: Key, committed: Option<i64>, start: Option<i64>, end: Option<i64>) -> PartitionLag {
+    fn new(key: (Arc<str>, i32), committed: Option<i64>, start: Option<i64>, end: Option<i64>) -> PartitionLag {
         let max_lag = committed.or(start).zip(end).map(|(from, end)| (end - from).max(0));
         PartitionLag {
             topic: key.0,
@@ -69,6 +77,7 @@ impl PartitionLag {
             lag: max_lag.filter(|lag| committed.is_some() || *lag == 0),
             max_lag,
             member: None,
+            member_index: None,
             lag_seconds: None,
             log_start_offset: start,
         }
@@ -84,26 +93,29 @@ impl PartitionLag {
     /// The position of the oldest unread record, if there is a lag.
     fn oldest_unread(&self) -> Option<(Key, i64)> {
         let offset = self.current_offset.filter(|_| self.lag.is_some_and(|lag| lag > 0))?;
-        Some(((self.topic.clone(), self.partition), offset))
+        Some(((self.topic.to_string(), self.partition), offset))
     }
 }
 
 /// The lag of each group, and the errors that left some of it unknown. The number of round trips does not depend on
-/// the number of groups. Waits up to `patience` for partitions without a leader.
+/// the number of groups. Waits up to `patience` for partitions without a leader. Beyond `max_uncommitted_rows`, the
+/// groups with the most such rows keep only the partitions in which they have an offset.
 pub(super) async fn of_groups(
     survey: &Survey<'_>,
     found: Vec<Found>,
     patience: Duration,
     with_seconds: bool,
+    max_uncommitted_rows: usize,
 ) -> (Vec<GroupLag>, Vec<ClientError>) {
-    let names: BTreeSet<String> = found.iter().flat_map(partitions_of).map(|(topic, _)| topic).collect();
+    let names: BTreeSet<&str> = found.iter().flat_map(Found::topics).collect();
     let mut logs = Logs::describe(survey, &names, patience).await;
     let mut errors = std::mem::take(&mut logs.errors);
     let mut groups = Vec::new();
-    for found in found {
-        let offsets = logs.lags(&found);
+    let rows: Vec<usize> = found.iter().map(|found| logs.uncommitted_rows(found)).collect();
+    for (found, fits) in found.into_iter().zip(smallest_within(&rows, max_uncommitted_rows)) {
+        let (offsets, unknown) = logs.lags(&found, fits);
         errors.extend(found.share.into_iter().flat_map(|share| share.errors));
-        groups.push(GroupLag { group: found.group, offsets, unknown: Vec::new() });
+        groups.push(GroupLag { group: found.group, offsets, unknown });
     }
     if !with_seconds {
         return (groups, errors);
@@ -120,21 +132,15 @@ pub(super) async fn of_groups(
     (groups, errors)
 }
 
-/// The partitions in which a group has an offset, share state or an assignment.
-fn partitions_of(found: &Found) -> BTreeSet<Key> {
-    let shared = found.share.iter().flat_map(|share| &share.partitions);
-    found.committed.keys().chain(shared).cloned().chain(owners(&found.group).into_keys()).collect()
-}
-
-/// The id of the member that each partition is assigned to.
-fn owners(group: &Group) -> BTreeMap<Key, &str> {
-    let mut owners = BTreeMap::new();
-    for member in &group.members {
-        for (topic, partitions) in &member.partitions {
-            owners.extend(partitions.iter().map(|&partition| ((topic.clone(), partition), member.member.as_str())));
-        }
+/// Whether each size fits into the budget, if the smallest ones are taken first.
+fn smallest_within(sizes: &[usize], mut budget: usize) -> Vec<bool> {
+    let (mut order, mut fits) = (Vec::from_iter(0..sizes.len()), vec![false; sizes.len()]);
+    order.sort_by_key(|&index| sizes[index]);
+    for index in order {
+        let Some(left) = budget.checked_sub(sizes[index]) else { break };
+        (budget, fits[index]) = (left, true);
     }
-    owners
+    fits
 }
 
 /// The topics that groups read, with their start and end offsets. A deleted topic is missing.
@@ -147,11 +153,10 @@ struct Logs {
 }
 
 impl Logs {
-    async fn describe(survey: &Survey<'_>, names: &BTreeSet<String>, patience: Duration) -> Logs {
+    async fn describe(survey: &Survey<'_>, names: &BTreeSet<&str>, patience: Duration) -> Logs {
         let (mut logs, deadline) = (Logs::default(), Instant::now() + patience);
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
         while !names.is_empty() {
-            logs.errors = logs.add_missing(survey, &names).await.unwrap_or_else(|error| vec![error]);
+            logs.errors = logs.add_missing(survey, names).await.unwrap_or_else(|error| vec![error]);
             logs.errors.retain(|error| !error.is_unknown_topic());
             if !logs.errors.iter().any(ClientError::is_retriable) || Instant::now() >= deadline {
                 break;
@@ -163,8 +168,12 @@ impl Logs {
     }
 
     /// Looks up the offsets that are still unknown, and returns the errors of topics and partitions.
-    async fn add_missing(&mut self, survey: &Survey<'_>, names: &[&str]) -> Result<Vec<ClientError>, ClientError> {
-        let (topics, mut errors) = survey.client.topics_named(names).await?;
+    async fn add_missing(
+        &mut self,
+        survey: &Survey<'_>,
+        names: &BTreeSet<&str>,
+    ) -> Result<Vec<ClientError>, ClientError> {
+        let (topics, mut errors) = assignment::describe_topics(survey.client, names).await?;
         self.topics = topics;
         let mut lookups = offsets::everywhere(&self.topics, &[EARLIEST, LATEST]);
         lookups.retain(|(key, _)| !self.starts.contains_key(key) || !self.ends.contains_key(key));
@@ -175,22 +184,52 @@ impl Logs {
         Ok(errors)
     }
 
-    fn lags(&self, found: &Found) -> Vec<PartitionLag> {
-        let (mut partitions, owners) = (partitions_of(found), owners(&found.group));
-        let names: BTreeSet<&String> = partitions.iter().map(|(topic, _)| topic).collect();
-        let topics: Vec<_> = names.into_iter().filter_map(|name| self.topics.get(name)).collect();
-        for topic in topics {
-            partitions.extend(topic.partitions.keys().map(|&index| (topic.name.clone(), index)));
+    /// Counts the rows of a group that have no offset, without creating them.
+    fn uncommitted_rows(&self, found: &Found) -> usize {
+        let mut rows = 0;
+        for (name, owned) in found.owners(&self.topics).by_topic {
+            rows += self.topics.get(name).map_or(owned.len(), |topic| {
+                topic.partitions.len() + owned.keys().filter(|index| !topic.partitions.contains_key(*index)).count()
+            });
         }
-        let lag = |key: Key| {
-            let at = |offsets: &Offsets| offsets.get(&key).copied();
-            let lag = PartitionLag::new(key.clone(), at(&found.committed), at(&self.starts), at(&self.ends));
-            match &found.share {
-                Some(share) => lag.in_share_group(at(&share.lags)),
-                None => PartitionLag { member: owners.get(&key).map(|owner| (*owner).to_owned()), ..lag },
+        rows.saturating_sub(found.stored().len())
+    }
+
+    /// The rows of a group, and why some were omitted.
+    fn lags(&self, found: &Found, with_uncommitted: bool) -> (Vec<PartitionLag>, Vec<Unknown>) {
+        let (group, owners) = (&found.group, found.owners(&self.topics));
+        let mut unknown = Vec::from_iter(owners.omission.map(|reason| group.unknown_assignment(reason)));
+        if !with_uncommitted {
+            let what = format!("the lag of group {} in partitions without an offset", escape::abbreviate(&group.group));
+            let reason = format!("the groups have more than {MAX_UNCOMMITTED_ROWS} such partitions; describe it alone");
+            unknown.push(Unknown::because(what, Cause::Limited, reason));
+        }
+        let members: Vec<Arc<str>> = group.members.iter().map(|it| escape::abbreviate(&it.member).into()).collect();
+        let mut rows = Vec::new();
+        for (name, mut owned) in owners.by_topic {
+            if with_uncommitted && let Some(topic) = self.topics.get(name) {
+                for &index in topic.partitions.keys() {
+                    owned.entry(index).or_default();
+                }
             }
-        };
-        partitions.into_iter().map(lag).collect()
+            let (topic, mut key) = (Arc::<str>::from(name), (name.to_owned(), 0));
+            for (index, member_index) in owned {
+                key.1 = index;
+                let at = |offsets: &Offsets| offsets.get(&key).copied();
+                let committed = at(&found.committed);
+                if committed.is_none() && !with_uncommitted {
+                    continue;
+                }
+                let lag = PartitionLag::new((Arc::clone(&topic), index), committed, at(&self.starts), at(&self.ends));
+                let member = member_index.map(|index| Arc::clone(&members[index]));
+                rows.push(match &found.share {
+                    Some(share) => lag.in_share_group(at(&share.lags)),
+                    None => PartitionLag { member, member_index, ..lag },
+                });
+            }
+        }
+        rows.shrink_to_fit();
+        (rows, unknown)
     }
 }
 

@@ -30,3 +30,9 @@ fn a_shell_reads_a_quoted_name_unchanged() {
     }
     assert_eq!((last_argument("orders"), last_argument("-y")), ("orders".to_owned(), "-- -y".to_owned()));
 }
+
+#[test]
+fn only_long_names_are_abbreviated_and_no_character_is_split() {
+    assert_eq!(abbreviate(&"n".repeat(512)), "n".repeat(512));
+    assert_eq!(abbreviate_above(&format!("ab{}yz", "€".repeat(20)), 32), "ab…yz");
+}

@@ -5,16 +5,19 @@ use std::time::Duration;
 use jackdaw_admin::groups;
 use jackdaw_admin::groups::find::{Group, GroupType, Member, Partitions, Tasks};
 use jackdaw_admin::groups::lag::{self, GroupLag, PartitionLag};
-use jackdaw_client::Client;
+use jackdaw_client::{Client, escape};
 use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
 
 /// How long to wait for partitions without a leader. A failed broker is replaced sooner, when its 9 s session expires.
 const LEADERS_WITHIN: Duration = Duration::from_secs(10);
+/// The longest subtopology id that is repeated in full for each task. Kafka Streams uses small numbers.
+const MAX_SUBTOPOLOGY_BYTES: usize = 64;
 
 pub(super) async fn describe(client: &Client, names: &[String], output: OutputArgs) -> Result<(), CliError> {
     let (described, errors) = groups::describe_named(client, names, LEADERS_WITHIN, output.is_json()).await;
     let mut tally = Tally::default();
     errors.iter().for_each(|error| tally.failed(error));
+    described.iter().flat_map(|group| &group.unknown).for_each(|unknown| tally.failed(unknown));
     if output.is_json() {
         output::json(&described)?;
     } else {
@@ -65,13 +68,13 @@ fn number(value: Option<impl ToString>) -> String {
 
 fn offset_cells(offset: &PartitionLag) -> Vec<String> {
     let numbers = [Some(i64::from(offset.partition)), offset.current_offset, offset.log_end_offset, offset.lag];
-    std::iter::once(offset.topic.clone()).chain(numbers.map(number)).collect()
+    std::iter::once(offset.topic.to_string()).chain(numbers.map(number)).collect()
 }
 
 fn print_offsets(group: &Group, offsets: &[PartitionLag]) -> Result<(), CliError> {
-    let cells = |member: &Member| vec![member.member.clone(), member.host.clone(), member.client.clone()];
+    let cells = |it: &Member| vec![escape::abbreviate(&it.member), it.host.clone(), escape::abbreviate(&it.client)];
     let row = |offset: &PartitionLag| {
-        let owner = group.members.iter().find(|member| Some(&member.member) == offset.member.as_ref());
+        let owner = offset.member_index.map(|index| &group.members[index]);
         [offset_cells(offset), owner.map_or_else(|| vec![String::new(); 3], cells)].concat()
     };
     let unassigned = group.members.iter().filter(|member| member.partitions.is_empty());
@@ -84,8 +87,8 @@ fn print_offsets(group: &Group, offsets: &[PartitionLag]) -> Result<(), CliError
 
 fn print_share_offsets(group: &Group, offsets: &[PartitionLag]) -> Result<(), CliError> {
     let row = |offset: &PartitionLag| {
-        let assigned = group.members.iter().filter_map(|member| member.partitions.get(&offset.topic));
-        let members = assigned.filter(|partitions| partitions.contains(&offset.partition)).count();
+        let assigned = group.members.iter().filter_map(|member| member.partitions.get(&*offset.topic));
+        let members = assigned.filter(|partitions| partitions.binary_search(&offset.partition).is_ok()).count();
         [offset_cells(offset), vec![members.to_string()]].concat()
     };
     output::table(
@@ -122,7 +125,10 @@ fn partitions_text(partitions: &Partitions) -> String {
 fn tasks_text(tasks: &Tasks) -> String {
     let mut roles = Vec::new();
     for (role, tasks) in [("active", &tasks.active), ("standby", &tasks.standby), ("warmup", &tasks.warmup)] {
-        let ids = tasks.iter().flat_map(|(subtopology, ids)| ids.iter().map(move |id| format!("{subtopology}_{id}")));
+        let ids = tasks.iter().flat_map(|(subtopology, ids)| {
+            let subtopology = escape::abbreviate_above(subtopology, MAX_SUBTOPOLOGY_BYTES);
+            ids.iter().map(move |id| format!("{subtopology}_{id}"))
+        });
         if !tasks.is_empty() {
             roles.push(format!("{role}={}", ids.collect::<Vec<_>>().join(",")));
         }

@@ -37,7 +37,7 @@ impl<'a> Entry<'a> {
 }
 
 fn total(group: Option<&GroupLag>, value: fn(&PartitionLag) -> Option<i64>) -> Option<i64> {
-    let partitions = &group.filter(|group| !group.offsets.is_empty())?.offsets;
+    let partitions = &group.filter(|group| !group.offsets.is_empty() && group.unknown.is_empty())?.offsets;
     partitions.iter().try_fold(0, |sum: i64, partition| Some(sum.saturating_add(value(partition)?)))
 }
 
@@ -48,6 +48,9 @@ pub(super) async fn list(client: &Client, types: &[GroupType], output: OutputArg
     unknown.iter().for_each(|unknown| tally.failed(&unknown.reason));
     // An unknown lag does not fail the command: the list is complete without it.
     let lags = groups::with_lag(client, &listed).await;
+    if let Some(unknown) = groups::omissions(lags.values()) {
+        output::complain(&output::visible(&unknown.to_string()));
+    }
     let entries: Vec<Entry<'_>> = listed.iter().map(|group| Entry::new(group, lags.get(&group.group))).collect();
     if output.is_json() {
         output::json(&entries)?;

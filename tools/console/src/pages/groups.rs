@@ -90,8 +90,8 @@ pub(super) fn link(name: &str) -> String {
 
 /// The topics in which a group has an offset or an assignment.
 pub(super) fn topics_of(group: &GroupLag) -> Vec<String> {
-    let topics: BTreeSet<&String> = group.offsets.iter().map(|partition| &partition.topic).collect();
-    topics.into_iter().cloned().collect()
+    let topics: BTreeSet<&str> = group.offsets.iter().map(|partition| &*partition.topic).collect();
+    topics.into_iter().map(str::to_owned).collect()
 }
 
 pub(super) async fn describe(visit: &Visit, name: &str) -> Result<GroupLag, Problem> {
@@ -129,10 +129,7 @@ pub(super) async fn detail(
     let it = describe(&visit, &name).await?;
     let members = &it.group.members;
     let (partitions, pager) = listing.page(&visit, it.offsets.iter().collect());
-    let client_of = |partition: &PartitionLag| {
-        let member = members.iter().find(|member| partition.member.as_ref() == Some(&member.member));
-        member.map(|member| member.client.as_str())
-    };
+    let client_of = |partition: &PartitionLag| partition.member_index.map(|index| members[index].client.as_str());
     let group = Group {
         it: &it,
         can_reset: !visit.gate.read_only,

@@ -3,6 +3,7 @@
 use askama::Template;
 use axum::Extension;
 use axum::extract::{Path, Query};
+use jackdaw_admin::groups::find::Group;
 use jackdaw_admin::groups::lag::GroupLag;
 use jackdaw_admin::mirrors::{self, Membership};
 use jackdaw_admin::rates::Traffic;
@@ -128,8 +129,12 @@ pub(super) async fn detail(
     let (detail, groups) = (detail?, groups?);
     // The lag of each group in this topic alone.
     let readers = groups.groups.iter().filter_map(|group| {
-        let offsets: Vec<_> = group.offsets.iter().filter(|it| it.topic == name).cloned().collect();
-        (!offsets.is_empty()).then(|| GroupLag { group: group.group.clone(), offsets, ..GroupLag::default() })
+        let offsets: Vec<_> = group.offsets.iter().filter(|it| *it.topic == *name).cloned().collect();
+        (!offsets.is_empty()).then(|| {
+            let shown =
+                Group { group: group.group.group.clone(), state: group.group.state.clone(), ..Group::default() };
+            GroupLag { group: shown, offsets, unknown: group.unknown.clone() }
+        })
     });
     let mut readers: Vec<GroupLag> = readers.collect();
     sort_descending(&mut readers, |group| group.lag().number());

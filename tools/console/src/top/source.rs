@@ -140,7 +140,7 @@ fn group_sheet(list: &Groups) -> Sheet {
         return Sheet::unknown(Subject::Groups, notes(&list.unknown, &[]));
     }
     let group = |it: &GroupLag| {
-        let topics: BTreeSet<&str> = it.offsets.iter().map(|partition| partition.topic.as_str()).collect();
+        let topics: BTreeSet<&str> = it.offsets.iter().map(|partition| &*partition.topic).collect();
         let topics = (!topics.is_empty()).then(|| Vec::from_iter(topics).join(","));
         // A sum of zero proves nothing while the lag of a partition is unknown.
         let is_complete = it.offsets.iter().all(|partition| partition.lag.is_some());

@@ -3,8 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use jackdaw_admin::groups::find::{Found, Group, Member, Partitions};
-use jackdaw_client::{Client, ClientError, LATEST, Offsets, READ_UNCOMMITTED};
+use jackdaw_admin::groups::assignment::{Owners, describe_topics};
+use jackdaw_admin::groups::find::{self, Found, Group, Member, Partitions};
+use jackdaw_client::escape::abbreviate;
+use jackdaw_client::{Client, ClientError, LATEST, Offsets, READ_UNCOMMITTED, Topic};
 use jackdaw_protocol::messages::OffsetFetchRequest;
 use jackdaw_terminal::output::CliError;
 
@@ -21,10 +23,14 @@ const HOST: Column = ("HOST", 15, true);
 
 pub(super) async fn describe(client: &Client, options: &Options) -> Result<(), CliError> {
     let (mut groups, verbose) = (Vec::new(), options.has("verbose"));
+    // An error that concerns one group does not hide the others.
+    let mut errors = Vec::new();
     for name in selected(client, options).await? {
-        match find_consumers(client, &name).await? {
-            Ok(found) => groups.push(found),
-            Err(reason) => {
+        match find_consumers(client, &name).await {
+            Err(error) if find::is_too_large(&error) => errors.push(error.to_string()),
+            Err(error) => return Err(error.into()),
+            Ok(Ok(found)) => groups.push(found),
+            Ok(Err(reason)) => {
                 let class = "org.apache.kafka.common.errors.GroupIdNotFoundException";
                 return report(&format!("Executing consumer group command failed due to {class}: {reason}"));
             }
@@ -34,13 +40,20 @@ pub(super) async fn describe(client: &Client, options: &Options) -> Result<(), C
         warn_about_state(&found.group);
         if options.has("members") {
             members(&found.group, verbose)?;
+            errors.extend(found.group.omission.map(|reason| found.group.unknown_assignment(reason).to_string()));
         } else if options.has("state") {
             state(client, &found.group, verbose).await?;
         } else {
-            offsets(client, found, verbose).await?;
+            let (topics, undescribed) = describe_topics(client, &found.topics()).await?;
+            errors.extend(undescribed.iter().find(|error| !error.is_unknown_topic()).map(ToString::to_string));
+            let owners = found.owners(&topics);
+            errors.extend(owners.omission.map(|reason| found.group.unknown_assignment(reason).to_string()));
+            let ends = end_offsets(client, &owners, &topics).await?;
+            offsets(client, found, &owners, &ends, verbose).await?;
         }
     }
-    Ok(())
+    errors.iter().for_each(|error| print_error(error));
+    if errors.is_empty() { Ok(()) } else { Err(CliError::Reported) }
 }
 
 fn warn_about_state(Group { group, state, .. }: &Group) {
@@ -116,7 +129,7 @@ fn members(group: &Group, verbose: bool) -> Result<(), CliError> {
     };
     let cells = |member: &Member| {
         vec![
-            group.group.clone(),
+            abbreviate(&group.group),
             member.member.clone(),
             member.instance.clone().unwrap_or_default(),
             format!("/{}", member.host),
@@ -138,7 +151,13 @@ fn members(group: &Group, verbose: bool) -> Result<(), CliError> {
     table(columns, &hidden, group.members.iter().map(cells).collect())
 }
 
-async fn offsets(client: &Client, Found { group, committed, .. }: &Found, verbose: bool) -> Result<(), CliError> {
+async fn offsets(
+    client: &Client,
+    Found { group, committed, .. }: &Found,
+    owners: &Owners<'_>,
+    ends: &Offsets,
+    verbose: bool,
+) -> Result<(), CliError> {
     const COLUMNS: &[Column] = &[
         GROUP,
         ("TOPIC", 15, true),
@@ -151,48 +170,48 @@ async fn offsets(client: &Client, Found { group, committed, .. }: &Found, verbos
         HOST,
         ("CLIENT-ID", 0, false),
     ];
-    let mut owners: BTreeMap<(String, i32), Option<&Member>> =
-        committed.keys().map(|key| (key.clone(), None)).collect();
-    for member in &group.members {
-        for (topic, indexes) in &member.partitions {
-            owners.extend(indexes.iter().map(|&index| ((topic.clone(), index), Some(member))));
-        }
-    }
-    if owners.is_empty() {
+    if owners.by_topic.is_empty() {
         return Ok(());
     }
-    let ends = end_offsets(client, &Vec::from_iter(owners.keys())).await?;
     let epochs = if verbose { leader_epochs(client, &group.group).await? } else { Offsets::new() };
     // Members with more partitions come first, and unassigned partitions last.
-    let mut owners = Vec::from_iter(owners);
-    owners.sort_by_key(|&(_, owner)| (Reverse(owner.map(count)), owner.map(|member| &member.member)));
-    let cells = |(key, owner): ((String, i32), Option<&Member>)| {
+    let mut members = Vec::from_iter(group.members.iter().enumerate());
+    members.sort_by_cached_key(|&(_, member)| (Reverse(count(member)), &member.member));
+    let places: BTreeMap<usize, usize> = members.iter().enumerate().map(|(place, it)| (it.0, place)).collect();
+    let mut rows = Vec::new();
+    for (&topic, owned) in &owners.by_topic {
+        rows.extend(owned.iter().map(|(&index, &owner)| (topic, index, owner)));
+    }
+    rows.sort_by_key(|&(.., owner)| owner.map_or(usize::MAX, |owner| places[&owner]));
+    let cells = |(topic, index, owner): (&str, i32, Option<usize>)| {
+        let (key, owner) = ((topic.to_owned(), index), owner.map(|owner| &group.members[owner]));
         let (offset, end) = (committed.get(&key), ends.get(&key));
         vec![
-            group.group.clone(),
+            abbreviate(&group.group),
             key.0.clone(),
             key.1.to_string(),
             cell(epochs.get(&key)),
             cell(offset),
             cell(end),
             cell(offset.zip(end).map(|(offset, end)| end - offset)),
-            cell(owner.map(|member| &member.member)),
+            cell(owner.map(|member| abbreviate(&member.member))),
             cell(owner.map(|member| format!("/{}", member.host))),
-            cell(owner.map(|member| &member.client)),
+            cell(owner.map(|member| abbreviate(&member.client))),
         ]
     };
-    table(COLUMNS, if verbose { &[] } else { &["LEADER-EPOCH"] }, owners.into_iter().map(cells).collect())
+    table(COLUMNS, if verbose { &[] } else { &["LEADER-EPOCH"] }, rows.into_iter().map(cells).collect())
 }
 
-/// The end offsets of sorted partitions, except those that are deleted or have no leader.
-async fn end_offsets(client: &Client, partitions: &[&(String, i32)]) -> Result<Offsets, ClientError> {
+/// The end offsets of a group's partitions, except those that are deleted or have no leader.
+async fn end_offsets(
+    client: &Client,
+    owners: &Owners<'_>,
+    topics: &BTreeMap<String, Topic>,
+) -> Result<Offsets, ClientError> {
     let mut ends = Offsets::new();
-    for all in partitions.chunk_by(|one, other| one.0 == other.0) {
-        let topic = match client.topic(&all[0].0).await {
-            Err(error) if error.is_unknown_topic() => continue,
-            topic => topic?,
-        };
-        let wanted: Vec<_> = all.iter().filter(|it| topic.leader(it.1).is_ok()).map(|it| (it.1, LATEST)).collect();
+    for (&name, owned) in &owners.by_topic {
+        let Some(topic) = topics.get(name) else { continue };
+        let wanted: Vec<_> = owned.keys().filter(|&&it| topic.leader(it).is_ok()).map(|&it| (it, LATEST)).collect();
         let found = client.list_offsets(&topic.name, &wanted, READ_UNCOMMITTED).await?;
         ends.extend(found.into_iter().map(|(index, end)| ((topic.name.clone(), index), end)));
     }

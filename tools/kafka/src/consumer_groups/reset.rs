@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use jackdaw_admin::groups::reset::{self, Change, Plan};
 use jackdaw_client::consumer::start::{self, Start};
+use jackdaw_client::escape::abbreviate;
 use jackdaw_client::{Client, Offsets, READ_UNCOMMITTED, human};
 use jackdaw_commands::group::file;
 use jackdaw_terminal::output::CliError;
@@ -48,7 +49,7 @@ pub(super) async fn reset(client: &Client, options: &Options) -> Result<(), CliE
     if !options.has("execute") && !options.has("dry-run") {
         print_error("WARN: No action will be performed as the --execute option is missing.");
     }
-    let mut rows = Vec::new();
+    let mut plans = Vec::new();
     for group in selected(client, options).await? {
         // Offsets may be set before the first member joins.
         let found = find_consumers(client, &group).await?.unwrap_or_default();
@@ -64,15 +65,19 @@ pub(super) async fn reset(client: &Client, options: &Options) -> Result<(), CliE
         if options.has("execute") {
             reset::apply(client, &plan).await?.into_iter().try_for_each(|result| result)?;
         }
-        let cells = |it: &Change| row(&[&plan.group, &it.topic, &it.partition.to_string(), &it.after.to_string()]);
-        rows.extend(plan.changes.iter().map(cells));
+        plans.push(plan);
     }
+    let changes = plans.iter().flat_map(|plan| plan.changes.iter().map(move |change| (plan.group.as_str(), change)));
+    let cells = |group: &str, it: &Change| row(&[group, &it.topic, &it.partition.to_string(), &it.after.to_string()]);
     if options.has("export") {
         let first = usize::from(options.values("group").len() == 1);
-        rows.iter().try_for_each(|row| print(&joined(row[first..].iter().map(|cell| csv_field(cell)), ",")))?;
+        for (group, change) in changes {
+            print(&joined(cells(group, change)[first..].iter().map(|cell| csv_field(cell)), ","))?;
+        }
         return print("");
     }
-    rows.insert(0, row(&["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]));
+    let mut rows = vec![row(&["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"])];
+    rows.extend(changes.map(|(group, change)| cells(&abbreviate(group), change)));
     print("")?;
     print_rows(&rows, &[width(&rows, 0, 15), width(&rows, 1, 15), 10, 0])
 }

@@ -3,7 +3,7 @@ use super::*;
 #[test]
 fn an_unknown_lag_is_never_counted_as_zero() {
     let lags = [(Some(5), None, Some(12)), (None, Some(4), Some(4)), (None, Some(1), Some(4)), (Some(9), None, None)];
-    let lags = lags.map(|(committed, start, end)| PartitionLag::new(("t".to_owned(), 0), committed, start, end));
+    let lags = lags.map(|(committed, start, end)| PartitionLag::new(("t".into(), 0), committed, start, end));
     assert_eq!(lags.each_ref().map(|partition| partition.lag), [Some(7), Some(0), None, None]);
     assert_eq!(total(&lags[..2]), "7");
     assert_eq!(total(&lags[..3]), "7, and unknown for 1 partitions; at most 10 in total");
@@ -15,7 +15,7 @@ fn an_unknown_lag_is_never_counted_as_zero() {
 #[test]
 fn the_lag_of_a_share_group_is_the_one_that_the_broker_reports() {
     let lag = |start, reported| {
-        let partition = PartitionLag::new(("t".to_owned(), 0), start, Some(0), Some(10)).in_share_group(reported);
+        let partition = PartitionLag::new(("t".into(), 0), start, Some(0), Some(10)).in_share_group(reported);
         (partition.lag, partition.max_lag)
     };
     assert_eq!(lag(Some(2), Some(3)), (Some(3), Some(3)));
