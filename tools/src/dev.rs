@@ -1,7 +1,7 @@
 //! `jackdaw dev`: brokers with throw-away data, for development and tests.
 //!
 //! Each node is a `jackdaw serve` process (`nodes`) with its data in a temporary directory (`scratch`). This process
-//! serves the console, and runs the user's command (`child`).
+//! supervises the console's process, and runs the user's command (`child`).
 //!
 //! A node has a process group of its own, so that Ctrl-C reaches only the user's command. `dev` reserves all ports
 //! first, because voters must know each other's. A node exits when its standard input closes, so none outlives a killed
@@ -20,7 +20,8 @@ use clap::Args;
 use jackdaw_client::consumer::start::Bounds;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
 use jackdaw_client::{Client, ClientError, READ_UNCOMMITTED};
-use jackdaw_console::{Console, Options};
+use jackdaw_console::{Console, Options, Supervision};
+use jackdaw_storage::ProcessUsage;
 use jackdaw_terminal::output::{self, CliError};
 
 use self::child::Signals;
@@ -93,7 +94,9 @@ async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
         }
     }
     let console_url = console.as_ref().map(Console::url);
-    console.map(|console| console.spawn(nodes.addresses())).transpose()?;
+    let supervision =
+        Supervision { total_memory_bytes: ProcessUsage::memory_limit(), warn: |failure| output::complain(&failure) };
+    let _supervisor = console.map(|console| console.spawn(nodes.addresses(), supervision)).transpose()?;
     let bootstrap = nodes.addresses().join(",");
     if let Some((program, arguments)) = args.command.split_first() {
         // Standard output belongs to the command.

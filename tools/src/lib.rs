@@ -72,6 +72,11 @@ pub fn command() -> clap::Command {
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
+    // It is no command, so it stays out of the help and the completions.
+    if arguments.get(1).is_some_and(|argument| argument == jackdaw_console::child::ARGUMENT) {
+        init_log();
+        return jackdaw_console::child::run();
+    }
     if let Some(code) = jackdaw_kafka_tools::dispatch(&arguments, kafka_tools::TOOLS) {
         return code;
     }

@@ -16,7 +16,9 @@ use jackdaw_broker::broker::Running;
 use jackdaw_broker_core::config::{Config, ConfigSources, Listener, Loaded};
 use jackdaw_broker_core::limits;
 use jackdaw_client::human;
+use jackdaw_console::Supervision;
 use jackdaw_console::embedded::{self, Embedded, EmbeddedArgs};
+use jackdaw_storage::ProcessUsage;
 use jackdaw_terminal::stop::is_hangup_ignored;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
@@ -218,10 +220,13 @@ async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -
         Ok(running) => running,
         Err(error) => return fail(&error),
     };
+    let supervision =
+        Supervision { total_memory_bytes: ProcessUsage::memory_limit(), warn: |failure| tracing::warn!("{failure}") };
+    let console = console.map(|console| console.spawn(&running.listening, supervision));
     // The broker is useful without its console.
-    let console =
-        console.and_then(|it| it.spawn(&running.listening).inspect_err(|error| tracing::error!("{error}")).ok());
-    announce(&running, console);
+    let (console_url, _supervisor) =
+        console.and_then(|it| it.inspect_err(|error| tracing::error!("{error}")).ok()).unzip();
+    announce(&running, console_url);
     if logs_as_kafka {
         let node = running.broker.config().node_id;
         let line = format!("[KafkaRaftServer nodeId={node}] Kafka Server started (kafka.server.KafkaRaftServer)");

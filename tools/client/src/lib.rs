@@ -49,7 +49,7 @@ pub use error::{ClientError, code_name, is_retriable};
 pub use jackdaw_security::client::Entrance;
 pub(crate) use offsets::committed;
 pub use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed_by_group};
-pub use properties::{entrance_of, read_connection, read_entrance, read_properties};
+pub use properties::{entrance_of, read_connection, read_connection_with, read_entrance, read_properties};
 pub use security::enter;
 pub use share_offsets::ShareOffsets;
 

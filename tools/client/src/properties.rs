@@ -72,9 +72,17 @@ pub fn read_entrance(path: &Path) -> Result<Entrance, String> {
 /// Like [`read_entrance`], and also returns the properties, with the credentials of the JAAS file. The file is read once,
 /// because it may be a pipe.
 pub fn read_connection(path: &Path) -> Result<(Entrance, BTreeMap<String, String>), String> {
+    read_connection_with(path, read_file)
+}
+
+/// Like [`read_connection`], with the function that reads keystores and truststores.
+pub fn read_connection_with(
+    path: &Path,
+    read: impl Fn(&str) -> Result<Vec<u8>, String>,
+) -> Result<(Entrance, BTreeMap<String, String>), String> {
     let file = File::read(path)?;
     let properties = with_jaas_file(file.resolve()?).map_err(|error| file.explain(&error))?;
-    let entrance = Entrance::new(&properties, read_file).map_err(|error| file.explain(&error.to_string()))?;
+    let entrance = Entrance::new(&properties, read).map_err(|error| file.explain(&error.to_string()))?;
     file.warn();
     Ok((entrance, properties))
 }

@@ -1,11 +1,14 @@
 //! What a browser has to present, and which credentials the console then uses with the cluster.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::net::{SocketAddr, ToSocketAddrs};
 
-use jackdaw_client::{read_entrance, read_properties};
+use jackdaw_client::{read_connection_with, read_properties};
 use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::{Mechanism, Secret};
+use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
 use crate::Options;
@@ -31,20 +34,55 @@ pub(crate) struct KafkaAuth {
     pub(crate) mechanisms: Vec<Mechanism>,
 }
 
+/// Everything that an [`Access`] is built from. It is read once, at startup, so that a restarted console needs neither the
+/// broker's environment nor files that were pipes or have changed since. It holds secrets.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct AccessInputs {
+    token: Option<String>,
+    kafka_auth: bool,
+    /// The client properties, with their references resolved.
+    properties: BTreeMap<String, String>,
+    /// The keystores and truststores, by path.
+    files: RefCell<BTreeMap<String, Vec<u8>>>,
+}
+
+impl AccessInputs {
+    fn read_file(&self, path: &str) -> Result<Vec<u8>, String> {
+        let mut files = self.files.borrow_mut();
+        if !files.contains_key(path) {
+            files.insert(path.to_owned(), std::fs::read(path).map_err(|error| error.to_string())?);
+        }
+        Ok(files[path].clone())
+    }
+
+    fn entrance(&self, properties: &BTreeMap<String, String>) -> Result<Entrance, String> {
+        Entrance::new(properties, |path| self.read_file(path)).map_err(|error| error.to_string())
+    }
+}
+
 impl Access {
     /// Reads the token and the client properties that the options name.
-    pub(crate) fn read(options: &Options) -> Result<Access, String> {
-        let token = read_token(options)?;
-        if options.kafka_auth {
-            let prefix = options.flag_prefix;
-            return match token {
-                Some(_) => Err(format!("a token and {prefix}kafka-auth exclude each other; remove one of them")),
-                None => KafkaAuth::read(options).map(Access::Kafka),
-            };
+    pub(crate) fn read(options: &Options) -> Result<(Access, AccessInputs), String> {
+        let (token, kafka_auth, prefix) = (read_token(options)?, options.kafka_auth, options.flag_prefix);
+        if kafka_auth && token.is_some() {
+            return Err(format!("a token and {prefix}kafka-auth exclude each other; remove one of them"));
         }
-        let entrance = options.command_config.as_deref().map(read_entrance).transpose()?.unwrap_or_default();
-        Ok(match token {
-            Some(token) => Access::Token(token, entrance),
+        let mut inputs = AccessInputs { token, kafka_auth, ..AccessInputs::default() };
+        let Some(path) = &options.command_config else { return Ok((Access::new(&inputs)?, inputs)) };
+        inputs.properties = match kafka_auth {
+            true => read_properties(path)?,
+            false => read_connection_with(path, |path| inputs.read_file(path))?.1,
+        };
+        Ok((Access::new(&inputs).map_err(|error| format!("{}: {error}", path.display()))?, inputs))
+    }
+
+    pub(crate) fn new(inputs: &AccessInputs) -> Result<Access, String> {
+        if inputs.kafka_auth {
+            return KafkaAuth::new(inputs).map(Access::Kafka);
+        }
+        let entrance = inputs.entrance(&inputs.properties)?;
+        Ok(match &inputs.token {
+            Some(token) => Access::Token(token.as_str().into(), entrance),
             None => Access::Open(entrance),
         })
     }
@@ -76,11 +114,8 @@ impl Access {
 
 impl KafkaAuth {
     /// Takes the TLS settings and the mechanism from the client properties, and ignores their SASL credentials.
-    fn read(options: &Options) -> Result<KafkaAuth, String> {
-        let Some(path) = &options.command_config else {
-            return Ok(KafkaAuth { transport: Entrance::default(), mechanisms: PASSWORD_MECHANISMS.to_vec() });
-        };
-        let mut properties = read_properties(path)?;
+    fn new(inputs: &AccessInputs) -> Result<KafkaAuth, String> {
+        let mut properties = inputs.properties.clone();
         if let Some(protocol) = properties.get_mut("security.protocol") {
             *protocol = protocol.trim().to_ascii_uppercase().trim_start_matches("SASL_").to_owned();
         }
@@ -88,16 +123,11 @@ impl KafkaAuth {
             None => PASSWORD_MECHANISMS.to_vec(),
             Some(name) => {
                 vec![PASSWORD_MECHANISMS.into_iter().find(|known| known.name() == name).ok_or_else(|| {
-                    format!(
-                        "{}: sasl.mechanism={name}: signing in needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
-                        path.display()
-                    )
+                    format!("sasl.mechanism={name}: signing in needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
                 })?]
             }
         };
-        let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
-        let transport = Entrance::new(&properties, read).map_err(|error| format!("{}: {error}", path.display()))?;
-        Ok(KafkaAuth { transport, mechanisms })
+        Ok(KafkaAuth { transport: inputs.entrance(&properties)?, mechanisms })
     }
 
     /// The connection settings of a user, or `None` if the form does not offer that mechanism.
@@ -109,7 +139,7 @@ impl KafkaAuth {
     }
 }
 
-fn read_token(options: &Options) -> Result<Option<Secret>, String> {
+fn read_token(options: &Options) -> Result<Option<String>, String> {
     let (source, token) = match (&options.token_file, std::env::var_os(TOKEN_VARIABLE)) {
         (Some(path), _) => {
             let token = std::fs::read_to_string(path);

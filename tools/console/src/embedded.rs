@@ -1,4 +1,4 @@
-//! `jackdaw serve --console`: a console in the broker's process, which connects to the broker as any client does.
+//! `jackdaw serve --console`: a console in a child process, which connects to the broker as any client does.
 //!
 //! It never uses the broker's own credentials. It also avoids the inter-broker listener where there is another one,
 //! because an unauthenticated connection there often has the permissions of a broker.
@@ -12,7 +12,7 @@ use jackdaw_client::host_in_address;
 use jackdaw_terminal::output::CliError;
 
 use crate::access::Access;
-use crate::{Console, Options};
+use crate::{Console, Options, Supervision, Supervisor};
 
 /// The console options of `jackdaw serve`.
 #[derive(Args, Debug)]
@@ -75,7 +75,7 @@ impl EmbeddedArgs {
 impl Embedded {
     /// Binds the console's port, and selects the listener that the console will connect to.
     pub(crate) fn bind(mut options: Options, listeners: Vec<Listener>) -> Result<Embedded, CliError> {
-        let mut access = Access::read(&options).map_err(CliError::Usage)?;
+        let (mut access, mut inputs) = Access::read(&options).map_err(CliError::Usage)?;
         let (inter_broker, mut listeners): (Vec<_>, Vec<_>) = listeners.into_iter().partition(|it| it.is_inter_broker);
         // SASL credentials decide the permissions on any listener.
         if listeners.is_empty() || protocol_of(&access).starts_with("SASL_") {
@@ -85,7 +85,7 @@ impl Embedded {
         let has_no_settings = matches!(access, Access::Open(_)) && options.command_config.is_none();
         if has_no_settings && find("PLAINTEXT").is_none() && find("SASL_PLAINTEXT").is_some() {
             options.kafka_auth = true;
-            access = Access::read(&options).map_err(CliError::Usage)?;
+            (access, inputs) = Access::read(&options).map_err(CliError::Usage)?;
         }
         let protocol = protocol_of(&access);
         let Some(listener) = find(protocol).cloned() else {
@@ -94,11 +94,15 @@ impl Embedded {
                  --console-command-config FILE with the security.protocol of a listener, or --console-kafka-auth"
             )));
         };
-        Ok(Embedded { console: Console::bind_with(&options, access)?, listener })
+        Ok(Embedded { console: Console::bind_with(&options, access, inputs)?, listener })
     }
 
-    /// Starts the console once the broker listens on these addresses, and returns its URL.
-    pub fn spawn(self, listening: &[(Arc<str>, SocketAddr)]) -> Result<String, CliError> {
+    /// Starts the console once the broker listens on these addresses, and returns its URL and its supervisor.
+    pub fn spawn(
+        self,
+        listening: &[(Arc<str>, SocketAddr)],
+        supervision: Supervision,
+    ) -> Result<(String, Supervisor), CliError> {
         let Embedded { console, listener } = self;
         let bound = listening.iter().find(|(name, _)| *name == listener.name).map(|(_, address)| *address);
         let mut address = bound.ok_or_else(|| CliError::Failed(format!("listener {} is not bound", listener.name)))?;
@@ -110,9 +114,7 @@ impl Embedded {
             Some(host) => format!("{}:{}", host_in_address(&host), listener.advertised_port.unwrap_or(address.port())),
             None => address.to_string(),
         };
-        let url = console.url();
-        console.spawn(vec![bootstrap])?;
-        Ok(url)
+        Ok((console.url(), console.spawn(vec![bootstrap], supervision)?))
     }
 }
 

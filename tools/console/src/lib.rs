@@ -6,7 +6,8 @@
 //! `tools/console/templates` on the server. The scripts in `tools/console/assets` only fetch those pages again and draw the charts;
 //! there is no build step.
 //!
-//! Reading order: `server`, `gate`, `viewer`, `visit`, `pages`, `embedded`. `top`, the live view for a terminal, is independent of them.
+//! Reading order: `server`, `gate`, `viewer`, `visit`, `pages`; then `embedded`, `supervisor` and `child`. `top`, the live
+//! view for a terminal, is independent of them.
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 //!
@@ -19,14 +20,15 @@
 //! - A GET creates no topic and joins no group.
 //! - All HTML passes `visit::html`. Templates escape every value, and use `|safe` only for other templates and for
 //!   `editable`, which escapes form values itself. Scripts never build markup from strings.
-//! - In a broker, the console has its own runtime, connects through a listener, and is never given the broker's
-//!   credentials (`embedded.rs`).
+//! - The console of `serve` and `dev` is a child process with limited memory, so no fault in it ends a broker
+//!   (`supervisor.rs`). It connects through a listener, and is never given the broker's credentials (`embedded.rs`).
 
 #![doc(hidden)]
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
 mod access;
 mod assets;
+pub mod child;
 pub mod embedded;
 mod gate;
 mod history;
@@ -36,6 +38,7 @@ mod payload;
 mod server;
 mod sessions;
 mod show;
+mod supervisor;
 pub mod top;
 mod viewer;
 mod visit;
@@ -43,16 +46,17 @@ mod visit;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 
 use clap::Args;
 use jackdaw_terminal::output::{self, CliError, ConnectArgs};
 use jackdaw_terminal::runtime;
 use jackdaw_terminal::stop::Stop;
 
-use self::access::Access;
+use self::access::{Access, AccessInputs};
+use self::child::Setup;
 use self::gate::Gate;
 use self::origin::Hosts;
+pub use self::supervisor::{Supervision, Supervisor};
 
 /// Serve a web console for a cluster
 ///
@@ -99,17 +103,19 @@ pub struct Console {
     listener: TcpListener,
     address: SocketAddr,
     access: Access,
+    inputs: AccessInputs,
     hosts: Hosts,
-    read_only: bool,
+    options: Options,
 }
 
 impl Console {
     /// Checks the options and binds the port.
     pub fn bind(options: &Options) -> Result<Console, CliError> {
-        Console::bind_with(options, Access::read(options).map_err(CliError::Usage)?)
+        let (access, inputs) = Access::read(options).map_err(CliError::Usage)?;
+        Console::bind_with(options, access, inputs)
     }
 
-    fn bind_with(options: &Options, access: Access) -> Result<Console, CliError> {
+    fn bind_with(options: &Options, access: Access, inputs: AccessInputs) -> Result<Console, CliError> {
         let hosts = Hosts::new(&options.listen, &options.allow_host).map_err(CliError::Usage)?;
         let addresses = access.permitted_addresses(options).map_err(CliError::Usage)?;
         let bind = || {
@@ -119,7 +125,7 @@ impl Console {
         };
         let (address, listener) =
             bind().map_err(CliError::io(format!("the console cannot listen on {}", options.listen)))?;
-        Ok(Console { listener, address, access, hosts, read_only: options.read_only })
+        Ok(Console { listener, address, access, inputs, hosts, options: options.clone() })
     }
 
     /// The URL for a browser on this machine.
@@ -130,22 +136,12 @@ impl Console {
         }
     }
 
-    /// Serves the cluster at `bootstrap` until the process exits. The console gets its own threads, so that it never
-    /// occupies a broker's request workers.
-    pub fn spawn(self, bootstrap: Vec<String>) -> Result<(), CliError> {
-        let start = || {
-            let mut runtime = tokio::runtime::Builder::new_multi_thread();
-            let runtime = runtime.worker_threads(2).thread_name("console").enable_all().build()?;
-            let listener = {
-                let _context = runtime.enter();
-                tokio::net::TcpListener::from_std(self.listener)?
-            };
-            let gate = Arc::new(Gate::new(self.access, self.hosts, bootstrap, self.address.port(), self.read_only));
-            runtime.spawn(Arc::clone(&gate).expire_sessions());
-            let serve = server::serve(listener, pages::router(gate));
-            std::thread::Builder::new().name("console".to_owned()).spawn(move || runtime.block_on(serve)).map(drop)
-        };
-        start().map_err(CliError::io("cannot start the console"))
+    /// Serves the cluster at `bootstrap` in a child process, until the result is dropped or this process ends.
+    pub fn spawn(self, bootstrap: Vec<String>, supervision: Supervision) -> Result<Supervisor, CliError> {
+        let Options { listen, allow_host, read_only, .. } = self.options;
+        let (port, memory_bytes) = (self.address.port(), supervision.console_bytes());
+        let setup = Setup { access: self.inputs, listen, allow_host, port, read_only, bootstrap, memory_bytes };
+        Supervisor::start(self.listener.into(), &setup, supervision).map_err(CliError::io("cannot start the console"))
     }
 }
 
@@ -161,8 +157,10 @@ async fn execute(args: ConsoleArgs) -> Result<(), CliError> {
     let mut stop = Stop::listen().map_err(CliError::io("cannot handle signals"))?;
     let console = Console::bind(&options)?;
     let ready = format!("ready: console for {} at {}", bootstrap_server.join(","), console.url());
-    console.spawn(bootstrap_server)?;
+    let gate = Gate::new(console.access, console.hosts, bootstrap_server, console.address.port(), read_only);
     output::line(&ready)?;
-    stop.asked().await;
-    Ok(())
+    tokio::select! {
+        result = server::serve(console.listener.into(), gate) => result,
+        () = stop.asked() => Ok(()),
+    }
 }

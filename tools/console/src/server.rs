@@ -1,5 +1,6 @@
 //! Accepts HTTP connections, and bounds their number and their duration.
 
+use std::os::fd::OwnedFd;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,10 +9,12 @@ use axum::Router;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use jackdaw_terminal::output::CliError;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
-use crate::gate::REQUEST_TIMEOUT;
+use crate::gate::{Gate, REQUEST_TIMEOUT};
+use crate::pages;
 
 const MAX_CONNECTIONS: usize = 256;
 /// The size limit of a request's line and headers.
@@ -21,8 +24,12 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// The age at which a connection is closed, so that a client that does not read its response cannot keep it.
 const MAX_CONNECTION_AGE: Duration = Duration::from_secs(120);
 
-/// Serves until the task is dropped. Connections beyond the limit wait in the backlog.
-pub(crate) async fn serve(listener: TcpListener, router: Router) {
+/// Serves a non-blocking listener until the future is dropped. Connections beyond the limit wait in the backlog.
+pub(crate) async fn serve(listener: OwnedFd, gate: Gate) -> Result<(), CliError> {
+    let listener = TcpListener::from_std(listener.into()).map_err(CliError::io("cannot start the console"))?;
+    let gate = Arc::new(gate);
+    tokio::spawn(Arc::clone(&gate).expire_sessions());
+    let router = pages::router(gate);
     let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
         match listener.accept().await {
@@ -39,6 +46,7 @@ pub(crate) async fn serve(listener: TcpListener, router: Router) {
             }
         }
     }
+    Ok(())
 }
 
 /// The errors of a connection concern only its client, so they are not reported.
