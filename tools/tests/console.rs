@@ -1,6 +1,8 @@
 //! The web console over HTTP. `tests/scenarios/console` is the test with a browser.
 
+mod large_state;
 mod messages;
+mod process;
 mod security;
 
 use std::io::{BufRead, BufReader, Read, Write};

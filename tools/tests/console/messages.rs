@@ -1,5 +1,9 @@
 //! The message browser and the form that produces a record.
 
+use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_test_support::batch::now_ms;
+use jackdaw_test_support::requests;
+
 use super::*;
 
 /// The values on a page of the browser.
@@ -81,4 +85,26 @@ fn the_form_produces_text_hex_and_tombstones_and_rejects_invalid_input() {
     assert_eq!(post(&[("headers", "no colon")]), 400);
     let consumed = run(&broker, &["consume", "console-form", "--from-beginning", "--exit", "-f", "%k|%S|%s|%h;"], "");
     assert_eq!(consumed.out, "|3|a\nb|one=1,two=x:y;k|2|hi|;k|-1||;");
+}
+
+#[test]
+fn pages_keep_the_order_of_each_partition_if_timestamps_do_not_ascend() {
+    let broker = Broker::shared();
+    let (mut client, now) = (broker.client(), now_ms());
+    requests::create_topic(&mut client, "console-unordered", 3);
+    for partition in 0..3 {
+        let mut batch = BatchBuilder::new(Codec::None);
+        for number in partition * 100..partition * 100 + 100 {
+            batch.push(now - i64::from(number * 37 % 101), None, Some(format!("v{number:03}").as_bytes()), &[]);
+        }
+        assert_eq!(requests::produce_bytes(&mut client, "console-unordered", partition, batch.build()).error_code, 0);
+    }
+    let console = Console::start(&broker, &[]);
+    let mut backward = all_values(&console, "console-unordered", "");
+    backward.reverse();
+    for mut all in [backward, all_values(&console, "console-unordered", "?from=beginning")] {
+        // The first digit is the partition.
+        all.sort_by_key(|value| value.as_bytes()[1]);
+        assert_eq!(all, numbered(0..300));
+    }
 }
