@@ -5,12 +5,15 @@
 
 use std::sync::Arc;
 
-use jackdaw_broker_core::txn::{InitProducer, TransactionalId};
-use jackdaw_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId, ResponseError};
+use jackdaw_broker_core::txn::shard::Requester;
+use jackdaw_broker_core::txn::{InitProducer, TransactionalId, TxnError};
+use jackdaw_protocol::messages::{
+    InitProducerIdRequest, InitProducerIdResponse, ProducerId, Request as _, ResponseError,
+};
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::shared::txn::{owned, refusal};
-use super::{Context, Handler, Reply};
+use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::control_plane::producer_ids;
 
@@ -50,7 +53,7 @@ impl Handler for InitProducerIdRequest {
                     fresh_id: None,
                 };
                 let id = owned(&id);
-                Reply::later(transactional(broker, id, init, version))
+                Reply::later(transactional(broker, ctx.connection.clone(), id, init, version))
             }
         }
     }
@@ -58,12 +61,22 @@ impl Handler for InitProducerIdRequest {
 
 async fn transactional(
     broker: Arc<Broker>,
+    connection: Arc<ConnectionInfo>,
     id: TransactionalId,
     init: InitProducer,
     version: i16,
 ) -> InitProducerIdResponse {
-    match broker.transactions.init(&id, init, producer_ids::next(&broker)).await {
+    let may_write = |id: &str| {
+        let api_key = InitProducerIdRequest::KEY;
+        let ctx = Context { broker: &broker, connection: &connection, client_id: None, api_key, api_version: version };
+        ctx.would_be_allowed(Operation::Write, ResourceType::TransactionalId, id)
+    };
+    let principal = connection.share_holder(&broker);
+    let requester = principal.as_deref().map(|principal| Requester { principal, may_write: &may_write });
+    match broker.transactions.init_as(requester, &id, init, producer_ids::next(&broker)).await {
         Ok((producer_id, epoch)) => given(producer_id, epoch),
+        // The id is new, so no record depends on a retry.
+        Err(TxnError::OverBudget(_)) => refused(ResponseError::PolicyViolation),
         Err(error) => refused(refusal(&error, version, FENCED_SINCE)),
     }
 }

@@ -15,6 +15,7 @@ use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::features::TRANSACTION_VERSION;
+use jackdaw_broker_core::txn::shard::Requester;
 use jackdaw_broker_core::txn::{
     Described, EndTxn, InitProducer, Listed, Shard, Step, TransactionalId, TxnError, TxnVersion,
 };
@@ -124,23 +125,39 @@ impl Transactions {
         init: InitProducer,
         new_id: impl Future<Output = Result<i64, impl Display>>,
     ) -> Result<(i64, i16), TxnError> {
-        let verb =
-            |shard: &mut Shard, fresh_id, step: &mut Step<'_>| shard.init(id, InitProducer { fresh_id, ..init }, step);
-        let begun = self.with_fresh_id(id, new_id, verb).await;
-        if begun == Err(TxnError::TooManyIds) {
-            self.shards.outside.full.tell(id, &TxnError::TooManyIds);
-            self.evict_in_all_partitions(id);
+        self.init_as(None, id, init, new_id).await
+    }
+
+    /// [`Transactions::init`] within the share of `requester`. It returns [`TxnError::OverBudget`] if that principal holds too
+    /// much and has no id to evict, and [`TxnError::TooManyIds`] if a retry may succeed.
+    pub(crate) async fn init_as(
+        &self,
+        requester: Option<Requester<'_>>,
+        id: &TransactionalId,
+        init: InitProducer,
+        new_id: impl Future<Output = Result<i64, impl Display>>,
+    ) -> Result<(i64, i16), TxnError> {
+        let verb = |shard: &mut Shard, fresh_id, step: &mut Step<'_>| {
+            shard.init_as(requester, id, InitProducer { fresh_id, ..init }, step)
+        };
+        match self.with_fresh_id(id, new_id, verb).await {
+            Err(TxnError::TooManyIds) => Err(self.evict_in_all_partitions(requester, id)),
+            result => result,
         }
-        begun
     }
 
     /// The partition of `id` has no id to evict, but other partitions share its budget. The client's retry uses the space.
-    fn evict_in_all_partitions(&self, id: &str) {
+    fn evict_in_all_partitions(&self, requester: Option<Requester<'_>>, id: &str) -> TxnError {
+        let (full, mut has_progressed) = (&self.shards.outside.full, false);
         for cell in self.shards.all() {
-            self.shards.housekeeping(&cell, |shard, step| {
-                shard.evict_idle(id.len(), step);
-            });
+            self.shards.housekeeping(&cell, |shard, step| has_progressed |= shard.release_for(requester, id, step));
         }
+        let Some(Err(error)) = requester.map(|requester| requester.check(&full.budget, id)) else {
+            full.tell(id, &TxnError::TooManyIds);
+            return TxnError::TooManyIds;
+        };
+        full.log_over_budget(id, &error);
+        if error.is_over_share() && !has_progressed { TxnError::OverBudget(error) } else { TxnError::TooManyIds }
     }
 
     /// EndTxn: the producer id and epoch of the next transaction. It is decided when this returns; the markers follow. `new_id` as in

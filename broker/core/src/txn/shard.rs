@@ -2,14 +2,18 @@
 
 mod eviction;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use super::records::{Record, State};
 use super::transaction::{EndTxn, InitProducer, Transaction};
 use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, TxnVersion, limits};
 use crate::AsTopicPartition;
-use crate::budget::{Account, Usage};
+use crate::budget::{Account, Owner, Usage};
+use eviction::Queue;
+#[doc(hidden)]
+pub use eviction::Requester;
 
 /// The transactional ids of one partition, in memory.
 ///
@@ -19,8 +23,10 @@ use crate::budget::{Account, Usage};
 #[derive(Debug, Default)]
 pub struct Shard {
     ids: BTreeMap<TransactionalId, Entry>,
-    /// All ids in the order of eviction, by [`Entry::queued_ms`].
-    by_age: BTreeSet<(i64, TransactionalId)>,
+    /// The ids of each principal, in the order of eviction.
+    queues: BTreeMap<Arc<str>, Queue>,
+    /// For each principal, the last id without an owner that it has checked for adoption.
+    adoption_cursors: BTreeMap<Arc<str>, (i64, TransactionalId)>,
     account: Account,
     /// The log's end, or less: each record of a step counts it up. So it never repeats, not even in a shard that is loaded
     /// again.
@@ -36,10 +42,12 @@ struct Entry {
     number: i64,
     /// The end offset of its last record.
     written_to: i64,
-    /// Its position in [`Shard::by_age`]: a time at which it was in use.
+    /// Its position in its principal's queue: a time at which it was in use.
     queued_ms: i64,
     /// What it is charged with in the shard's account.
     charged: Usage,
+    /// The principal that initialized it last. The log does not store it.
+    owner: Option<Owner>,
 }
 
 /// A transactional id in ListTransactions.
@@ -80,6 +88,18 @@ impl Shard {
 
     /// InitProducerId: the producer id and epoch that the producer has from now on.
     pub fn init(&mut self, id: &TransactionalId, init: InitProducer, step: &mut Step) -> Result<(i64, i16), TxnError> {
+        self.init_as(None, id, init, step)
+    }
+
+    /// [`Shard::init`] within the share of `requester`, which then owns the id.
+    #[doc(hidden)]
+    pub fn init_as(
+        &mut self,
+        requester: Option<Requester<'_>>,
+        id: &TransactionalId,
+        init: InitProducer,
+        step: &mut Step,
+    ) -> Result<(i64, i16), TxnError> {
         check_id(id)?;
         let max = step.config.max_timeout_ms;
         if !(1..=max).contains(&init.timeout_ms) {
@@ -88,16 +108,19 @@ impl Shard {
         let next = match self.ids.get(id) {
             Some(present) => present.transaction.init(&init, step)?,
             None => {
-                if !self.may_admit(id, step) {
+                if !self.may_admit(requester, id, step) {
                     return Err(TxnError::TooManyIds);
                 }
                 let producer_id = init.fresh_id.ok_or(TxnError::NeedsProducerId)?;
-                self.make_space_for(id, step)?;
+                self.make_space_for(requester, id, step)?;
                 Transaction::new(producer_id, init.timeout_ms, step)
             }
         };
         let (identity, is_idle) = (next.identity(), next.is_idle());
         self.write(id, next, step);
+        if let Some(requester) = requester {
+            self.set_owner(id, requester.principal);
+        }
         if is_idle { Ok(identity) } else { Err(TxnError::ConcurrentTransactions) }
     }
 
@@ -123,7 +146,7 @@ impl Shard {
             return Err(TxnError::RecordTooLarge { size, limit });
         }
         let (before, after) = (eviction::usage(&id, transaction), eviction::usage(&id, &next));
-        self.account.check(Usage::active(after.active.saturating_sub(before.active)))?;
+        self.check_partitions(&id, after.active.saturating_sub(before.active))?;
         self.write(&id, next, step);
         Ok(())
     }
@@ -188,6 +211,10 @@ impl Shard {
     /// Forgets ids that were not used for `transactional.id.expiration.ms`. Looks at no more than `most` ids, beginning
     /// behind `after`; answers where to go on, or `None` at the end: the caller holds a lock meanwhile.
     pub fn expire(&mut self, after: Option<TransactionalId>, most: usize, step: &mut Step) -> Option<TransactionalId> {
+        if after.is_none() {
+            // ACLs may have changed.
+            self.adoption_cursors.clear();
+        }
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let (mut looked_at, mut last, mut expired) = (0, None, Vec::new());
         for (id, entry) in self.ids.range((from, Bound::Unbounded)).take(most) {
@@ -314,12 +341,15 @@ impl Shard {
             Some(entry) => {
                 (entry.transaction, entry.number) = (transaction, number);
                 self.account.update(&mut entry.charged, usage);
+                if let Some(owner) = &mut entry.owner {
+                    owner.set(usage);
+                }
             }
             None => {
                 let (queued_ms, mut charged) = (transaction.value.updated_ms, Usage::default());
                 self.account.update(&mut charged, usage);
-                self.by_age.insert((queued_ms, id.clone()));
-                self.ids.insert(id.clone(), Entry { transaction, number, written_to, queued_ms, charged });
+                self.enqueue(eviction::UNKNOWN, (queued_ms, id.clone()));
+                self.ids.insert(id.clone(), Entry { transaction, number, written_to, queued_ms, charged, owner: None });
             }
         }
     }
@@ -327,7 +357,7 @@ impl Shard {
     fn forget(&mut self, id: &str) {
         if let Some((id, mut entry)) = self.ids.remove_entry(id) {
             self.account.update(&mut entry.charged, Usage::default());
-            self.by_age.remove(&(entry.queued_ms, id));
+            self.dequeue(entry.principal(), &(entry.queued_ms, id));
             self.removed_written_to = self.removed_written_to.max(entry.written_to);
         }
     }

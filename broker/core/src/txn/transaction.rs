@@ -204,6 +204,10 @@ impl Transaction {
         partitions.extend(added.iter().map(|it| (it.topic().clone(), it.partition())));
         partitions.sort();
         partitions.dedup();
+        // The budget counts partitions, and a request can repeat one a million times.
+        if partitions.capacity() > 2 * partitions.len() + 4 {
+            partitions.shrink_to_fit();
+        }
         // One copy of each name.
         for at in 1..partitions.len() {
             if partitions[at].0 == partitions[at - 1].0 {

@@ -40,6 +40,13 @@ impl ConnectionInfo {
         self.authenticated.get().map_or(&ANONYMOUS, |known| &known.principal)
     }
 
+    /// The principal whose share of a limit this connection uses. None without authentication and authorization, where
+    /// clients cannot be distinguished.
+    pub(crate) fn share_holder(&self, broker: &Broker) -> Option<String> {
+        let principal = self.principal();
+        (broker.authorizer.is_some() || *principal != Principal::anonymous()).then(|| principal.to_string())
+    }
+
     /// Whether this node asks itself: then there is no connection, and nobody has sent the request on.
     pub fn is_this_node(&self) -> bool {
         self.id == 0 && self.authenticated.get().is_none()

@@ -7,7 +7,7 @@ const HOUR_MS: i64 = 60 * 60 * 1000;
 
 /// A shard whose budget holds three ids of one character.
 fn world() -> (World, Arc<Budget>) {
-    let (mut world, budget) = (World::new(TxnVersion::V2), Budget::new("transaction.state.max.bytes", 1600));
+    let (mut world, budget) = (World::new(TxnVersion::V2), Budget::new("transaction.state.max.bytes", 1800));
     world.shard.attach(&budget);
     (world, budget)
 }
@@ -68,7 +68,7 @@ fn ids_that_were_loaded_above_the_limit_keep_working_and_shrink_to_it() {
         init(&mut world, id).unwrap();
     }
     world.crash();
-    world.shard.attach(&Budget::new("transaction.state.max.bytes", 1600));
+    world.shard.attach(&Budget::new("transaction.state.max.bytes", 1800));
     let producer = init(&mut world, "a").unwrap();
     world.add(producer, &[P]).unwrap();
     world.now_ms += HOUR_MS;
